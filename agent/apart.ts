@@ -2,7 +2,7 @@ import type { NodeName } from '../core/node.ts'
 import { backoffMs, type Clock } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/with-timeout.ts'
 import type { DialFailure } from './dialler.ts'
-import type { PairInquiry } from './distributions/distribution.ts'
+import type { Complaint, PairInquiry } from './distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
 /** What this node and the rest of the mesh need to know of each other. */
@@ -31,11 +31,17 @@ export interface Apart {
   review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>): void
 }
 
+type Heard = Complaint & { readonly at: number }
+
 // These say nothing about the network: the peer does not run, has left, or was connected for a moment.
 const NOT_APART = new Set(['not_registered', 'leaving', 'connection_lost'])
 // Two agents that start together know of each other's trouble within a second. Later, a pair may meet again at any time, and waits as for a dial.
 const LOOK = { baseMs: 250, maxMs: 10_000 }
 const LOOK_TIMEOUT_MS = 40_000
+// For two looks. While `global` disconnects nodes, a witness is connected to one of the two at most, and often to none.
+const COMPLAINT_MS = 2 * LOOK.maxMs
+// An older complaint keeps a node out, but takes none out: the peer may have stopped since.
+const FRESH_MS = 1_000
 const TRIES = 3
 // Where more peers fail, this node is the cause.
 const MAX_ASKED = 5
@@ -44,11 +50,9 @@ const MAX_ASKED = 5
  * Whether the first of two nodes that are apart stays out: the one that is apart from more members, and of two with the same number the one whose name
  * sorts last. So both come to the same result.
  */
-function staysOut(
-  [node, apart]: readonly [NodeName, readonly NodeName[]],
-  [peer, others]: readonly [NodeName, readonly NodeName[]],
-): boolean {
-  return apart.length === others.length ? node > peer : apart.length > others.length
+function staysOut(own: Complaint, other: Complaint): boolean {
+  if (other.isOut) return false
+  return own.apart.length === other.apart.length ? own.node > other.node : own.apart.length > other.apart.length
 }
 
 /** Creates the watch over the pairs of one node. */
@@ -60,6 +64,23 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   let causes = new Map<NodeName, { code: string; message: string }>()
   let isOut = false
   let isLooking = false
+  /** The last complaint of each member that names this node. */
+  const complaints = new Map<NodeName, Heard>()
+  /** Ends the wait for the next look. */
+  let news = new AbortController()
+
+  const ownComplaint = (): Complaint => ({ node: self, apart: [...failing], isOut })
+
+  function note(complaint: Complaint): void {
+    const { node, apart } = complaint
+    if (apart.includes(self) && members.includes(node)) complaints.set(node, { ...complaint, at: clock.now() })
+    else complaints.delete(node)
+  }
+
+  function complaintOf(peer: NodeName): Heard | undefined {
+    for (const [node, { at }] of complaints) if (Math.abs(clock.now() - at) > COMPLAINT_MS) complaints.delete(node)
+    return complaints.get(peer)
+  }
 
   /** The last dial may be older than the repair of the network, and a bad network fails some dials only. */
   async function canStillMeet(peer: NodeName, own: AbortSignal): Promise<boolean> {
@@ -72,26 +93,24 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
     // A node that is out makes no other dials.
     const meet = async (peer: NodeName) => (await pairs.canMeet(peer, own)) && failing.delete(peer)
     if (isOut) await Promise.all(Array.from(failing, meet))
-    const apart = [...failing]
-    await pairs.tell(apart)
+    const complaint = ownComplaint()
+    const freshSince = clock.now() - FRESH_MS
+    const witnesses = members.filter((node) => !failing.has(node))
+    const peers = complaint.apart.slice(0, MAX_ASKED)
+    for (const answer of await pairs.exchange(complaint, { peers, witnesses, signal: own })) note(answer)
     const found: typeof causes = new Map()
     /** The peers for which this node stays out. */
     const staying = new Set<NodeName>()
-    const witnesses = members.filter((node) => !failing.has(node))
-    const ask = async (peer: NodeName) => {
-      const others = await pairs.ask(peer, { witnesses, signal: own, ...(isOut && { outside: self }) })
-      // No witness is connected to a peer that stays out.
-      if (others === undefined && !isOut && (await pairs.isOutside?.(peer, own))) {
-        found.set(peer, { code: 'pair_apart', message: describe(peer, peer) })
-      }
-      // A peer that is dead, or has no agent, names nobody.
-      if (!others?.includes(self)) return
-      const isLast = staysOut([self, apart], [peer, others])
-      if (isLast && !isOut && (await canStillMeet(peer, own))) return
+    const judge = async (peer: NodeName) => {
+      // A peer that is dead, or has no agent, does not complain.
+      const other = complaintOf(peer)
+      if (other === undefined) return
+      const isLast = staysOut(complaint, other)
+      if (isLast && !isOut && (other.at < freshSince || (await canStillMeet(peer, own)))) return
       found.set(peer, { code: 'pair_apart', message: describe(peer, isLast ? self : peer) })
       if (isLast) staying.add(peer)
     }
-    await Promise.all(apart.slice(0, MAX_ASKED).map(ask))
+    await Promise.all(complaint.apart.map(judge))
     // A plan may have connected some of them meanwhile.
     const mustLeave = [...staying].some((peer) => failing.has(peer))
     for (const node of found.keys()) if (!failing.has(node)) found.delete(node)
@@ -108,15 +127,22 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
 
   async function run(): Promise<void> {
     isLooking = true
-    for (let looks = 0; ; looks++) {
+    for (let looks = 0; !signal.aborted; looks++) {
       const isOver = failing.size === 0
+      news = new AbortController()
       // An agent that cannot find out leaves everything as it is.
       await withTimeout({ ms: LOOK_TIMEOUT_MS, signal, clock }, look).catch(() => undefined)
-      if (isOver || signal.aborted) break
-      await clock.sleep(backoffMs(looks, { ...LOOK, clock }), signal)
+      if (isOver) break
+      await clock.sleep(backoffMs(looks, { ...LOOK, clock }), news.signal)
     }
     isLooking = false
   }
+
+  signal.addEventListener('abort', () => news.abort(), { once: true })
+  pairs?.listen((complaint) => {
+    note(complaint)
+    if (!isOut && failing.has(complaint.node) && staysOut(ownComplaint(), complaint)) news.abort()
+  })
 
   return {
     isOut: () => isOut,

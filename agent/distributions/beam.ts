@@ -210,7 +210,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
     // Other meshes have no `global` that disconnects nodes.
     ...(!isPartial &&
       config.connect === undefined && {
-        pairs: createPairs(config, { local, epmdPort, run, tell: (nodes) => sidecar.tellApart(nodes), requireOpen }),
+        pairs: createPairs(config, { local, epmdPort, run, sidecar, requireOpen }),
       }),
     life: sidecar.creation,
     close: () => sidecar.close(),

@@ -2,22 +2,29 @@ import type { DisconnectReason } from '../../core/decision.ts'
 import type { NodeName } from '../../core/node.ts'
 import type { PeerLinks } from './peer-links.ts'
 
+/** What a node says to the peers that it cannot connect to. */
+export interface Complaint {
+  readonly node: NodeName
+  /** The members that it cannot connect to. */
+  readonly apart: readonly NodeName[]
+  /** Whether it stays out of the mesh because of them. */
+  readonly isOut: boolean
+}
+
 /** What a node can find out about a peer that it cannot connect to, without a connection that others notice. */
 export interface PairInquiry {
-  /** Keeps the names of the members that this node cannot connect to, for those that ask. */
-  tell(nodes: readonly NodeName[]): Promise<void>
   /**
-   * Asks the agent of a peer, over the connection of a witness, which members that peer cannot connect to. Undefined if no witness is connected to
-   * it, or if no agent answers.
+   * Sends the complaint of this node to the agents of these peers, over the connections of witnesses, and keeps it as the answer to theirs. Resolves
+   * with their answers. A peer gives none if no witness is connected to it, if it is out, or if it has no agent.
    */
-  ask(
-    peer: NodeName,
-    options: { witnesses: readonly NodeName[]; outside?: NodeName; signal: AbortSignal },
-  ): Promise<readonly NodeName[] | undefined>
+  exchange(
+    own: Complaint,
+    options: { peers: readonly NodeName[]; witnesses: readonly NodeName[]; signal: AbortSignal },
+  ): Promise<Complaint[]>
+  /** Sets the function that gets the complaints that peers send. */
+  listen(hear: (complaint: Complaint) => void): void
   /** Whether this node can connect to a peer. */
   canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
-  /** Whether the peer has said lately that it stays out because of this node. It says so with its own name as `outside` of `ask`. */
-  isOutside?(peer: NodeName, signal: AbortSignal): Promise<boolean>
 }
 
 /** Makes, lists and cuts the connections of one node. libcluster calls these functions connect, disconnect and list_nodes. */

@@ -10,7 +10,7 @@ import { type DialOptions, dial } from '../../beam/dial.ts'
 import { showTerm } from '../../beam/rpc.ts'
 import { adoptTickTime } from '../../beam/tick-time.ts'
 import type { Word } from './farewells.ts'
-import { type NodeWatcher, startWatcher } from './watcher.ts'
+import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
 /** A node that was connected (`up`) or disconnected. */
 export interface LinkChange {
@@ -29,8 +29,10 @@ export interface SidecarConnection {
   changes(signal: AbortSignal): AsyncIterable<LinkChange>
   /** Tells all connected nodes whether this node stays or leaves, and each one that connects later. Never rejects. */
   say(word: Word): Promise<void>
-  /** Keeps the names of the members that the node cannot connect to, for the agents of others that ask. */
-  tellApart(nodes: readonly NodeName[]): Promise<void>
+  /** Keeps the complaint of the node, as the answer to those of its peers. */
+  complain(own: Term): Promise<void>
+  /** Sets the function that gets the complaints of peers. */
+  onComplaint(listener: (complaint: Term | undefined) => void): void
   /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
   readonly creation: () => number | undefined
   /** Closes the connection. At the node, only the watcher process ends. */
@@ -70,6 +72,7 @@ export function createSidecarConnection({
   let watcher: NodeWatcher | undefined
   let creation: number | undefined
   let word: Word = 'stays'
+  let hear: WatcherOptions['onComplaint'] | undefined
 
   async function connection(): Promise<Connection> {
     ending.signal.throwIfAborted()
@@ -85,7 +88,7 @@ export function createSidecarConnection({
       // A node that has started again has not said yet that it leaves.
       if (opened.creation !== creation) word = 'stays'
       creation = opened.creation
-      watcher = await startWatcher(opened, { word, onLinks, onChange, onWord })
+      watcher = await startWatcher(opened, { word, onLinks, onChange, onWord, onComplaint: (term) => hear?.(term) })
     } catch (error) {
       opened.close()
       throw error
@@ -186,9 +189,11 @@ export function createSidecarConnection({
       }
     },
 
-    async tellApart(nodes) {
+    onComplaint: (listener) => void (hear = listener),
+
+    async complain(own) {
       await connection()
-      await watcher?.tellApart(nodes)
+      await watcher?.complain(own)
     },
 
     async close() {

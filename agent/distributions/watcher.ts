@@ -15,8 +15,8 @@ export interface NodeWatcher {
    * heard it. While the node leaves, the watcher is not registered, so others may disconnect the node.
    */
   say(word: Word): Promise<void>
-  /** Keeps the names of the members that the node cannot connect to, for the agents of others that ask. */
-  tellApart(nodes: readonly NodeName[]): Promise<void>
+  /** Keeps the complaint of the node, as the answer to those of its peers. */
+  complain(own: Term): Promise<void>
 }
 
 /** What a watcher reports. */
@@ -29,10 +29,9 @@ export interface WatcherOptions {
   readonly onChange: (change: { node: NodeName; up: boolean }, reason?: Term) => void
   /** A node has said whether it stays or leaves. */
   readonly onWord: (node: NodeName, word: Word) => void
+  /** A peer has said over a witness that it cannot connect to the node. */
+  readonly onComplaint: (complaint: Term | undefined) => void
 }
-
-// A node that stays out says so at least every 10 s.
-const OUTSIDE_S = 30
 
 /**
  * The Erlang code of the watcher. The pid of the mailbox at this agent is `Agent`.
@@ -71,19 +70,18 @@ const codeOf = (word: Word) => `
     IsOver orelse begin nodes() =:= [] orelse global:disconnect(), timer:sleep(Wait), Leave(2 * Wait) end
   end,
   put(leaver, spawn(fun() -> ok end)),
+  put(complaint, {node(), [], false}),
   CanLeave = erlang:function_exported(global, disconnect, 0),
   Become(${word}),
   Agent ! {links, nodes(connected), Watcher},
   Watch = fun Watch() ->
     receive
-      {'$gen_call', From, {apart, Nodes}} ->
-        put(apart, Nodes),
+      {'$gen_call', From, {complain, Own}} ->
+        put(complaint, Own),
         gen_server:reply(From, ok);
-      {apart, Witness} -> is_list(get(apart)) andalso Send(Witness, {apart, node(), get(apart)});
-      {outside, Node} -> put({outside, Node}, erlang:monotonic_time(second));
-      {'$gen_call', From, {outside, Node}} ->
-        SaidAt = get({outside, Node}),
-        gen_server:reply(From, is_integer(SaidAt) andalso erlang:monotonic_time(second) - SaidAt < ${OUTSIDE_S});
+      {complains, Complaint, Witness} when is_pid(Witness) ->
+        Agent ! {complains, Complaint},
+        Send(Witness, get(complaint));
       {'$gen_call', From, Next} ->
         Become(Next),
         gen_server:reply(From, ok);
@@ -122,6 +120,8 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
       resolve(third)
     } else if (isAtom(kind, 'says') && isAtom(subject)) {
       if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onWord(subject.name, third.name as Word)
+    } else if (isAtom(kind, 'complains')) {
+      options.onComplaint(subject)
     } else if (isAtom(subject)) {
       options.onChange({ node: subject.name, up: isAtom(kind, 'up') }, third)
     }
@@ -131,8 +131,8 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
     async say(word) {
       await callServer(connection, pid, atom(word))
     },
-    async tellApart(nodes) {
-      await callServer(connection, pid, tuple(atom('apart'), nodes.map(atom)))
+    async complain(own) {
+      await callServer(connection, pid, tuple(atom('complain'), own))
     },
   }
 }

@@ -1,66 +1,105 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createApart } from '../../agent/apart.ts'
-import { systemClock } from '../../runtime/clock.ts'
-import { soon } from '../peers/until.ts'
+import type { Complaint } from '../../agent/distributions/distribution.ts'
+import { createManualClock } from './manual-clock.ts'
 
 const MEMBERS = ['a@h', 'b@h', 'c@h', 'd@h']
+const FAILURE = { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }
 
-/** Starts the watch of a node whose dials of these peers fail. Each of them says which members it cannot connect to itself. */
-function watch(t: TestContext, self: string, others: Readonly<Record<string, readonly string[]>>) {
+/** Starts the watch of a node whose dials of these peers fail. Each that a witness reaches answers which members it cannot connect to itself. */
+async function watch(t: TestContext, self: string, others: Record<string, readonly string[] | undefined>) {
   const ending = new AbortController()
   t.after(() => ending.abort())
+  const clock = createManualClock()
   const met = new Set<string>()
   const named: (string | undefined)[] = []
-  const looks = { count: 0, told: Promise.withResolvers<void>() }
-  let news = Promise.withResolvers<void>()
+  const woken: boolean[] = []
+  let hear: ((complaint: Complaint) => void) | undefined
   const apart = createApart({
     self,
     pairs: {
-      async tell() {
-        if (++looks.count === 3) looks.told.resolve()
-      },
-      ask: async (peer) => others[peer],
+      listen: (listener) => void (hear = listener),
+      exchange: async (_own, { peers }) =>
+        peers.flatMap((node) => (others[node] ? { node, apart: others[node], isOut: false } : [])),
       canMeet: async (peer) => met.has(peer),
     },
-    clock: { ...systemClock, random: () => 0 },
+    clock,
     signal: ending.signal,
     emit: (event) => void ('node' in event && named.push(event.node)),
-    wake() {
-      news.resolve()
-      news = Promise.withResolvers()
-    },
+    wake: () => void woken.push(apart.isOut()),
   })
-  const failure = { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }
-  apart.review(new Map(Object.keys(others).map((peer) => [peer, failure])), MEMBERS)
-  return { apart, met, named, change: () => soon('a change', news.promise), third: () => looks.told.promise }
+  async function fail(...peers: string[]) {
+    apart.review(new Map(peers.map((peer) => [peer, FAILURE])), MEMBERS)
+    await clock.advance(0)
+  }
+  async function complain(node: string, isOut = false) {
+    hear?.({ node, apart: [self], isOut })
+    await clock.advance(0)
+  }
+  await fail(...Object.keys(others))
+  return { apart, others, clock, met, named, woken, fail, complain, ending }
 }
 
 test('of two nodes that are apart the one whose name sorts last stays out, until they can meet', async (t) => {
-  const { apart, met, change } = watch(t, 'b@h', { 'a@h': ['b@h'] })
-  await change()
-  assert.equal(apart.isOut(), true)
+  const { apart, clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
+  await clock.advance(60_000)
   assert.match(apart.reasons().join(), /b@h and a@h to connect to each other.* b@h stays out/)
   met.add('a@h')
-  await change()
-  assert.deepEqual([apart.isOut(), apart.reasons()], [false, []])
+  await clock.advance(20_000)
+  assert.deepEqual([woken, apart.reasons(), clock.sleeping()], [[true, false], [], 0])
 })
 
 test('a node that is apart from more members stays out, whatever its name', async (t) => {
-  const { apart, change } = watch(t, 'a@h', { 'b@h': ['a@h'], 'c@h': ['a@h'] })
-  await change()
+  const { apart } = await watch(t, 'a@h', { 'b@h': ['a@h'], 'c@h': ['a@h'] })
   assert.equal(apart.isOut(), true)
 })
 
-test('the other node stays, and names the pair', async (t) => {
-  const { apart, named, third } = watch(t, 'a@h', { 'b@h': ['a@h'] })
-  await soon('the third look', third())
-  assert.deepEqual([apart.isOut(), named], [false, ['b@h']])
+test('the other node stays, names the pair once, and looks until its agent stops', async (t) => {
+  const { apart, clock, named, woken, ending } = await watch(t, 'a@h', { 'b@h': ['a@h'] })
+  await clock.advance(60_000)
+  assert.deepEqual([woken, named], [[], ['b@h']])
   assert.match(apart.causeOf('b@h')?.message ?? '', /: b@h stays out/)
+  ending.abort()
+  await clock.advance(0)
+  assert.equal(clock.sleeping(), 0)
 })
 
-test('a node stays if the peer does not name it, as one that is dead', async (t) => {
-  const { apart, named, third } = watch(t, 'd@h', { 'a@h': ['c@h'] })
-  await soon('the third look', third())
-  assert.deepEqual([apart.isOut(), named], [false, []])
+test('a node stays if the peer does not name it, or does not answer', async (t) => {
+  const { clock, named, woken } = await watch(t, 'd@h', { 'a@h': ['c@h'], 'b@h': undefined })
+  await clock.advance(60_000)
+  assert.deepEqual([woken, named], [[], []])
+})
+
+test('a node that cannot reach its peer over a witness goes out as soon as the peer reaches it', async (t) => {
+  const { clock, complain, woken } = await watch(t, 'b@h', { 'a@h': undefined })
+  await clock.advance(60_000)
+  await complain('a@h')
+  assert.deepEqual(woken, [true])
+})
+
+test('a node stays if its peer is out already, and names the pair', async (t) => {
+  const { apart, clock, complain, woken } = await watch(t, 'b@h', { 'a@h': undefined })
+  await complain('a@h', true)
+  await clock.advance(10_000)
+  assert.deepEqual(woken, [])
+  assert.match(apart.causeOf('a@h')?.message ?? '', /: a@h stays out/)
+})
+
+test('a node stays out while its peer is silent for some seconds, and comes back if that lasts', async (t) => {
+  const { others, clock, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
+  others['a@h'] = undefined
+  await clock.advance(20_000)
+  assert.deepEqual(woken, [true])
+  await clock.advance(10_000)
+  assert.deepEqual(woken, [true, false])
+})
+
+test('the old complaint of a peer that has stopped since takes no node out', async (t) => {
+  const { clock, complain, fail, woken } = await watch(t, 'b@h', {})
+  await complain('a@h')
+  await clock.advance(5_000)
+  await fail('a@h')
+  await clock.advance(60_000)
+  assert.deepEqual(woken, [])
 })

@@ -31,6 +31,12 @@ function whole(peers: readonly Peer[]): Promise<void> {
   })
 }
 
+/** Gives each of two nodes another cookie for the other one. */
+async function separate(a: Peer, b: Peer): Promise<void> {
+  await a.evaluate(`erlang:set_cookie('${b.node}', one)`)
+  await b.evaluate(`erlang:set_cookie('${a.node}', another)`)
+}
+
 /** An agent, with its config file and the address of its page. */
 type Sidecar = Agent & { file: string; url: string }
 
@@ -48,6 +54,13 @@ for (const otp of releases) {
     skip: missingReleases([otp]) || missingPrograms('erl', 'epmd'),
     timeout: 600_000,
   }, () => {
+    async function startFour(t: TestContext, { port }: Epmd) {
+      const names = ['a', 'b', 'c', 'd'].map((name, index) => `${name}@127.0.0.${index + 2}`)
+      const peers = await Promise.all(names.map((name) => startErl({ name, cookie, epmdPort: port, otp })))
+      t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+      return peers as [Peer, Peer, Peer, Peer]
+    }
+
     /** Starts an agent beside each node. */
     async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd): Promise<Sidecar[]> {
       const nodes = peers.map(({ node }) => node)
@@ -77,12 +90,9 @@ for (const otp of releases) {
     test('one of them stays out and names both, the others lose nothing, and it comes back when they can', async (t) => {
       const epmd = await startEpmd()
       t.after(() => epmd.stop())
-      const names = ['a', 'b', 'c', 'd'].map((name, index) => `${name}@127.0.0.${index + 2}`)
-      const peers = await Promise.all(names.map((name) => startErl({ name, cookie, epmdPort: epmd.port, otp })))
-      t.after(() => Promise.all(peers.map((peer) => peer.kill())))
-      const [a, b, c, d] = peers as [Peer, Peer, Peer, Peer]
-      await a.evaluate(`erlang:set_cookie('${b.node}', one)`)
-      await b.evaluate(`erlang:set_cookie('${a.node}', another)`)
+      const peers = await startFour(t, epmd)
+      const [a, b, c, d] = peers
+      await separate(a, b)
       const [ofA, ofB, ofC, ofD] = (await control(t, peers, epmd)) as [Sidecar, Sidecar, Agent, Agent]
       await new Promise((resolve) => void ofB.on('left', resolve))
       // A peer that was not connected to it then connects it once more, and hears it.
@@ -113,6 +123,17 @@ for (const otp of releases) {
       // The other node can connect it for a moment before its agent looks again.
       await until('it to come back', () => ofB.missing().length === 0)
       await whole(peers)
+    })
+
+    test('a node that is apart from two members asks both over the only witness, and stays out for both', async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const peers = await startFour(t, epmd)
+      const [a, b, c, d] = peers
+      for (const peer of [a, b]) await separate(peer, d)
+      const [, , , ofD] = await control(t, peers, epmd)
+      await until('it to name both', () => ofD?.missing().filter((why) => why.includes('stays out')).length === 2)
+      await whole([a, b, c])
     })
 
     test('a node that nobody can dial is in the mesh, because it can dial the others', {

@@ -1,4 +1,4 @@
-import type { PairInquiry } from '../../../agent/distributions/distribution.ts'
+import type { Complaint, PairInquiry } from '../../../agent/distributions/distribution.ts'
 import type { NodeName } from '../../../core/node.ts'
 import type { Beam } from './beam.ts'
 import type { VirtualTime } from './virtual-time.ts'
@@ -12,21 +12,31 @@ export interface PairsWorld {
   readonly canAsk: (from: NodeName, to: NodeName) => boolean
   /** Runs the code of the agent, unless it has ended. */
   readonly here: (run: () => void) => void
-  /** The members that each node cannot connect to, as its agent says. */
-  readonly told: Map<NodeName, readonly NodeName[]>
+  /** The last complaint of each node with an agent, and how that agent hears those of others. */
+  readonly told: Map<NodeName, { own: Complaint; hear: (complaint: Complaint) => void }>
+  /** Whether a node has said that it leaves. Its watcher has no name then, and gets no message. */
+  readonly hasLeft: (node: NodeName) => boolean
 }
 
 /** Returns what a sidecar has to find out about its pairs, over the simulated BEAM. */
-export function pairsOf(self: NodeName, { time, beam, latencyMs, canAsk, here, told }: PairsWorld): PairInquiry {
+export function pairsOf(self: NodeName, world: PairsWorld): PairInquiry {
+  const { time, beam, latencyMs, canAsk, here, told, hasLeft } = world
   const after = <T>(ms: number, answer: () => T) =>
     new Promise<T>((resolve) => void time.after(ms, () => here(() => resolve(answer()))))
   return {
-    tell: async (nodes) => void told.set(self, nodes),
-    ask: (peer, { witnesses }) =>
-      after(6 * latencyMs(), () => {
+    listen(hear) {
+      told.set(self, { own: { node: self, apart: [], isOut: false }, hear: (other) => here(() => hear(other)) })
+    },
+    exchange(own, { peers, witnesses }) {
+      here(() => Object.assign(told.get(self) ?? {}, { own }))
+      const ask = (peer: NodeName) => {
         const witness = witnesses.slice(0, 3).find((node) => canAsk(self, node) && beam.links(node).has(peer))
-        return witness !== undefined && canAsk(witness, peer) ? told.get(peer) : undefined
-      }),
+        const other = witness !== undefined && canAsk(witness, peer) && !hasLeft(peer) ? told.get(peer) : undefined
+        other?.hear(own)
+        return other?.own ?? []
+      }
+      return after(6 * latencyMs(), () => peers.flatMap(ask))
+    },
     canMeet: (peer) =>
       new Promise((resolve) => {
         if (beam.links(self).has(peer)) resolve(true)

@@ -15,6 +15,7 @@ export interface Words {
   say(node: NodeName, word: Word): void
   /** Two nodes are connected. Each says its word to the other. */
   meet(a: NodeName, b: NodeName): void
+  readonly hasLeft: (node: NodeName) => boolean
   /** How many ms ago other nodes said to this one that they leave. */
   heardBy(node: NodeName): ReturnType<Farewells['ages']>
 }
@@ -77,6 +78,7 @@ export function createWords(world: {
       tell(a, b)
       tell(b, a)
     },
+    hasLeft: (node) => speakers.get(node)?.word === 'leaves',
     heardBy: (node) => speakers.get(node)?.farewells.ages() ?? {},
   }
 }

@@ -18,7 +18,7 @@ import { createSource, type SimulatedSource } from './source.ts'
 import type { Decide, AgentEnvironment } from './environment.ts'
 import { createVirtualTime, type VirtualTime } from './virtual-time.ts'
 import { watchFrom, type WatchOptions } from './watch.ts'
-import { pairsOf } from './pairs.ts'
+import { pairsOf, type PairsWorld } from './pairs.ts'
 import { createWords, type Words } from './words.ts'
 
 /** How agents decide and disconnect nodes in a run: as rollcall does, or as another library does. */
@@ -139,7 +139,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       if (isPlanned) for (const monitor of monitors) monitor.cut?.(controller, node)
     },
   }
-  const told = new Map<NodeName, readonly NodeName[]>()
+  const told: PairsWorld['told'] = new Map()
   const words = createWords({ time, network, beam: () => beam, machine: (node) => machines.get(node) })
   const sources = new Map(
     Object.entries(scenario.sources ?? { dns: {} }).map(([id, options]) => {
@@ -316,6 +316,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
                 answers(machines.get(from)) && answers(machines.get(to)) && network.isReachable(from, to),
               here,
               told,
+              hasLeft: words.hasLeft,
             }),
       dial(node, ended) {
         if (!isCurrent()) return
