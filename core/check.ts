@@ -30,9 +30,7 @@ export function checkPlan({ connect, disconnect, recheckAt, state }: Plan, { bef
     const removedBefore = new Set(ownEntry(before.topologies, topology)?.removed)
     const going = after.removed.filter((node) => !removedBefore.has(node))
     const asked = ownEntry(input.topologies, topology)
-    if (going.length > 0 && asked !== undefined) {
-      checkRemovals(going, after, { ...asked, linked, self: input.self })
-    }
+    if (going.length > 0 && asked !== undefined) checkRemovals(going, after, { ...asked, linked, self: input.self })
   }
 }
 
@@ -54,7 +52,7 @@ function checkRemovals(
   }
   const isConfirmed = (node: NodeName) => {
     const judges = judgesOf(node)
-    const periodMs = judges.reduce((longest, source) => Math.max(longest, periodOf(source, intervalMs)), 0)
+    const periodMs = periodOf(judges, intervalMs)
     return judges.every(({ missing }) => (missing[node]?.missedMs ?? 0) >= confirmOf(policy, periodMs))
   }
   const wrong = going.find((node) => !isAbsent(node))

@@ -8,7 +8,7 @@ import type { NodeName } from './node.ts'
 import { decayedPenalty, dialWait, raisedPenalty } from './penalty.ts'
 import type { PlanContext, HoldReason, Plan } from './decision.ts'
 import { graceOf, type Policy } from './policy.ts'
-import { forgetClock, type Standing, type Evaluation } from './standing.ts'
+import { forget, forgetClock, type Standing, type Evaluation } from './standing.ts'
 import { dictionary, type PeerState, type State } from './state.ts'
 
 /** A known peer without a connection, and the state of its dials. */
@@ -19,12 +19,6 @@ export interface Unlinked {
   readonly evaluation: Evaluation
   /** Replaced when a dial is ordered. */
   peer: PeerState
-}
-
-/** Counts the members of a topology, without this node: the connected ones, and the ones that should be connected but are not. */
-export interface Peers {
-  readonly connected: number
-  readonly unconnected: number
 }
 
 interface Settled {
@@ -136,12 +130,8 @@ export function planDials(
     const { retryAt: _over, ...rest } = peer
     const attempt = peer.attempt + 1
     dial.peer = { ...rest, attempt, dialledAt: now, turnAt: now }
-    connect.push({
-      node,
-      ...addressOf(node, evaluation),
-      attempt,
-      reason: attempt > 1 ? 'retry' : peer.lost ? 'lost' : 'new',
-    })
+    const reason = attempt > 1 ? 'retry' : peer.lost ? 'lost' : 'new'
+    connect.push({ node, ...addressOf(node, evaluation), attempt, reason })
     due(now + policy.dialTimeout)
   }
   return { connect, hold }
@@ -157,13 +147,9 @@ export interface UnlinkedReview {
   readonly others: readonly NodeName[]
   /** The number of connected members, without this node. */
   readonly connected: number
-  /** The nodes that are gone for good. */
-  readonly gone: ReadonlySet<NodeName>
-  /** Many connections were lost at once, and the peers got no penalty. */
-  readonly blameless: boolean
 }
 
-/** Works out the state of every known node without a connection: lost, still dialling, failed or gone. */
+/** Works out the state of every known node without a connection: lost, still dialling or failed. Forgets those that are gone. */
 export function reviewUnlinked(evaluation: Evaluation, before: State, context: PlanContext): UnlinkedReview {
   const { policy, standings, state, emit, mesh, known, knowsSelf } = evaluation
   const { input, linked, fresh, renewed, due } = context
@@ -182,6 +168,7 @@ export function reviewUnlinked(evaluation: Evaluation, before: State, context: P
   const wanted = known.length - (mesh === 'full' ? leaving : without.length - lost)
   const isMass = lost > Math.max(1, Math.floor(policy.budget * wanted))
   const blameless = isMass && state.clock - (state.blamelessClock ?? -Infinity) >= policy.halfLife
+  if (blameless) state.blamelessClock = state.clock
   /**
    * Returns what is stored about a peer. A new id clears it, but only once per half-life: an id that alternates is not a new node each
    * time.
@@ -234,12 +221,8 @@ export function reviewUnlinked(evaluation: Evaluation, before: State, context: P
     unlinked.set(node, { wanted: !isLeaving(node), evaluation, peer })
   }
   const connected = known.length - without.length - (knowsSelf ? 1 : 0)
-  return { unlinked, neighbours, others, connected, gone, blameless }
-}
-
-/** Counts the members of a topology, without this node. */
-export function countPeers({ unlinked, connected }: UnlinkedReview): Peers {
-  return { connected, unconnected: [...unlinked.values()].filter(({ wanted }) => wanted).length }
+  forget(state, gone)
+  return { unlinked, neighbours, others, connected }
 }
 
 /** Returns why a node without a connection is not dialled again; undefined if it is. */

@@ -5,7 +5,7 @@ import { isMeant, type MeshShape } from './mesh.ts'
 import { isNodeName, type NodeName } from './node.ts'
 import type { PlanContext, Emit } from './decision.ts'
 import { confirmOf, graceOf, type Policy } from './policy.ts'
-import { type Missing, periodOf, type SourceState, type TopologyState } from './state.ts'
+import { type Missing, periodOf, type SourceState, type TopologyState, update } from './state.ts'
 
 /** What `fold` needs beside the source and the observation. */
 export interface FoldContext extends Pick<PlanContext, 'input' | 'linked' | 'fresh' | 'renewed'> {
@@ -26,10 +26,9 @@ export function fold(source: SourceState, observation: Observation, context: Fol
   const { emit, clock, policy, intervalMs } = context
   const { now } = context.input
   const { at } = observation
-  if (!isNews(source, at, now)) return
-  source.at = Math.min(at, now)
-  delete source.reason
-  delete source.code
+  const isCounted = Math.min(at, now) <= (source.at ?? -Infinity) || (at > now && at <= (source.ahead ?? -Infinity))
+  if (isCounted) return
+  update(source, { at: Math.min(at, now), reason: undefined, code: undefined })
   if (at > now) source.ahead = at
   if (observation.outcome === 'failed') return foldFailure(source, observation, context)
 
@@ -39,18 +38,15 @@ export function fold(source: SourceState, observation: Observation, context: Fol
     return learn(source, observation.members, 'listed in an older answer', context)
   }
   const isNew = age === 'new'
-  const periodMs = periodOf(source, intervalMs)
+  const periodMs = periodOf([source], intervalMs)
   noteSlow(source, periodMs, context)
   if (source.outcome === 'failed') emit('source_recovered', 'it answers again')
-  delete source.error
   const count = observation.members.length
   const tooMany = count > policy.maxMembers
   const complete = observation.outcome === 'complete' && !tooMany
   if (tooMany && source.outcome !== 'partial') {
-    emit(
-      'members_skipped',
-      `it listed ${count} members, more than maxMembers ${policy.maxMembers}: the rest is not read`,
-    )
+    const message = `it listed ${count} members, more than maxMembers ${policy.maxMembers}: the rest is not read`
+    emit('members_skipped', message)
   }
   const members = tooMany ? observation.members.slice(0, policy.maxMembers) : observation.members
   if (!repeatsLastAnswer(source, members, context.mesh)) {
@@ -76,11 +72,9 @@ export function fold(source: SourceState, observation: Observation, context: Fol
     }
   }
   source.outcome = complete ? 'complete' : 'partial'
-  delete source.listens
-  if (observation.outcome === 'partial' && observation.listens) source.listens = true
   if (isNew) source.statedAt = statedAt
-  source.answeredAt = source.at
-  source.answeredClock = clock
+  const listens = observation.outcome === 'partial' && observation.listens ? true : undefined
+  update(source, { listens, error: undefined, answeredAt: source.at, answeredClock: clock })
 }
 
 // TTLs are whole seconds, so two copies of one answer may seem up to a second apart. The network adds to it.
@@ -106,8 +100,7 @@ function dateStatement(
     ? { ms: leftMs, beforeMs: ms, sinceClock: clock }
     : { ms: Math.max(ms, leftMs), beforeMs, sinceClock }
   const holdMs = Math.max(hold.ms, hold.beforeMs)
-  if (holdMs > 0) source.hold = hold
-  else delete source.hold
+  update(source, { hold: holdMs > 0 ? hold : undefined })
   const statedAt = Math.min(at, input.now) - (holdMs - leftMs)
   const laterMs = statedAt - (source.statedAt ?? -Infinity)
   const blurMs = Math.min(SAME_STATEMENT_MS, holdMs / 2)
@@ -121,8 +114,7 @@ function noteSlow(source: SourceState, periodMs: number, { policy, intervalMs, e
     const [holdS, graceMin] = [Math.round(periodMs / 1_000), Math.round(graceOf(policy, periodMs) / 6_000) / 10]
     emit('source_slow', `its answers hold for ${holdS} s: a removal takes at least ${graceMin} min`)
   }
-  if (isSlow) source.slow = true
-  else delete source.slow
+  update(source, { slow: isSlow || undefined })
 }
 
 const NO_MISSES = { misses: 0, missedMs: 0 }
@@ -134,16 +126,10 @@ export function countAnew(sources: TopologyState['sources'], isAmong = (_node: N
   }
 }
 
-function isNews({ at: last, ahead = -Infinity }: SourceState, at: number, now: number): boolean {
-  if (last !== undefined && Math.min(at, now) <= last) return false
-  return at <= now || at > ahead
-}
-
 function foldFailure(source: SourceState, failure: Observation & { outcome: 'failed' }, context: FoldContext): void {
-  const { emit } = context
   const { code, message } = failure.error
   if (source.outcome !== 'failed' || source.error?.code !== code) {
-    emit('source_failed', `${message} (${code}); its last answer still counts`)
+    context.emit('source_failed', `${message} (${code}); its last answer still counts`)
   }
   source.outcome = 'failed'
   source.error = { code, message }
@@ -181,22 +167,15 @@ function repeatsLastAnswer(
 }
 
 /** `isCopy`: a cache repeats a statement that was counted before. */
-type AnswerContext = FoldContext & { isCopy?: boolean }
+type AnswerContext = FoldContext & { isCopy?: boolean; complete?: boolean }
 
-function readAnswer(
-  source: SourceState,
-  answer: readonly Member[],
-  context: AnswerContext & { complete: boolean },
-): void {
+function readAnswer(source: SourceState, answer: readonly Member[], context: AnswerContext): void {
   const { clock, linked, fresh, renewed, emit, mesh } = context
   const { members, listed, added, dropped, skipped } = diffAnswer(source.listed, answer)
   if (skipped.length > 0 && skipped.length !== source.skipped) {
     emit('members_skipped', `${skipped.length} skipped: expected names that may be dialled, got ${excerpt(skipped[0])}`)
   }
-  if (skipped.length > 0) source.skipped = skipped.length
-  else delete source.skipped
-  source.listed = listed
-  source.details = { ...source.details }
+  update(source, { skipped: skipped.length || undefined, listed, details: { ...source.details } })
   const nobodyLeaves = isEmpty(source.leavingClocks)
   for (const member of members) {
     const repeats = nobodyLeaves && member?.status === 'up' && saysNoMore(member, source.details, mesh)
@@ -277,13 +256,9 @@ function doubtOf(
   const returns = Object.values(source.returnedClocks).filter((returned) => clock - returned < confirm)
   let until = source.doubtedUntilClock ?? 0
   // Two different nodes must return to start the doubt. During the doubt, each further return prolongs it.
-  if (returns.length > (clock < until ? 0 : 1))
-    until = returns.reduce((latest, returned) => Math.max(latest, returned), 0) + confirm
-  if (clock < until) {
-    source.doubtedUntilClock = until
-    return 'it omits connected nodes and lists them again: it seems to list samples'
-  }
-  delete source.doubtedUntilClock
+  if (returns.length > (clock < until ? 0 : 1)) until = Math.max(0, ...returns) + confirm
+  update(source, { doubtedUntilClock: clock < until ? until : undefined })
+  if (clock < until) return 'it omits connected nodes and lists them again: it seems to list samples'
   if (!source.listed.some((node) => node !== input.self)) return 'it lists no other node'
   const leftOut = Object.entries(source.missing)
   if (members.length === most && leftOut.some(([, { namedClock }]) => clock - namedClock < confirm)) {
@@ -295,13 +270,10 @@ function doubtOf(
 }
 
 function noteDoubt(source: SourceState, doubt: string | undefined, emit: Emit): void {
-  if (doubt === undefined) {
-    if (source.doubted) emit('source_trusted', 'its answers are trusted again')
-    delete source.doubted
-    return
+  const { doubted, reason } = source
+  if (doubt === undefined && doubted) emit('source_trusted', 'its answers are trusted again')
+  if (doubt !== undefined && !doubted) {
+    emit('source_doubted', `${doubt}${reason ? ` (${reason})` : ''}; no node is removed because of this answer`)
   }
-  const { reason } = source
-  const answer = reason === undefined ? doubt : `${doubt} (${reason})`
-  if (!source.doubted) emit('source_doubted', `${answer}; no node is removed because of this answer`)
-  source.doubted = true
+  update(source, { doubted: doubt !== undefined || undefined })
 }

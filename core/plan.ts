@@ -1,13 +1,13 @@
 import { withDialable } from './dialable.ts'
 import { checkPlan } from './check.ts'
-import { countPeers, nextPeers, planDials, reviewUnlinked, type Unlinked } from './dial.ts'
+import { nextPeers, planDials, reviewUnlinked, type Unlinked } from './dial.ts'
 import { countAnew, fold } from './fold.ts'
 import { surplusOf } from './neighbours.ts'
 import type { NodeName } from './node.ts'
 import { confirmOf, withFloors } from './policy.ts'
 import { planCuts, removeDue, selfVerdict } from './removal.ts'
 import { isFormed, noteConditions, reportOf } from './report.ts'
-import { evaluate, type Evaluation, forget, indexOf, readmit } from './standing.ts'
+import { evaluate, type Evaluation, indexOf, readmit } from './standing.ts'
 import {
   emptyState,
   NEW_TOPOLOGY,
@@ -54,13 +54,9 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
     }
     for (const node of review.neighbours ?? []) neighbours.add(node)
     for (const node of review.others) others.add(node)
-    const surplus = surplusOf(evaluation, review.neighbours, context)
-    const { state: next } = evaluation
-    forget(next, review.gone)
-    if (review.blameless) next.blamelessClock = next.clock
-    next.formed = isFormed(evaluation, countPeers(review), input)
+    evaluation.state.formed = isFormed(evaluation, review, input)
     noteConditions(evaluation, context)
-    return { ...evaluation, topology, surplus }
+    return { ...evaluation, topology, surplus: surplusOf(evaluation, review.neighbours, context) }
   })
   const verdict = selfVerdict(planned, context)
   const leave = verdict === 'gone' || input.leaving === true
@@ -137,14 +133,12 @@ function observe(topology: string, asked: PlanTopology, before: State, context: 
   }
   // Only now can this source omit a node. What the other sources counted before is too old to remove the node at its first answer.
   if (isFirstAnswer) countAnew(sources)
-  const longestMs = Object.values(sources).reduce(
-    (longest, source) => Math.max(longest, periodOf(source, intervalMs)),
-    0,
-  )
-  const removalClocks = known.removalClocks.filter((removed) => clock - removed < confirmOf(policy, longestMs))
+  const all = Object.values(sources)
+  const removalClocks = known.removalClocks.filter((at) => clock - at < confirmOf(policy, periodOf(all, intervalMs)))
   const state = { ...known, clock, sources, removalClocks }
-  const knowing = indexOf(Object.values(sources))
-  const planned = { state, policy, mesh, intervalMs, emit: emitFor({ topology }), knowing, dialable: asked }
+  const awaitsAnswer = all.some(({ answeredAt }) => answeredAt === undefined)
+  const emit = emitFor({ topology })
+  const planned = { state, policy, mesh, intervalMs, emit, knowing: indexOf(all), awaitsAnswer, dialable: asked }
   readmit(planned, input.self)
   return evaluate(planned, input.self)
 }

@@ -75,7 +75,7 @@ function verdictOf(node: NodeName, judged: Judged, { input: { now }, due }: Plan
   if (judged.surplus?.includes(node)) return cut('not_chosen')
   if (standing === undefined) return judged.awaitsAnswer ? hold('source_failed') : {}
   if (standing.kind === 'removed') return cut('absent')
-  if (standing.kind === 'held') return hold(standing.reason)
+  if (standing.kind === 'source_failed' || standing.kind === 'doubted') return hold(standing.kind)
   if (standing.kind === 'leaving') {
     const drainMs = standing.sinceClock + policy.drain - state.clock
     return standing.unsure ? hold('leaving') : drainMs > 0 ? holdFor(drainMs, 'leaving') : cut('leaving')

@@ -3,7 +3,7 @@ import type { NodeName } from './node.ts'
 import type { Emit, PlanInput } from './decision.ts'
 import type { MeshShape } from './mesh.ts'
 import { confirmOf, graceOf, type Policy } from './policy.ts'
-import { knownNodes, ownEntry, periodOf, type SourceState, type State, type TopologyState } from './state.ts'
+import { isTrusted, knownNodes, ownEntry, periodOf, type SourceState, type State, type TopologyState } from './state.ts'
 
 /** The standing of a node in one topology; a node that is listed and up has none. `periodMs` is the period of its slowest source. */
 export type Standing =
@@ -16,8 +16,12 @@ export type Standing =
   | { kind: 'absent'; misses: number; missedMs: number; periodMs: number }
   /** The removal is decided. It holds until a source lists the node again. */
   | { kind: 'removed' }
-  /** A source omits the node, but a source that listed it is failing or in doubt, or a source has never answered. */
-  | { kind: 'held'; reason: 'source_failed' | 'doubted'; missedMs: number; periodMs: number }
+  /** A source omits the node, but a source that listed it is failing, or a source has never answered. */
+  | { kind: 'source_failed'; missedMs: number; periodMs: number }
+  /** A source that omits the node is in doubt, or lists only some nodes. */
+  | { kind: 'doubted' }
+
+type Sources = readonly SourceState[]
 
 /** Whether a node is leaving or removed. */
 export function isGoing(standing: Standing | undefined): boolean {
@@ -34,7 +38,9 @@ export interface Planned {
   /** Adds an event about the topology. */
   readonly emit: Emit
   /** The sources that list or listed a node. */
-  readonly knowing: (node: NodeName) => readonly SourceState[]
+  readonly knowing: (node: NodeName) => Sources
+  /** A source has never answered, for example because it has a new name in the config. It may list any node. */
+  readonly awaitsAnswer: boolean
   /** Which nodes may be dialled. */
   readonly dialable: Dialable
 }
@@ -45,16 +51,14 @@ export interface Evaluation extends Planned {
   readonly known: readonly NodeName[]
   /** The standings of the known nodes that are not simply listed and up. */
   readonly standings: ReadonlyMap<NodeName, Standing>
-  /** A source has never answered, for example because it has a new name in the config. It may list any node. */
-  readonly awaitsAnswer: boolean
   /** Whether any source lists or listed this node itself. */
   readonly knowsSelf: boolean
   /** The same as `knowing` for a known node, and faster. */
-  readonly knowers: (node: NodeName) => readonly SourceState[]
+  readonly knowers: (node: NodeName) => Sources
 }
 
 /** Returns a function that finds the sources that list or listed a node. */
-export function indexOf(sources: readonly SourceState[]): (node: NodeName) => readonly SourceState[] {
+export function indexOf(sources: Sources): (node: NodeName) => Sources {
   const listedBy = new Map<SourceState, ReadonlySet<NodeName>>()
   function lists(source: SourceState, node: NodeName): boolean {
     const listed = listedBy.get(source) ?? new Set(source.listed)
@@ -95,60 +99,36 @@ export function evaluate(planned: Planned, self: NodeName): Evaluation {
     if (standing !== undefined) standings.set(node, standing)
   }
   const known = knownNodes(state)
-  return {
-    ...planned,
-    known,
-    standings,
-    knowers,
-    awaitsAnswer: sources.some(isUnanswered),
-    knowsSelf: known.includes(self),
-  }
+  return { ...planned, known, standings, knowers, knowsSelf: known.includes(self) }
 }
 
-function isUnanswered({ answeredAt }: SourceState): boolean {
-  return answeredAt === undefined
-}
-
-function standingOf(
-  node: NodeName,
-  all: readonly SourceState[],
-  removed: boolean,
-  planned: Planned,
-): Standing | undefined {
+function standingOf(node: NodeName, all: Sources, removed: boolean, planned: Planned): Standing | undefined {
   // A source that only listens counts for the nodes that it hears.
   const heard = all.filter((source) => !isSilentAbout(node, source, planned))
-  let [leavingClock, saidNow, saidBefore] = [Infinity, false, false]
-  let [listed, listedNow, listedUp, failing, doubting] = [false, false, false, false, false]
-  let [misses, leastMs, mostMs, periodMs] = [Infinity, Infinity, 0, 0]
-  for (const source of heard.length > 0 ? heard : all) {
-    const { outcome, doubted, leavingClocks, missing, listens } = source
-    const left = missing[node]
-    const isLeaving = leavingClocks[node] !== undefined
-    const isNamed = left === undefined && outcome !== 'failed'
-    leavingClock = Math.min(leavingClock, leavingClocks[node] ?? Infinity)
-    saidNow ||= isLeaving && isNamed
+  const judges = heard.length > 0 ? heard : all
+  const naming = judges.filter((source) => names(source, node))
+  const saying = judges.filter(({ leavingClocks }) => node in leavingClocks)
+  if (saying.length > 0) {
+    const sinceClock = Math.min(...saying.map(({ leavingClocks }) => leavingClocks[node] ?? 0))
     // An answer that is partial or in doubt may omit a node that has started again. A source that listens would hear it.
-    saidBefore ||= isLeaving && (isNamed || listens === true || (outcome === 'complete' && !doubted))
-    listed ||= left === undefined
-    listedNow ||= isNamed
-    listedUp ||= isNamed && !isLeaving
-    failing ||= outcome === 'failed'
-    doubting ||= outcome === 'partial' || doubted === true
-    misses = Math.min(misses, left?.misses ?? 0)
-    leastMs = Math.min(leastMs, left?.missedMs ?? 0)
-    mostMs = Math.max(mostMs, left?.missedMs ?? 0)
-    periodMs = Math.max(periodMs, periodOf(source, planned.intervalMs))
+    const isGone = naming.length === 0 && saying.some((source) => source.listens === true || isTrusted(source))
+    const unsure = !isGone && !saying.some((source) => naming.includes(source))
+    return { kind: 'leaving', sinceClock, listed: judges.some(({ missing }) => !(node in missing)), unsure }
   }
-  if (leavingClock !== Infinity) {
-    return { kind: 'leaving', sinceClock: leavingClock, listed, unsure: !saidBefore || (!saidNow && listedUp) }
-  }
-  if (listedNow) return undefined
+  if (naming.length > 0) return undefined
   if (removed) return { kind: 'removed' }
-  if (failing || Object.values(planned.state.sources).some(isUnanswered)) {
-    return { kind: 'held', reason: 'source_failed', missedMs: mostMs, periodMs }
+  const periodMs = periodOf(judges, planned.intervalMs)
+  const counts = (key: 'misses' | 'missedMs') => judges.map(({ missing }) => missing[node]?.[key] ?? 0)
+  if (planned.awaitsAnswer || judges.some(({ outcome }) => outcome === 'failed')) {
+    return { kind: 'source_failed', missedMs: Math.max(...counts('missedMs')), periodMs }
   }
-  if (doubting) return { kind: 'held', reason: 'doubted', missedMs: mostMs, periodMs }
-  return { kind: 'absent', misses, missedMs: leastMs, periodMs }
+  if (!judges.every(isTrusted)) return { kind: 'doubted' }
+  return { kind: 'absent', misses: Math.min(...counts('misses')), missedMs: Math.min(...counts('missedMs')), periodMs }
+}
+
+/** Whether a source that knows a node answers, and lists it. */
+function names({ outcome, missing }: SourceState, node: NodeName): boolean {
+  return outcome !== 'failed' && !(node in missing)
 }
 
 /**
@@ -157,47 +137,37 @@ function standingOf(
  */
 function endLeaving(node: NodeName, { policy, intervalMs, state, knowing }: Planned): void {
   const knowers = knowing(node)
-  const listing = knowers.filter(({ outcome, missing, leavingClocks }) => {
-    return outcome !== 'failed' && missing[node] === undefined && leavingClocks[node] === undefined
-  })
-  if (listing.length === 0) return
-  const graces = knowers.map((source) => graceOf(policy, periodOf(source, intervalMs)))
-  const waitMs = Math.max(policy.drain, ...graces)
+  if (!knowers.some((source) => names(source, node) && !(node in source.leavingClocks))) return
+  const waitMs = Math.max(policy.drain, graceOf(policy, periodOf(knowers, intervalMs)))
   for (const { outcome, missing, leavingClocks, answeredClock = 0 } of knowers) {
-    if (leavingClocks[node] === undefined) continue
     const namedClock = missing[node]?.namedClock ?? (outcome === 'failed' ? answeredClock : state.clock)
     if (state.clock - namedClock >= waitMs) delete leavingClocks[node]
   }
 }
 
 function isSilentAbout(node: NodeName, source: SourceState, { policy, intervalMs, state }: Planned): boolean {
-  if (!source.listens) return false
   const left = source.missing[node]
-  if (left === undefined || source.leavingClocks[node] !== undefined) return false
-  return state.clock - left.namedClock >= confirmOf(policy, periodOf(source, intervalMs))
+  if (!source.listens || left === undefined || node in source.leavingClocks) return false
+  return state.clock - left.namedClock >= confirmOf(policy, periodOf([source], intervalMs))
 }
 
 /** The longest time for which other agents may still list a node that has left, in ms: the grace of the slowest topology. */
 export function longestGrace(state: State, topologies: PlanInput['topologies']): number {
   const graces = Object.entries(topologies).map(([topology, { policy, intervalMs }]) => {
     const sources = Object.values(ownEntry(state.topologies, topology)?.sources ?? {})
-    return graceOf(policy, Math.max(intervalMs, ...sources.map((source) => periodOf(source, intervalMs))))
+    return graceOf(policy, periodOf(sources, intervalMs))
   })
   return Math.max(0, ...graces)
 }
 
 /** Returns when a node without a connection is forgotten unless a source lists it again, on the topology's clock. */
 export function forgetClock(node: NodeName, { policy, knowers }: Evaluation): number {
-  // Start at -Infinity: after a long pause the time may be below 0.
-  let namedClock = -Infinity
-  let [answering, naming] = [false, false]
-  for (const { outcome, missing, answeredClock } of knowers(node)) {
-    const left = missing[node]
-    namedClock = Math.max(namedClock, left?.namedClock ?? answeredClock ?? 0)
-    answering ||= outcome !== 'failed'
-    naming ||= outcome !== 'failed' && left === undefined
-  }
-  return namedClock + (answering && !naming ? Math.min(policy.confirm, policy.stale) : policy.stale)
+  const all = knowers(node)
+  const namedClock = Math.max(
+    ...all.map(({ missing, answeredClock = 0 }) => missing[node]?.namedClock ?? answeredClock),
+  )
+  const isOmitted = all.some(({ outcome }) => outcome !== 'failed') && !all.some((source) => names(source, node))
+  return namedClock + (isOmitted ? Math.min(policy.confirm, policy.stale) : policy.stale)
 }
 
 /** Deletes nodes from the state of a topology and of its sources. */
@@ -205,16 +175,10 @@ export function forget(state: TopologyState, nodes: ReadonlySet<NodeName>): void
   if (nodes.size === 0) return
   state.removed = state.removed.filter((node) => !nodes.has(node))
   for (const source of Object.values(state.sources)) {
-    // Most of these nodes are in `missing` already. Only a source that stopped answering still has them in `listed`.
-    if ([...nodes].some((node) => !(node in source.missing))) {
-      source.listed = source.listed.filter((node) => !nodes.has(node))
-    }
+    source.listed = source.listed.filter((node) => !nodes.has(node))
     source.details = { ...source.details }
-    for (const node of nodes) {
-      delete source.missing[node]
-      delete source.details[node]
-      delete source.leavingClocks[node]
-      delete source.returnedClocks[node]
+    for (const record of [source.missing, source.details, source.leavingClocks, source.returnedClocks]) {
+      for (const node of nodes) delete record[node]
     }
   }
 }

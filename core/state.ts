@@ -115,11 +115,26 @@ export interface PeerState {
 }
 
 /**
- * Returns how often a source can say something new, in ms: once per interval, or once in the time for which its answers hold if that is
- * longer.
+ * Returns how often the slowest of these sources can say something new, in ms: once per interval, or once in the time for which its answers hold if
+ * that is longer.
  */
-export function periodOf({ hold }: SourceState, intervalMs: number): number {
-  return Math.max(intervalMs, hold?.ms ?? 0, hold?.beforeMs ?? 0)
+export function periodOf(sources: readonly SourceState[], intervalMs: number): number {
+  return sources.reduce((longest, { hold }) => Math.max(longest, hold?.ms ?? 0, hold?.beforeMs ?? 0), intervalMs)
+}
+
+/** Whether the last answer of a source is whole and not in doubt, so that it can omit a node. */
+export function isTrusted({ outcome, doubted }: Pick<SourceState, 'outcome' | 'doubted'>): boolean {
+  return outcome === 'complete' && !doubted
+}
+
+/** Sets fields, and deletes those that are undefined: the state is the same before and after JSON. Returns the record. */
+export function update<T extends object>(record: T, fields: { [Key in keyof T]?: T[Key] | undefined }): T {
+  for (const key in fields) {
+    const value = fields[key]
+    if (value !== undefined) record[key] = value
+    else if (key in record) delete record[key]
+  }
+  return record
 }
 
 /** Makes a state without any topology or peer. */
