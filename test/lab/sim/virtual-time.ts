@@ -39,6 +39,11 @@ export function createVirtualTime(): VirtualTime {
     async runUntil(until, settle) {
       if (settle !== undefined) await settle()
       while ((heap[0]?.at ?? Infinity) <= until) {
+        // Most timers are deadlines that were cancelled. Nothing follows from them.
+        if (heap[0]?.run === undefined) {
+          pop(heap)
+          continue
+        }
         step()
         if (settle !== undefined) await settle()
       }
