@@ -31,7 +31,7 @@ export interface Apart {
   review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>): void
 }
 
-type Heard = Complaint & { readonly at: number }
+type DatedComplaint = Complaint & { readonly at: number }
 
 // These say nothing about the network: the peer does not run, has left, or was connected for a moment.
 const NOT_APART = new Set(['not_registered', 'leaving', 'connection_lost'])
@@ -65,7 +65,7 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   let isOut = false
   let isLooking = false
   /** The last complaint of each member that names this node. */
-  const complaints = new Map<NodeName, Heard>()
+  const complaints = new Map<NodeName, DatedComplaint>()
   /** Ends the wait for the next look. */
   let news = new AbortController()
 
@@ -77,7 +77,7 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
     else complaints.delete(node)
   }
 
-  function complaintOf(peer: NodeName): Heard | undefined {
+  function complaintOf(peer: NodeName): DatedComplaint | undefined {
     for (const [node, { at }] of complaints) if (Math.abs(clock.now() - at) > COMPLAINT_MS) complaints.delete(node)
     return complaints.get(peer)
   }
