@@ -60,6 +60,7 @@ test('the server of docs/deno-bun.md registers a node, and lists it', { skip: mi
   await writeFile(join(folder, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
   const [, ROLLCALL_CONFIG] = /ROLLCALL_CONFIG='(.*?)'/.exec(page) ?? []
   const child = spawn(process.execPath, [join(folder, 'server.ts')], {
+    cwd: folder,
     env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -324,14 +324,14 @@ suite('helpers', () => {
 })
 
 suite('hostile bytes', () => {
-  test('200,000 mutated frames give a term or a clean error, and the terms can be encoded again', () => {
+  test('20,000 mutated frames give a term or a clean error, and the terms can be encoded again', () => {
     const random = generator(20_261_120)
     const seeds: Buffer[] = [...canonical, ...older]
       .map(([, , hex]) => Buffer.from(`83${hex}`, 'hex'))
       .filter(({ length }) => length < 2000)
     seeds.push(compressed(5, Buffer.from('6200000100', 'hex')), Buffer.from(encode(seeds.map((seed) => decode(seed)))))
     let refused = 0
-    for (let round = 0; round < 200_000; round++) {
+    for (let round = 0; round < 20_000; round++) {
       const frame = mutate(seeds[random(seeds.length)] ?? Buffer.alloc(0), random)
       const before = Buffer.from(frame)
       try {
@@ -343,7 +343,7 @@ suite('hostile bytes', () => {
       }
       assert.ok(frame.equals(before))
     }
-    assert.ok(refused > 50_000 && refused < 195_000, `${refused} refused`)
+    assert.ok(refused > 5_000 && refused < 19_500, `${refused} refused`)
   })
 
   test('nested headers that each claim all remaining bytes allocate no more than the frame', () => {

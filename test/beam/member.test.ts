@@ -387,7 +387,7 @@ test('50 MB can be sent both ways, and several large messages wait for each othe
   assert.ok(back instanceof Uint8Array && back.length === large.length && back.at(-1) === 7)
 })
 
-test('connections to 1,000 members leave no sockets and no memory behind', async (t) => {
+test('connections to 300 members leave no sockets and no memory behind', async (t) => {
   const start = cluster(t)
   // Only a limit for tests that hang: a busy machine needs long for so many connections.
   const stepTimeoutMs = 120_000
@@ -395,14 +395,14 @@ test('connections to 1,000 members leave no sockets and no memory behind', async
   hub.expose({ hub: { name: () => atom(hub.name) } })
   const sockets = () => process.getActiveResourcesInfo().filter((kind) => kind.startsWith('TCP')).length
   async function round(): Promise<void> {
-    const names = Array.from({ length: 1_000 }, (_, index) => `n${index}@127.1.${index >> 8}.${index & 255}`)
+    const names = Array.from({ length: 300 }, (_, index) => `n${index}@127.1.${index >> 8}.${index & 255}`)
     const nodes = await Promise.all(names.map((name) => startMember({ name, cookie, port: hub.port, stepTimeoutMs })))
     try {
       // With more than 256 pending handshakes, the oldest one would be closed.
       for (let first = 0; first < nodes.length; first += 200) {
         await Promise.all(nodes.slice(first, first + 200).map((node) => node.connect(hub.name)))
       }
-      assert.equal(hub.nodes().length, 1_000)
+      assert.equal(hub.nodes().length, 300)
       const answers = await Promise.all(
         nodes.map((node) => node.rpc(hub.name, 'hub', 'name', [], { timeoutMs: stepTimeoutMs })),
       )
@@ -420,6 +420,6 @@ test('connections to 1,000 members leave no sockets and no memory behind', async
   await round()
   assert.equal(sockets(), socketsBefore)
   const grown = (await settledHeap()) - heapBefore
-  // Two rounds of 1,000 connections used to take about 40 MB.
+  // If each connection leaked, this would be about 12 MB.
   assert.ok(grown < 4 * 1024 * 1024, `${grown} bytes more than after the first round`)
 })

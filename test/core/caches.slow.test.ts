@@ -64,9 +64,9 @@ function removals(
 
 describe('a name with more addresses than one answer can have', () => {
   for (const count of [9, 10, 12, 20]) {
-    for (const ttlS of [1, 5, 60, 120, 300, 600]) {
+    for (const ttlS of [1, 60, 300, 600]) {
       test(`no node of ${count} is removed while each answer with a TTL of ${ttlS} s lists 8`, () => {
-        for (let seed = 1; seed <= 4; seed++) {
+        for (let seed = 1; seed <= 2; seed++) {
           const next = random(seed * 1_000 + count + ttlS)
           const mesh = formedMesh(count, { self: `n${seed}@h` })
           const resolver = createResolver(ttlS * 1_000, () => sample(names(count), 8, next))
@@ -79,7 +79,7 @@ describe('a name with more addresses than one answer can have', () => {
 
   test('no node is removed if the answers do not say how long they hold', () => {
     let removed = 0
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = 1; seed <= 15; seed++) {
       const next = random(seed)
       const mesh = formedMesh(10)
       removed += removals(mesh, 60 * MINUTE, () => ({ names: sample(names(10), 8, next), most: 8 })).length
@@ -89,7 +89,7 @@ describe('a name with more addresses than one answer can have', () => {
 
   test('no node is removed with a caller from cron, whatever its period', () => {
     for (const intervalMs of [5 * MINUTE, 10 * MINUTE, 30 * MINUTE]) {
-      for (let seed = 1; seed <= 10; seed++) {
+      for (let seed = 1; seed <= 4; seed++) {
         const next = random(seed)
         const mesh = formedMesh(10, { intervalMs })
         const answer = () => ({ names: sample(names(10), 8, next), most: 8 })

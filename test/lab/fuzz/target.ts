@@ -6,7 +6,7 @@ export interface Target {
   readonly words?: readonly (Uint8Array | string)[]
   /** For JSON inputs, the mutator also changes values, because a changed byte rarely leaves valid JSON. */
   readonly isJson?: boolean
-  /** The number of inputs that take about three seconds. `npm test` runs as many. */
+  /** The number of inputs that take about three seconds. `npm run test:world` runs as many. */
   readonly inputs: number
   /** Runs one input. Throws if a rule is broken. A correct refusal is not an error. */
   readonly run: (input: Uint8Array) => void | Promise<void>

@@ -24,6 +24,7 @@ const WAIT_MS = 120_000
 
 /** The tests in simulated meshes. They judge a fault of the core that no other test has found. */
 export const SIMULATOR: readonly Killer[] = [
+  'test/lab/exhaustive.world.test.ts',
   'test/lab/sim/findings.world.test.ts',
   'test/lab/mutants/seeds.ts',
   'test/lab/sim/failures.world.test.ts',

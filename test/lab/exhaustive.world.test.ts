@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { explore } from '../lab/exhaustive.ts'
+import { explore } from './exhaustive.ts'
 
 // `node test/lab/exhaustive.ts` explores more steps.
 test('no history of two steps breaks a rule, whatever a source answers and whatever is connected', () => {
