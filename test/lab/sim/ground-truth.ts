@@ -13,6 +13,9 @@ export interface WrongRemoval {
   readonly threshold: Threshold | undefined
 }
 
+// Before a node goes out, it dials its peer three more times, for up to 7 s each. Behind a broken network it cannot see that the peer stops meanwhile.
+const LAST_TRIES_MS = 25_000
+
 /** Reports each decision to remove a true member: the node runs, the platform lists it, and nobody has told it to leave. */
 export function watchRemovals(world: World, found: (removal: WrongRemoval) => void): Monitor {
   const exemptions = exemptionsOf(world.scenario)
@@ -31,11 +34,15 @@ export function watchRemovals(world: World, found: (removal: WrongRemoval) => vo
     return answers(world.machines.get(node)) && ages.every(isListed) && !world.agents.get(node)?.leaving
   }
 
+  const plannedAt = new Map<NodeName, number>()
+  const seemsToRun = (node: NodeName) =>
+    answers(world.machines.get(node)) || world.time.now() - (plannedAt.get(node) ?? -Infinity) < LAST_TRIES_MS
+
   /** Whether a node cannot connect to another one that runs, in either direction. Then one of the two stays out of the mesh. */
   const isApart = (node: NodeName) => {
     const { machines, network } = world
     return [...machines.keys()].some((peer) => {
-      return peer !== node && answers(machines.get(peer)) && network.canFail(node, peer) && network.canFail(peer, node)
+      return peer !== node && seemsToRun(peer) && network.canFail(node, peer) && network.canFail(peer, node)
     })
   }
 
@@ -54,6 +61,7 @@ export function watchRemovals(world: World, found: (removal: WrongRemoval) => vo
   return {
     cut: checkRemoval,
     planned({ self, apart }) {
+      plannedAt.set(self, world.time.now())
       if (!apart) rightlyOut.delete(self)
       else if (!rightlyOut.has(self) && isApart(self)) rightlyOut.add(self)
     },
