@@ -75,7 +75,8 @@ export async function runKiller(
     const lines = begun.trimEnd().split('\n')
     if (end === 0) return { kind: 'passed', cpuSeconds: Number(lines.at(-1)) }
     if (failure.startsWith('{')) {
-      const { test, isLate } = JSON.parse(failure) as FirstFailure
+      // A second test can fail before the process has ended.
+      const { test, isLate } = JSON.parse(failure.split('\n')[0] ?? '') as FirstFailure
       return { kind: isLate ? 'timeout' : 'failed', file, test }
     }
     if (end === 'SIGKILL' || end === 'SIGXCPU') return { kind: 'timeout', file, test: lines.at(-1) || file }
