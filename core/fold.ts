@@ -90,12 +90,15 @@ const MAX_HOLD_MS = 86_400_000
 function dateStatement(
   source: SourceState,
   { at, holdsMs = 0 }: Observation,
-  { clock, intervalMs, input }: FoldContext,
+  { clock, intervalMs, input, policy }: FoldContext,
 ): { statedAt: number; age: 'new' | 'copy' | 'older'; blurMs: number } {
   const leftMs = Math.max(0, Math.min(holdsMs, MAX_HOLD_MS))
   const { ms, beforeMs, sinceClock } = source.hold ?? { ms: 0, beforeMs: 0, sinceClock: clock }
   // There are two windows, so that a lowered TTL takes effect soon, but a single low value does not.
-  const isOver = clock - sinceClock > Math.max(ms, beforeMs) + 2 * intervalMs
+  // None ends while a removal is pending: old copies from several caches look like a lowered TTL, and would make it come early.
+  const heldMs = Math.max(ms, beforeMs)
+  const isPending = ({ linked, missedMs }: Missing) => linked && missedMs > 0 && missedMs < confirmOf(policy, heldMs)
+  const isOver = clock - sinceClock > heldMs + 2 * intervalMs && !Object.values(source.missing).some(isPending)
   const hold = isOver
     ? { ms: leftMs, beforeMs: ms, sinceClock: clock }
     : { ms: Math.max(ms, leftMs), beforeMs, sinceClock }

@@ -262,6 +262,13 @@ describe('a cache that repeats an answer', () => {
     }
   })
 
+  test('a removal waits for ten TTLs, although the caches have only old copies meanwhile', () => {
+    const mesh = formedMesh(10)
+    mesh.round({ dns: { names: names(10), holdsMs: MINUTE } })
+    const [first] = removals(mesh, 12 * MINUTE, () => ({ names: names(6), holdsMs: 20_000 }))
+    assert.ok(first !== undefined && first.afterMs >= 10 * MINUTE, JSON.stringify(first))
+  })
+
   test('a lowered TTL is believed after two periods', () => {
     const mesh = formedMesh(7)
     removals(
