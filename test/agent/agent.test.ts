@@ -557,7 +557,7 @@ test('a node that has left closes the connections that members open again', asyn
   await agent.start()
   await clock.advance(3 * INTERVAL)
   nodes = [B, C, D]
-  while (count(mesh.calls, 'leave') === 0) await clock.advance(1_000)
+  for (let left = 600; left > 0 && count(mesh.calls, 'leave') === 0; left--) await clock.advance(1_000)
   mesh.links.add('shell@10.0.0.9')
   await clock.advance(10_000)
   assert.equal(count(mesh.calls, 'leave'), 1, 'a link that no source listed is nobody to leave')
@@ -580,7 +580,7 @@ test('a node that has left closes the connection of a dial that ends late, howev
   await agent.start()
   await clock.advance(3_000)
   nodes = [B, C, D]
-  while (count(mesh.calls, 'leave') === 0) await clock.advance(100)
+  for (let left = 6_000; left > 0 && count(mesh.calls, 'leave') === 0; left--) await clock.advance(100)
   await clock.advance(7_000)
   mesh.links.add(B)
   await clock.advance(20_000)

@@ -103,3 +103,11 @@ test('the old complaint of a peer that has stopped since takes no node out', asy
   await clock.advance(60_000)
   assert.deepEqual(woken, [])
 })
+
+test('a node stays if the network is repaired before it goes out, and many plans start one look', async (t) => {
+  const { clock, complain, fail, met, woken } = await watch(t, 'b@h', { 'a@h': undefined })
+  await fail('a@h')
+  met.add('a@h')
+  await complain('a@h')
+  assert.deepEqual([woken, clock.sleeping()], [[], 1])
+})

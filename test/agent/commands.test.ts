@@ -73,6 +73,26 @@ test('look ends with 3 only if no source lists a node', async (t) => {
   assert.match(text, /of-1 {2}complete, 1 member\n {2}b@10\.0\.0\.2\n/)
 })
 
+test('look asks for the unit of a bare number', async (t) => {
+  const { common } = await setUp(t, { topologies: { web: { sources: [listing(B)] } } })
+  await assert.rejects(look({ ...common, for: '6' }), /6 has no unit: 6s or 6ms\?/)
+})
+
+test('doctor ends with 0, and with 1 if another program has the port of the agent', async (t) => {
+  const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
+  async function doctor(agent: object) {
+    const { file, said } = await setUp(t, { agent, distribution, topologies: { web: { sources: [listing(SELF)] } } })
+    return await said(() => main(['doctor', '--config', file]))
+  }
+  assert.equal((await doctor({}))[0], 0)
+  const other = createServer(({ socket }) => void socket.destroy()).listen(0, '127.0.0.1')
+  t.after(() => other.close())
+  await once(other, 'listening')
+  const [code, text] = await doctor({ listen: `127.0.0.1:${(other.address() as AddressInfo).port}` })
+  assert.equal(code, 1)
+  assert.match(text, /EADDRINUSE/)
+})
+
 test('look needs no cookie', async (t) => {
   const distribution = { beam: { mode: 'controller', cookie: '${NOT_SET_ANYWHERE}' } }
   const { common, said } = await setUp(t, { distribution, topologies: { web: { sources: [listing(B)] } } })

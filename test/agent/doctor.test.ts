@@ -127,6 +127,7 @@ test('the check says of each source whether it listed all nodes, some, or none',
     return [result?.status, result?.message]
   }
   assert.deepEqual(describe({ ...head, outcome: 'complete', members }), ['ok', 'web/dns lists 2 members'])
+  assert.equal(describe({ ...head, outcome: 'complete', members, code: 'forbidden' })[0], 'warning')
   const part = { ...head, outcome: 'partial' as const, members, reason: 'the first page' }
   assert.deepEqual(describe(part), ['warning', 'web/dns lists 2 members, and not all: the first page'])
   // A source that only listens can never know all.

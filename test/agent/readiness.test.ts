@@ -146,3 +146,9 @@ test('a node that does not answer is not ready, and must connect again first', a
   await clock.advance(MINUTE)
   assert.match(agent.missing().join(), /^web: 0 of 1 other members are connected/)
 })
+
+test('a node with one connected member is ready', async (t) => {
+  const { agent, events } = await setUp(t, [SELF, B])
+  assert.deepEqual(agent.missing(), [])
+  assert.match(events[0]?.message ?? '', /this node is in its mesh/)
+})

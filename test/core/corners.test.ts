@@ -517,3 +517,20 @@ test('a peer that was dialled before gets its turn, however many new names each 
 test('the grace is at least as long as the misses of the policy take', () => {
   assert.equal(graceOf({ ...defaultPolicy, misses: 10 }, 60_000), 9 * 60_000)
 })
+
+test('a node that is listed with another port is dialled there', () => {
+  const mesh = agent()
+  const at = (port: number) => [SELF, { node: 'n2@h', status: 'up' as const, address: { host: '10.0.0.2', port } }]
+  mesh.round(at(1))
+  mesh.round(at(2), 20_000)
+  assert.equal(mesh.round(at(2), 20_000).connect[0]?.address?.port, 2)
+})
+
+test('to forget a node does not change the state that was given', () => {
+  const mesh = agent({ policy: { stale: 10_000 } })
+  const { state } = mesh.round([SELF, { node: 'n2@h', status: 'up', id: 'one' }])
+  const copy = structuredClone(state)
+  mesh.rounds(5, { dns: 'silent' })
+  assert.ok(mesh.eventTypes().includes('member_forgotten'))
+  assert.deepEqual(state, copy)
+})
