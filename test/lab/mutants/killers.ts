@@ -39,7 +39,8 @@ export async function runKiller(
   { file, cpuSeconds }: Killer,
   { folder, signal, env = process.env }: { folder: string; signal: AbortSignal; env?: NodeJS.ProcessEnv },
 ): Promise<Outcome> {
-  const flags = ['--import=./test/lab/mutants/fail-fast.ts', '--test', '--test-isolation=none']
+  // With --test --test-isolation=none, a file would pass that throws after its first test.
+  const flags = ['--import=./test/lab/mutants/fail-fast.ts', '--test-force-exit']
   const tests = [process.execPath, ...flags, '--test-reporter=./test/lab/mutants/first-failure.ts', file]
   const command = file === COMPILER.file ? ['node_modules/.bin/tsc'] : tests
   const child = spawn('sh', ['-c', 'ulimit -t "$0" && exec "$@"', String(cpuSeconds), ...command], {
