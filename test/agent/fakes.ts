@@ -24,7 +24,7 @@ export function createFakeMesh(self: NodeName, behaviour: Partial<Distribution> 
   const mesh: FakeMesh = {
     self,
     isNode: behaviour.isNode ?? false,
-    isController: behaviour.isController ?? false,
+    ...(behaviour.isController && { isController: true }),
     links,
     calls,
     async list() {

@@ -53,8 +53,8 @@ test('a node that answers again is dialled without the wait', () => {
   mesh.form(names(3))
   mesh.alive.delete('n3@h')
   const isWaiting = () => mesh.plan.hold.some(({ reason }) => reason === 'backoff')
-  do mesh.round(names(3))
-  while (!isWaiting())
+  for (let left = 100; left > 0 && !isWaiting(); left--) mesh.round(names(3))
+  assert.ok(isWaiting())
   mesh.awake.add('n3@h')
   const { connect } = mesh.round(names(3), 0)
   assert.deepEqual(

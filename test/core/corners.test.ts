@@ -534,3 +534,19 @@ test('to forget a node does not change the state that was given', () => {
   assert.ok(mesh.eventTypes().includes('member_forgotten'))
   assert.deepEqual(state, copy)
 })
+
+test('a dial that is under way when the clock is set back ends after its usual time', () => {
+  const mesh = agent()
+  mesh.round(names(2))
+  mesh.round(names(2), -HOUR_MS)
+  mesh.rounds(4, names(2))
+  assert.deepEqual(mesh.dials, ['n2@h', 'n2@h'])
+})
+
+test('in a mesh that is not full, a neighbour whose connection has ended counts as lost', () => {
+  const mesh = agent({ mesh: { degree: 2 } })
+  mesh.form(names(2))
+  mesh.links.clear()
+  const dials = [mesh.round(names(2)), mesh.round(names(2))].flatMap(({ connect }) => connect)
+  assert.deepEqual(dials, [{ node: 'n2@h', attempt: 1, reason: 'lost' }])
+})
