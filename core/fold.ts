@@ -259,7 +259,7 @@ function doubtOf(
   const returns = Object.values(source.returnedClocks).filter((returned) => clock - returned < confirm)
   let until = source.doubtedUntilClock ?? 0
   // Two different nodes must return to start the doubt. During the doubt, each further return prolongs it.
-  if (returns.length > (clock < until ? 0 : 1)) until = Math.max(0, ...returns) + confirm
+  if (returns.length > (clock < until ? 0 : 1)) until = returns.reduce((a, b) => Math.max(a, b), 0) + confirm
   update(source, { doubtedUntilClock: clock < until ? until : undefined })
   if (clock < until) return 'it omits connected nodes and lists them again: it seems to list samples'
   if (!source.listed.some((node) => node !== input.self)) return 'it lists no other node'
