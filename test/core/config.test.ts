@@ -676,3 +676,10 @@ describe('any value in a config', () => {
     )
   })
 })
+
+it('a JSON source needs either host or node', () => {
+  for (const paths of [{}, { host: '{ip}', node: '{name}' }]) {
+    const sources = [{ http: { url: 'http://127.0.0.1/nodes', basename: 'app', ...paths } }]
+    assert.throws(() => parseConfig({ topologies: { web: { sources } } }, { file: '', env: {} }), /host or node/)
+  }
+})
