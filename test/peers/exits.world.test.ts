@@ -63,6 +63,8 @@ for (const otp of releases) {
         let seen = await of(real.node)
         // The connection itself may have ended, which is another sight.
         while (seen === 'noconnection' && !sight.includes('disconnect_node')) seen = await of(real.node)
+        // Now and then a real node answers `noproc` here. Its usual answer counts.
+        if (seen === 'noproc' && name.startsWith('a monitored process')) seen = await of(real.node)
         t.diagnostic(`${name}: ${seen}`)
         assert.equal(await of(member.name), seen, name)
       }

@@ -63,6 +63,9 @@ test('two members that restart while their function is down find each other by t
   const teller = await start('function', served, ['serve', '--port', String(functionPort)])
   const first = await Promise.all([startMember('ada'), startMember('bob')])
   await untilLinked()
+  // The other one can connect her before the function has answered her.
+  const isTold = async () => (await planOf('ada')).topologies.web.sources.function.members === 2
+  await until('ada to have the list', isTold, { hint })
   await Promise.all(first.map((member) => member.stop()))
   await teller.stop()
 
