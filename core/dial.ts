@@ -9,10 +9,11 @@ import { decayedPenalty, dialWait, raisedPenalty } from './penalty.ts'
 import type { PlanContext, HoldReason, Plan } from './decision.ts'
 import { graceOf, type Policy } from './policy.ts'
 import { forget, forgetClock, type Standing, type Evaluation } from './standing.ts'
-import { dictionary, type PeerState, type State } from './state.ts'
+import { dictionary, notAfter, type PeerState, type State } from './state.ts'
 
 /** A known peer without a connection, and the state of its dials. */
 export interface Unlinked {
+  readonly node: NodeName
   /** False while the peer is leaving: it is never dialled. */
   readonly wanted: boolean
   /** The topology in which the peer was found. Its policy applies to the dials. */
@@ -21,39 +22,18 @@ export interface Unlinked {
   peer: PeerState
 }
 
-interface Settled {
-  readonly peer: PeerState
-  /** A dial that was under way ended without a connection. */
-  readonly failed: boolean
-}
-
 /** Returns the peer's state at `now`. A dial that ended and left no connection costs a penalty, whatever its result. */
-function settleDial(node: NodeName, before: PeerState, { policy }: Evaluation, context: PlanContext): Settled {
+function settleDial(node: NodeName, before: PeerState, policy: Policy, context: PlanContext): PeerState {
   const { now } = context.input
-  const peer = withoutFuture(before, policy, now)
-  if (peer.dialledAt === undefined) return { peer, failed: false }
+  // If the clock was set back, a dial must not stay under way for ever, and no wait may be longer than the longest one.
+  const peer = notAfter(now, ['dialledAt', 'turnAt', 'refusedAt', 'penaltyAt'], { ...before })
+  notAfter(now + (peer.refusedAt === undefined ? policy.maxWait : longestRefusal(policy)), ['retryAt'], peer)
   const outcome = context.outcomes.get(node)
-  if (outcome === undefined && now - peer.dialledAt < policy.dialTimeout) return { peer, failed: false }
-  const { dialledAt: _over, refusedAt, ...rest } = peer
+  if (peer.dialledAt === undefined || (outcome === undefined && now - peer.dialledAt < policy.dialTimeout)) return peer
+  const { dialledAt: _over, refusedAt = now, ...rest } = peer
   // The dial succeeded, but the connection was lost before the distribution reported it.
-  if (outcome?.ok) return { peer: penalised(node, { ...rest, attempt: 0, lost: true }, policy, context), failed: false }
-  const isRefused = isLasting(outcome?.code)
-  const ended = isRefused ? { ...rest, refusedAt: refusedAt ?? now } : rest
-  return { peer: penalised(node, ended, policy, context), failed: true }
-}
-
-/**
- * Returns the peer with every time in the future set to `now`: the clock may have been set back. A dial must not stay under way for ever,
- * and no wait may be longer than the longest one.
- */
-function withoutFuture(peer: PeerState, policy: Policy, now: number): PeerState {
-  const latest = now + (peer.refusedAt === undefined ? policy.maxWait : longestRefusal(policy))
-  const past = { ...peer }
-  for (const time of ['dialledAt', 'turnAt', 'refusedAt', 'penaltyAt'] as const) {
-    if ((past[time] ?? 0) > now) past[time] = now
-  }
-  if ((past.retryAt ?? 0) > latest) past.retryAt = latest
-  return past
+  if (outcome?.ok) return penalised(node, { ...rest, attempt: 0, lost: true }, policy, context)
+  return penalised(node, isLasting(outcome?.code) ? { ...rest, refusedAt } : rest, policy, context)
 }
 
 /** The longest wait before a peer is dialled again that refuses for a lasting reason, in ms: 5 min by default. */
@@ -69,21 +49,15 @@ function penalised(node: NodeName, peer: PeerState, policy: Policy, { input: { s
   return { ...peer, penalty, penaltyAt: now, retryAt: now + wait }
 }
 
-interface Ready {
-  readonly node: NodeName
-  readonly order: number
-  readonly dial: Unlinked
-}
-
 /**
  * Takes turns between peers that were never dialled and the others, so that neither group waits for the other. In each group the longest
  * wait comes first. `latest` is the peer that was dialled last: where one dial ends at a time, the other group has the next turn.
  */
-function inTurn(ready: readonly Ready[], latest: PeerState | undefined): Ready[] {
-  const turnAt = ({ dial }: Ready) => dial.peer.turnAt ?? 0
-  const sorted = ready.toSorted((a, b) => turnAt(a) - turnAt(b) || a.order - b.order)
-  const undialled = sorted.filter(({ dial }) => dial.peer.attempt <= 0)
-  const others = sorted.filter(({ dial }) => dial.peer.attempt > 0)
+function inTurn(ready: readonly Unlinked[], self: NodeName, latest: PeerState | undefined): Unlinked[] {
+  const keyed = ready.map((dial) => ({ dial, turnAt: dial.peer.turnAt ?? 0, order: hash32(`${self} ${dial.node}`) }))
+  const sorted = keyed.sort((a, b) => a.turnAt - b.turnAt || a.order - b.order).map(({ dial }) => dial)
+  const undialled = sorted.filter(({ peer }) => peer.attempt <= 0)
+  const others = sorted.filter(({ peer }) => peer.attempt > 0)
   const [first, second] = latest?.attempt === 1 ? [others, undialled] : [undialled, others]
   return sorted.flatMap((_, index) => [...first.slice(index, index + 1), ...second.slice(index, index + 1)])
 }
@@ -96,15 +70,15 @@ export function planDials(
   const connect: Plan['connect'] = []
   const hold: Plan['hold'] = []
   const underWay = new Map<Evaluation, number>()
-  const ready: Ready[] = []
+  const ready: Unlinked[] = []
   let latest: PeerState | undefined
   const countDial = (evaluation: Evaluation) => underWay.set(evaluation, (underWay.get(evaluation) ?? 0) + 1)
   function holdUntil(node: NodeName, reason: HoldReason, until: number): void {
     hold.push({ node, reason, until })
     due(until)
   }
-  for (const [node, dial] of unlinked) {
-    const { evaluation, peer, wanted } = dial
+  for (const dial of unlinked.values()) {
+    const { node, evaluation, peer, wanted } = dial
     const { dialledAt, retryAt = 0 } = peer
     if (!wanted) continue
     if (peer.attempt > 0 && (peer.turnAt ?? 0) > (latest?.turnAt ?? 0)) latest = peer
@@ -116,11 +90,11 @@ export function planDials(
     } else if (retryAt > now && awake?.has(node) !== true) {
       holdUntil(node, 'backoff', retryAt)
     } else {
-      ready.push({ node, order: hash32(`${self} ${node}`), dial })
+      ready.push(dial)
     }
   }
-  for (const { node, dial } of inTurn(ready, latest)) {
-    const { evaluation, peer } = dial
+  for (const dial of inTurn(ready, self, latest)) {
+    const { node, evaluation, peer } = dial
     const { policy } = evaluation
     if ((underWay.get(evaluation) ?? 0) >= policy.dialsPerRound) {
       hold.push({ node, reason: 'round_full' })
@@ -140,7 +114,7 @@ export function planDials(
 /** What became of the nodes of a topology that have no connection. */
 export interface UnlinkedReview {
   /** The nodes to dial again, and in a full mesh those that are leaving. */
-  readonly unlinked: ReadonlyMap<NodeName, Unlinked>
+  readonly unlinked: readonly Unlinked[]
   /** The members that this node wants to be connected to. Absent in a full mesh: all. */
   readonly neighbours: ReadonlySet<NodeName> | undefined
   /** The members without a connection that this node does not want to be connected to. */
@@ -183,34 +157,30 @@ export function reviewUnlinked(evaluation: Evaluation, before: State, context: P
     if (input.farewells?.[node] !== undefined) listedAnew.renewedAt = input.now
     return listedAnew
   }
-  function settle(node: NodeName): Settled {
-    const peer = remembered(node)
+  function settle(node: NodeName, peer: PeerState): PeerState {
     // A peer that has left was connected until now, but it is no fault.
     const isGone = left.has(node) && isLost(before.peers[node])
-    if (!isLoss(node) && !isGone) return settleDial(node, peer, evaluation, context)
+    if (!isLoss(node) && !isGone) return settleDial(node, peer, policy, context)
     const { linked: _until, ...rest } = peer
     const lost: PeerState = { ...rest, lost: true }
-    return { peer: blameless || isGone ? lost : penalised(node, lost, policy, context), failed: false }
+    return blameless || isGone ? lost : penalised(node, lost, policy, context)
   }
-  const gone = new Set<NodeName>()
   const peers = new Map<NodeName, PeerState>()
   for (const node of without) {
-    const { peer, failed } = settle(node)
+    const stored = remembered(node)
+    const peer = settle(node, stored)
+    const failed = stored.dialledAt !== undefined && peer.dialledAt === undefined && peer.attempt > 0
     const leftMs = forgetClock(node, evaluation) - state.clock
     // The state may be older than the config. Every dial comes from here, so no source and no old state gets around `hosts`.
     const why =
       reasonToForget(standings.get(node), { evaluation, failed, leftMs }) ??
       whyNotDialable({ node, ...addressOf(node, evaluation) }, evaluation.dialable)
-    if (why !== undefined) {
-      gone.add(node)
-      emit('member_forgotten', why, node)
-      continue
-    }
-    peers.set(node, peer)
+    if (why === undefined) peers.set(node, peer)
+    else emit('member_forgotten', why, node)
   }
   const staying = left.size === 0 ? peers : new Map([...peers].filter(([node]) => !left.has(node)))
   const neighbours = neighboursIn(evaluation, staying, context)
-  const unlinked = new Map<NodeName, Unlinked>()
+  const unlinked: Unlinked[] = []
   const others: NodeName[] = []
   for (const [node, peer] of peers) {
     if (neighbours?.has(node) === false) {
@@ -218,10 +188,10 @@ export function reviewUnlinked(evaluation: Evaluation, before: State, context: P
       continue
     }
     due(input.now + Math.min(forgetClock(node, evaluation) - state.clock, evaluation.intervalMs))
-    unlinked.set(node, { wanted: !isLeaving(node), evaluation, peer })
+    unlinked.push({ node, wanted: !isLeaving(node), evaluation, peer })
   }
   const connected = known.length - without.length - (knowsSelf ? 1 : 0)
-  forget(state, gone)
+  forget(state, new Set(without.filter((node) => !peers.has(node))))
   return { unlinked, neighbours, others, connected }
 }
 
@@ -249,21 +219,18 @@ function addressOf(node: NodeName, { state }: Evaluation): Pick<Member, 'address
 /** Returns the peers to store: see `peers` of {@link State}. `neighbours`: those of every mesh that is not full. */
 export function nextPeers(
   before: State,
-  { unlinked, neighbours }: { unlinked: ReadonlyMap<NodeName, Unlinked>; neighbours: ReadonlySet<NodeName> },
+  { unlinked, neighbours }: { unlinked: ReadonlyMap<NodeName, Unlinked>; neighbours: readonly NodeName[] },
   { input: { now, topologies }, linked, renewed }: PlanContext,
 ): State['peers'] {
-  const peers: [NodeName, PeerState][] = []
-  for (const [node, { peer }] of unlinked) peers.push([node, peer])
+  const peers = new Map<NodeName, PeerState>()
+  for (const { node, peer } of unlinked.values()) peers.set(node, peer)
   const [first] = Object.values(topologies)
   for (const [node, known] of Object.entries(before.peers)) {
     if (first === undefined || !linked.has(node) || renewed.has(node)) continue
     const { penalty = 0, penaltyAt = 0 } = known
     if (decayedPenalty({ penalty, penaltyAt }, now, first.policy.halfLife) === 0) continue
-    peers.push([node, { attempt: 0, linked: true, penalty, penaltyAt: Math.min(penaltyAt, now) }])
+    peers.set(node, { attempt: 0, linked: true, penalty, penaltyAt: Math.min(penaltyAt, now) })
   }
-  const stored = new Set(neighbours.size === 0 ? [] : peers.map(([node]) => node))
-  for (const node of neighbours) {
-    if (linked.has(node) && !stored.has(node)) peers.push([node, { attempt: 0, linked: true }])
-  }
-  return dictionary(peers)
+  for (const node of neighbours) if (linked.has(node) && !peers.has(node)) peers.set(node, { attempt: 0, linked: true })
+  return dictionary([...peers])
 }

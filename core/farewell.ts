@@ -17,7 +17,7 @@ export function hasLeft(
   const saidAt = now - Math.max(0, farewells[node] ?? Infinity)
   const isOver = saidAt + forMs <= now || saidAt <= (before.peers[node]?.renewedAt ?? 0)
   // Samples that omit a node and list it again mean nothing. Without a state, every node is listed for the first time.
-  const isNews = Object.keys(before.topologies).length > 0 && evaluation.knowers(node).every(({ doubted }) => !doubted)
+  const isNews = Object.keys(before.topologies).length > 0 && evaluation.knowing(node).every(({ doubted }) => !doubted)
   if (isOver || renewed.has(node) || (fresh.has(node) && isNews)) return false
   due(saidAt + forMs)
   return true

@@ -30,7 +30,13 @@ export function fold(source: SourceState, observation: Observation, context: Fol
   if (isCounted) return
   update(source, { at: Math.min(at, now), reason: undefined, code: undefined })
   if (at > now) source.ahead = at
-  if (observation.outcome === 'failed') return foldFailure(source, observation, context)
+  if (observation.outcome === 'failed') {
+    const { code, message } = observation.error
+    const isKnown = source.outcome === 'failed' && source.error?.code === code
+    if (!isKnown) emit('source_failed', `${message} (${code}); its last answer still counts`)
+    update(source, { outcome: 'failed', error: { code, message } })
+    return learn(source, observation.members ?? [], 'listed in a stale answer', context)
+  }
 
   const { statedAt, age, blurMs } = dateStatement(source, observation, context)
   // The first answer after a failure counts whatever its age: there is no better one.
@@ -49,15 +55,16 @@ export function fold(source: SourceState, observation: Observation, context: Fol
     emit('members_skipped', message)
   }
   const members = tooMany ? observation.members.slice(0, policy.maxMembers) : observation.members
-  if (!repeatsLastAnswer(source, members, context.mesh)) {
-    readAnswer(source, members, { ...context, complete, isCopy: age === 'copy' })
-  }
+  readAnswer(source, members, { ...context, complete, isCopy: age === 'copy' })
   // Partial answers are checked too. When the next complete answer comes, a node that was brought back may be stopped and forgotten.
   const found = doubtOf(source, observation, { ...context, periodMs })
   const doubt = complete ? found : undefined
-  if (observation.reason) source.reason = observation.reason
-  if (observation.code) source.code = observation.code
-  noteDoubt(source, doubt, emit)
+  const { reason, code } = observation
+  if (doubt === undefined && source.doubted) emit('source_trusted', 'its answers are trusted again')
+  if (doubt !== undefined && !source.doubted) {
+    emit('source_doubted', `${doubt}${reason ? ` (${reason})` : ''}; no node is removed because of this answer`)
+  }
+  update(source, { doubted: doubt !== undefined || undefined, reason: reason || undefined, code: code || undefined })
   if (complete) {
     const before = source.statedAt ?? source.answeredAt ?? statedAt
     // Two statements may be further apart than their dates say. Without `blurMs`, three TTLs would be less than the grace, and a removal
@@ -129,16 +136,6 @@ export function countAnew(sources: TopologyState['sources'], isAmong = (_node: N
   }
 }
 
-function foldFailure(source: SourceState, failure: Observation & { outcome: 'failed' }, context: FoldContext): void {
-  const { code, message } = failure.error
-  if (source.outcome !== 'failed' || source.error?.code !== code) {
-    context.emit('source_failed', `${message} (${code}); its last answer still counts`)
-  }
-  source.outcome = 'failed'
-  source.error = { code, message }
-  learn(source, failure.members ?? [], 'listed in a stale answer', context)
-}
-
 /** Adds the nodes of an old answer that were unknown so far. An old answer says nothing about other nodes. */
 function learn(source: SourceState, members: readonly Member[], how: string, context: FoldContext): void {
   const { emit, fresh, clock, policy } = context
@@ -154,36 +151,22 @@ function learn(source: SourceState, members: readonly Member[], how: string, con
   }
 }
 
-/**
- * Whether the answer repeats the last one: the same names in the same order, and no new details. This is the usual case, so it builds no
- * set.
- */
-function repeatsLastAnswer(
-  { listed, details, leavingClocks }: SourceState,
-  members: readonly Member[],
-  mesh: MeshShape,
-): boolean {
-  if (members.length !== listed.length || !isEmpty(leavingClocks)) return false
-  return members.every((member, index) => {
-    return member?.node === listed[index] && member.status === 'up' && saysNoMore(member, details, mesh)
-  })
-}
-
 /** `isCopy`: a cache repeats a statement that was counted before. */
 type AnswerContext = FoldContext & { isCopy?: boolean; complete?: boolean }
 
 function readAnswer(source: SourceState, answer: readonly Member[], context: AnswerContext): void {
   const { clock, linked, fresh, renewed, emit, mesh } = context
+  const nobodyLeaves = Object.keys(source.leavingClocks).length === 0
+  const repeats = (each: Member) => nobodyLeaves && each?.status === 'up' && saysNoMore(each, source.details, mesh)
+  // Most answers repeat the last one, and need no copy of the details.
+  const isSame = (each: Member, index: number) => each?.node === source.listed[index] && repeats(each)
+  if (answer.length === source.listed.length && answer.every(isSame)) return
   const { members, listed, added, dropped, skipped } = diffAnswer(source.listed, answer)
   if (skipped.length > 0 && skipped.length !== source.skipped) {
     emit('members_skipped', `${skipped.length} skipped: expected names that may be dialled, got ${excerpt(skipped[0])}`)
   }
   update(source, { skipped: skipped.length || undefined, listed, details: { ...source.details } })
-  const nobodyLeaves = isEmpty(source.leavingClocks)
-  for (const member of members) {
-    const repeats = nobodyLeaves && member?.status === 'up' && saysNoMore(member, source.details, mesh)
-    if (!repeats && isNodeName(member?.node)) adoptDetails(source, member, context)
-  }
+  for (const member of members) if (!repeats(member) && isNodeName(member?.node)) adoptDetails(source, member, context)
   for (const node of added) {
     const missing = source.missing[node]
     // A node with another id is another node: the source was right to omit the old one.
@@ -238,11 +221,6 @@ function saysNoMore(member: Member, details: SourceState['details'], mesh: MeshS
   return known?.address?.host === address.host && known.address.port === address.port
 }
 
-function isEmpty(record: object): boolean {
-  for (const _key in record) return false
-  return true
-}
-
 function noteReturn(source: SourceState, node: NodeName, clock: number): void {
   const others = Object.entries(source.returnedClocks).filter(([other]) => other !== node)
   const latest = others.toSorted(([, a], [, b]) => b - a).slice(0, 1)
@@ -270,13 +248,4 @@ function doubtOf(
   const isConnected = (node: NodeName) => node !== input.self && linked.has(node)
   const isStrange = leftOut.some(([node]) => isConnected(node)) && !source.listed.some(isConnected)
   return isStrange ? 'it lists none of the members that are connected' : undefined
-}
-
-function noteDoubt(source: SourceState, doubt: string | undefined, emit: Emit): void {
-  const { doubted, reason } = source
-  if (doubt === undefined && doubted) emit('source_trusted', 'its answers are trusted again')
-  if (doubt !== undefined && !doubted) {
-    emit('source_doubted', `${doubt}${reason ? ` (${reason})` : ''}; no node is removed because of this answer`)
-  }
-  update(source, { doubted: doubt !== undefined || undefined })
 }

@@ -7,7 +7,7 @@ import type { NodeName } from './node.ts'
 import { confirmOf, withFloors } from './policy.ts'
 import { planCuts, removeDue, selfVerdict } from './removal.ts'
 import { isFormed, noteConditions, reportOf } from './report.ts'
-import { evaluate, type Evaluation, indexOf, readmit } from './standing.ts'
+import { evaluate, type Evaluation } from './standing.ts'
 import {
   emptyState,
   NEW_TOPOLOGY,
@@ -43,21 +43,17 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
   }
   const state = adoptState(before, context)
   const unlinked = new Map<NodeName, Unlinked>()
-  const neighbours = new Set<NodeName>()
-  const others = new Set<NodeName>()
   const planned = Object.entries(input.topologies).map(([topology, asked]) => {
-    const evaluation = removeDue(observe(topology, asked, state, context), context)
-    const review = reviewUnlinked(evaluation, state, context)
-    for (const [node, dial] of review.unlinked) {
-      const earlier = unlinked.get(node)
-      if (earlier === undefined || (dial.wanted && !earlier.wanted)) unlinked.set(node, dial)
-    }
-    for (const node of review.neighbours ?? []) neighbours.add(node)
-    for (const node of review.others) others.add(node)
-    evaluation.state.formed = isFormed(evaluation, review, input)
-    noteConditions(evaluation, context)
-    return { ...evaluation, topology, surplus: surplusOf(evaluation, review.neighbours, context) }
+    const judged = removeDue(observe(topology, asked, state, context), context)
+    const review = reviewUnlinked(judged, state, context)
+    // Of the topologies that know a peer, the first that wants it dials it.
+    for (const dial of review.unlinked) if (unlinked.get(dial.node)?.wanted !== true) unlinked.set(dial.node, dial)
+    judged.state.formed = isFormed(judged, review, input)
+    noteConditions(judged, context)
+    return { topology, review, surplus: surplusOf(judged, review.neighbours, context), ...judged }
   })
+  const neighbours = planned.flatMap(({ review }) => [...(review.neighbours ?? [])])
+  const others = [...new Set(planned.flatMap(({ review }) => review.others))].filter((node) => !unlinked.has(node))
   const verdict = selfVerdict(planned, context)
   const leave = verdict === 'gone' || input.leaving === true
   // A node that is leaving dials no peer, but it keeps the state of its peers.
@@ -66,11 +62,7 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
   const made: Plan = {
     connect: dials.connect,
     disconnect: leave ? [] : cuts.disconnect,
-    hold: [
-      ...dials.hold,
-      ...cuts.hold,
-      ...[...others].flatMap((node) => (unlinked.has(node) ? [] : { node, reason: 'not_chosen' as const })),
-    ],
+    hold: [...dials.hold, ...cuts.hold, ...others.map((node) => ({ node, reason: 'not_chosen' as const }))],
     leave,
     topologies: Object.fromEntries(planned.map((each) => [each.topology, reportOf(each.state, each.guard)])),
     events: context.events,
@@ -133,12 +125,8 @@ function observe(topology: string, asked: PlanTopology, before: State, context: 
   }
   // Only now can this source omit a node. What the other sources counted before is too old to remove the node at its first answer.
   if (isFirstAnswer) countAnew(sources)
-  const all = Object.values(sources)
-  const removalClocks = known.removalClocks.filter((at) => clock - at < confirmOf(policy, periodOf(all, intervalMs)))
+  const confirm = confirmOf(policy, periodOf(Object.values(sources), intervalMs))
+  const removalClocks = known.removalClocks.filter((at) => clock - at < confirm)
   const state = { ...known, clock, sources, removalClocks }
-  const awaitsAnswer = all.some(({ answeredAt }) => answeredAt === undefined)
-  const emit = emitFor({ topology })
-  const planned = { state, policy, mesh, intervalMs, emit, knowing: indexOf(all), awaitsAnswer, dialable: asked }
-  readmit(planned, input.self)
-  return evaluate(planned, input.self)
+  return evaluate({ state, policy, mesh, intervalMs, emit: emitFor({ topology }), dialable: asked }, input.self)
 }

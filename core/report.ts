@@ -9,7 +9,7 @@ import { isTrusted, type TopologyState, update } from './state.ts'
 export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, { isController }: PlanInput): boolean {
   // Each node of a mesh of three has two peers, but a controller has three. Without a node there is no mesh.
   const connected = review.connected - (isController ? 1 : 0)
-  const unconnected = [...review.unlinked.values()].filter(({ wanted }) => wanted).length
+  const unconnected = review.unlinked.filter(({ wanted }) => wanted).length
   const stands = connected >= (policy.minPeers ?? 1)
   const isAlone = policy.minPeers === undefined && connected === 0 && unconnected === 0
   // A source that never answered may list other nodes. So without a connected peer, its failure does not mean that this node is alone.

@@ -28,8 +28,8 @@ export function isGoing(standing: Standing | undefined): boolean {
   return standing?.kind === 'leaving' || standing?.kind === 'removed'
 }
 
-/** One topology during a call of `plan`. */
-export interface Planned {
+/** One topology during a call of `plan`, with the standing of each node. Only its `state` changes. */
+export interface Evaluation {
   readonly state: TopologyState
   readonly policy: Policy
   readonly mesh: MeshShape
@@ -43,22 +43,16 @@ export interface Planned {
   readonly awaitsAnswer: boolean
   /** Which nodes may be dialled. */
   readonly dialable: Dialable
-}
-
-/** A topology with the standing of each node. */
-export interface Evaluation extends Planned {
   /** Every node that any source of the topology lists or listed, each once. */
   readonly known: readonly NodeName[]
   /** The standings of the known nodes that are not simply listed and up. */
   readonly standings: ReadonlyMap<NodeName, Standing>
   /** Whether any source lists or listed this node itself. */
   readonly knowsSelf: boolean
-  /** The same as `knowing` for a known node, and faster. */
-  readonly knowers: (node: NodeName) => Sources
 }
 
 /** Returns a function that finds the sources that list or listed a node. */
-export function indexOf(sources: Sources): (node: NodeName) => Sources {
+function indexOf(sources: Sources): (node: NodeName) => Sources {
   const listedBy = new Map<SourceState, ReadonlySet<NodeName>>()
   function lists(source: SourceState, node: NodeName): boolean {
     const listed = listedBy.get(source) ?? new Set(source.listed)
@@ -68,43 +62,41 @@ export function indexOf(sources: Sources): (node: NodeName) => Sources {
   return (node) => sources.filter((source) => node in source.missing || lists(source, node))
 }
 
-/** Changes the state for nodes that came back: a node that is listed again is not removed, and one that started again is not leaving. */
-export function readmit(planned: Planned, self: NodeName): void {
-  const { state, knowing } = planned
+/** Works out the standing of each node. A node that is listed again is not removed any more, and one that started again is not leaving. */
+export function evaluate(
+  topology: Omit<Evaluation, 'knowing' | 'awaitsAnswer' | 'known' | 'standings' | 'knowsSelf'>,
+  self: NodeName,
+): Evaluation {
+  const { state } = topology
+  const sources = Object.values(state.sources)
+  const [knowing, known, standings] = [indexOf(sources), knownNodes(state), new Map<NodeName, Standing>()]
+  const awaitsAnswer = sources.some(({ answeredAt }) => answeredAt === undefined)
+  const evaluation = { knowing, known, standings, awaitsAnswer, knowsSelf: known.includes(self), ...topology }
   state.removed = state.removed.filter((node) => {
     const all = knowing(node)
     // This node has closed its own connections. An answer in doubt is no reason to open them again.
     return all.length > 0 && all.every(({ missing, doubted }) => node in missing && (!doubted || node === self))
   })
-  const leaving = Object.values(state.sources).flatMap(({ leavingClocks }) => Object.keys(leavingClocks))
-  for (const node of new Set(leaving)) endLeaving(node, planned)
-}
-
-/** Works out the standing of each node that is leaving or that the last answers omitted. */
-export function evaluate(planned: Planned, self: NodeName): Evaluation {
-  const { state, knowing } = planned
-  const sources = Object.values(state.sources)
-  const knowers = (node: NodeName) => (sources.length === 1 ? sources : knowing(node))
+  for (const { leavingClocks } of sources) for (const node of Object.keys(leavingClocks)) endLeaving(node, evaluation)
   const removed = new Set(state.removed)
-  const standings = new Map<NodeName, Standing>()
   // Look at each node once, however many sources omit it.
-  const questioned = new Set(
-    sources.flatMap(({ missing, leavingClocks }) => [...Object.keys(missing), ...Object.keys(leavingClocks)]),
-  )
-  for (const node of questioned) {
-    const all = knowers(node)
-    // Only a damaged state has such a node. Without this check, every source of an empty list would omit it.
-    if (all.length === 0) continue
-    const standing = standingOf(node, all, removed.has(node), planned)
+  const named = sources.flatMap(({ missing, leavingClocks }) => [
+    ...Object.keys(missing),
+    ...Object.keys(leavingClocks),
+  ])
+  for (const node of new Set(named)) {
+    const standing = standingOf(node, removed.has(node), evaluation)
     if (standing !== undefined) standings.set(node, standing)
   }
-  const known = knownNodes(state)
-  return { ...planned, known, standings, knowers, knowsSelf: known.includes(self) }
+  return evaluation
 }
 
-function standingOf(node: NodeName, all: Sources, removed: boolean, planned: Planned): Standing | undefined {
+function standingOf(node: NodeName, removed: boolean, evaluation: Evaluation): Standing | undefined {
+  const all = evaluation.knowing(node)
+  // Only a damaged state has such a node. Without this check, every source of an empty list would omit it.
+  if (all.length === 0) return undefined
   // A source that only listens counts for the nodes that it hears.
-  const heard = all.filter((source) => !isSilentAbout(node, source, planned))
+  const heard = all.filter((source) => !isSilentAbout(node, source, evaluation))
   const judges = heard.length > 0 ? heard : all
   const naming = judges.filter((source) => names(source, node))
   const saying = judges.filter(({ leavingClocks }) => node in leavingClocks)
@@ -117,9 +109,9 @@ function standingOf(node: NodeName, all: Sources, removed: boolean, planned: Pla
   }
   if (naming.length > 0) return undefined
   if (removed) return { kind: 'removed' }
-  const periodMs = periodOf(judges, planned.intervalMs)
+  const periodMs = periodOf(judges, evaluation.intervalMs)
   const counts = (key: 'misses' | 'missedMs') => judges.map(({ missing }) => missing[node]?.[key] ?? 0)
-  if (planned.awaitsAnswer || judges.some(({ outcome }) => outcome === 'failed')) {
+  if (evaluation.awaitsAnswer || judges.some(({ outcome }) => outcome === 'failed')) {
     return { kind: 'source_failed', missedMs: Math.max(...counts('missedMs')), periodMs }
   }
   if (!judges.every(isTrusted)) return { kind: 'doubted' }
@@ -135,7 +127,7 @@ function names({ outcome, missing }: SourceState, node: NodeName): boolean {
  * Clears `leaving` for a node that has started again. This happens when a healthy source lists the node as up, while the source that
  * reported it leaving has not listed it for long, or fails.
  */
-function endLeaving(node: NodeName, { policy, intervalMs, state, knowing }: Planned): void {
+function endLeaving(node: NodeName, { policy, intervalMs, state, knowing }: Evaluation): void {
   const knowers = knowing(node)
   if (!knowers.some((source) => names(source, node) && !(node in source.leavingClocks))) return
   const waitMs = Math.max(policy.drain, graceOf(policy, periodOf(knowers, intervalMs)))
@@ -145,7 +137,7 @@ function endLeaving(node: NodeName, { policy, intervalMs, state, knowing }: Plan
   }
 }
 
-function isSilentAbout(node: NodeName, source: SourceState, { policy, intervalMs, state }: Planned): boolean {
+function isSilentAbout(node: NodeName, source: SourceState, { policy, intervalMs, state }: Evaluation): boolean {
   const left = source.missing[node]
   if (!source.listens || left === undefined || node in source.leavingClocks) return false
   return state.clock - left.namedClock >= confirmOf(policy, periodOf([source], intervalMs))
@@ -161,8 +153,8 @@ export function longestGrace(state: State, topologies: PlanInput['topologies']):
 }
 
 /** Returns when a node without a connection is forgotten unless a source lists it again, on the topology's clock. */
-export function forgetClock(node: NodeName, { policy, knowers }: Evaluation): number {
-  const all = knowers(node)
+export function forgetClock(node: NodeName, { policy, knowing }: Evaluation): number {
+  const all = knowing(node)
   const namedClock = Math.max(
     ...all.map(({ missing, answeredClock = 0 }) => missing[node]?.namedClock ?? answeredClock),
   )

@@ -198,10 +198,17 @@ export function workingCopy(source: SourceState, now: number, linked: ReadonlySe
     leavingClocks: { ...source.leavingClocks },
     returnedClocks: { ...source.returnedClocks },
   }
-  if ((copy.at ?? 0) > now) copy.at = now
-  if ((copy.answeredAt ?? 0) > now) copy.answeredAt = now
-  if ((copy.statedAt ?? 0) > now) copy.statedAt = now
-  return copy
+  return notAfter(now, ['at', 'answeredAt', 'statedAt'], copy)
+}
+
+/** Sets those of these times to `latest` that are later. Returns the record. */
+export function notAfter<Key extends string, T extends { [Time in Key]?: number }>(
+  latest: number,
+  times: Key[],
+  record: T,
+): T {
+  for (const time of times) if ((record[time] ?? 0) > latest) Object.assign(record, { [time]: latest })
+  return record
 }
 
 /**
