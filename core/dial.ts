@@ -225,9 +225,9 @@ export function nextPeers(
   const peers = new Map<NodeName, PeerState>()
   for (const { node, peer } of unlinked.values()) peers.set(node, peer)
   const [first] = Object.values(topologies)
-  for (const [node, known] of Object.entries(before.peers)) {
+  for (const node of Object.keys(before.peers)) {
     if (first === undefined || !linked.has(node) || renewed.has(node)) continue
-    const { penalty = 0, penaltyAt = 0 } = known
+    const { penalty = 0, penaltyAt = 0 } = before.peers[node] ?? {}
     if (decayedPenalty({ penalty, penaltyAt }, now, first.policy.halfLife) === 0) continue
     peers.set(node, { attempt: 0, linked: true, penalty, penaltyAt: Math.min(penaltyAt, now) })
   }

@@ -168,10 +168,13 @@ export function ownEntry<Value>(record: Readonly<Record<string, Value>>, key: st
 
 /** The nodes that a source of these topologies lists or listed, each once. */
 export function knownNodes(...topologies: (TopologyState | undefined)[]): NodeName[] {
-  const sources = topologies.flatMap((topology) => Object.values(topology?.sources ?? {}))
-  const lists = sources.map(({ listed, missing }) => listed.concat(Object.keys(missing)))
+  const lists: NodeName[][] = []
+  for (const topology of topologies) {
+    for (const { listed, missing } of Object.values(topology?.sources ?? {}))
+      lists.push([...listed, ...Object.keys(missing)])
+  }
   // A single source lists each node once, so no set is needed. Building one is most of the cost for 100,000 nodes.
-  return lists.length > 1 ? [...new Set(lists.flat())] : (lists[0] ?? [])
+  return lists.length > 1 ? [...new Set(lists.reduce((all, list) => all.concat(list)))] : (lists[0] ?? [])
 }
 
 /** Whether any source listed the node, as far as the state remembers. */
