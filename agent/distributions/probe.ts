@@ -14,7 +14,7 @@ export interface ProbeOptions {
   /** The distribution port. Without it, the peer's epmd is asked. */
   readonly port: number | undefined
   readonly epmdPort: number
-  /** Whether the node finds its peers by another module than `erl_epmd`, so that this agent cannot know their ports. */
+  /** Whether the node finds its peers by another module than `erl_epmd`, so that this agent cannot know their addresses and ports. */
   readonly hasOwnEpmd: () => Promise<boolean>
   readonly signal: AbortSignal
 }
@@ -42,7 +42,7 @@ export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Pr
   } catch (error) {
     signal.throwIfAborted()
     // Any other failure is quick, and the node finds its cause itself.
-    if (isSilence(error) && (port !== undefined || !(await hasOwnEpmd()))) throw error
+    if (isSilence(error) && !(await hasOwnEpmd())) throw error
   }
 }
 

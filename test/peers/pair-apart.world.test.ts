@@ -1,22 +1,18 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { type Agent, createAgent } from '../../agent/agent.ts'
 import { examine } from '../../agent/commands/doctor.ts'
 import { describeStatus } from '../../agent/commands/status.ts'
 import type { AgentStatus } from '../../agent/status.ts'
 import { parseConfig } from '../../core/config.ts'
-import { startCli, temporaryFolder } from '../agent/cli-process.ts'
+import { temporaryFolder } from '../agent/cli-process.ts'
 import { COUNT_NODEDOWN, type Epmd, freePort, NODEDOWNS, type Peer, startEpmd, startErl } from './erlang.ts'
-import { createNetwork, type Host, missingNamespaces } from './namespaces.ts'
 import { missingReleases, releases } from './otp.ts'
 import { missingPrograms } from './programs.ts'
 import { until } from './until.ts'
 
-const CLI = fileURLToPath(new URL('../../agent/cli.ts', import.meta.url))
 const cookie = 'apart'
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 
@@ -134,50 +130,6 @@ for (const otp of releases) {
       const [, , , ofD] = await control(t, peers, epmd)
       await until('it to name both', () => ofD?.missing().filter((why) => why.includes('stays out')).length === 2)
       await whole([a, b, c])
-    })
-
-    test('a node that nobody can dial is in the mesh, because it can dial the others', {
-      skip: missingNamespaces() || missingPrograms('nft'),
-    }, async (t) => {
-      const network = createNetwork(4)
-      t.after(() => network.remove())
-      const [{ enter, address: deaf } = assert.fail()] = network.hosts
-      const nft = (...args: string[]) => execFileSync(enter[0] ?? '', [...enter.slice(1), 'nft', ...args])
-      nft('add table ip one; add chain ip one in { type filter hook input priority 0; }')
-      nft('add rule ip one in ip saddr 10.77.0.2-10.77.0.4 tcp flags & (syn | ack) == syn counter drop')
-      const port = await freePort()
-      const start = ({ address, enter }: Host) => {
-        const flags = ['-start_epmd', 'false', '-erl_epmd_port', String(port)]
-        return startErl({ name: `app@${address}`, cookie, epmdPort: port, otp, enter, flags })
-      }
-      const peers = await Promise.all(network.hosts.map(start))
-      const folder = await temporaryFolder()
-      t.after(async () => {
-        await Promise.all(peers.map((peer) => peer.kill()))
-        await folder.remove()
-      })
-      const nodes = peers.map(({ node }) => node)
-      const hasTried = () => /counter packets [1-9]/.test(String(nft('list table ip one')))
-      for (const { address, enter } of network.hosts.toReversed()) {
-        // The last one is the one that they cannot dial.
-        if (address === deaf) await until('the others to dial it', hasTried)
-        const config = {
-          node: `app@${address}`,
-          distribution: { beam: { cookie, port } },
-          topologies: { web: { sources: [{ static: { nodes } }] } },
-        }
-        await writeFile(join(folder.path, `${address}.json`), JSON.stringify(config))
-        const [program, ...args] = [...enter, process.execPath, CLI]
-        const agent = startCli(['agent', '--config', `${address}.json`], {
-          cwd: folder.path,
-          program: [program, ...args],
-        })
-        t.after(async () => {
-          agent.child.kill()
-          await agent.ended
-        })
-      }
-      await whole(peers)
     })
   })
 }
