@@ -38,8 +38,8 @@ export interface WatcherOptions {
  *
  * Whoever has heard that a node leaves answers `heard`. If a node has left, and another one that did not know it connects, the node leaves
  * again at once: 200 ms later `global` would connect it to all others. In a slow network `global` is faster, and each of its dials connects the
- * node again. So the node looks again for some seconds, each time after twice the wait. `nosuspend`, because a peer that hangs must not stop the
- * watcher.
+ * node again. So the node looks again for some seconds, each time after twice the wait. A peer that hears it for the first time does not wait for
+ * that. `nosuspend`, because a peer that hangs must not stop the watcher.
  */
 const codeOf = (word: Word) => `
   case whereis(${SPEAKER}) of
@@ -57,6 +57,7 @@ const codeOf = (word: Word) => `
   Hear = fun Hear([]) -> ok; Hear([_ | Others]) -> receive heard -> Hear(Others) after 100 -> ok end end,
   Become = fun(Word) ->
     put(word, Word),
+    put(told, nodes(connected)),
     case {Word, whereis(${SPEAKER})} of
       {leaves, Watcher} -> unregister(${SPEAKER});
       {stays, undefined} -> register(${SPEAKER}, Watcher);
@@ -69,7 +70,6 @@ const codeOf = (word: Word) => `
     IsOver = Wait > 4000 orelse whereis(${SPEAKER}) =/= undefined,
     IsOver orelse begin nodes() =:= [] orelse global:disconnect(), timer:sleep(Wait), Leave(2 * Wait) end
   end,
-  put(leaver, spawn(fun() -> ok end)),
   put(complaint, {node(), [], false}),
   CanLeave = erlang:function_exported(global, disconnect, 0),
   Become(${word}),
@@ -89,10 +89,13 @@ const codeOf = (word: Word) => `
         Agent ! {says, Node, Said},
         Said =:= leaves andalso Send(Speaker, heard);
       heard ->
-        CanAgain = get(word) =:= leaves andalso CanLeave andalso not is_process_alive(get(leaver)),
+        IsWaiting = is_pid(get(leaver)) andalso is_process_alive(get(leaver)),
+        CanAgain = get(word) =:= leaves andalso CanLeave andalso not IsWaiting,
         CanAgain andalso put(leaver, spawn(fun() -> Leave(100) end));
       {nodeup, Node, _} ->
         Say(get(word), [Node]),
+        IsFirst = get(word) =:= leaves andalso not lists:member(Node, get(told)),
+        IsFirst andalso begin put(told, [Node | get(told)]), erase(leaver) end,
         Agent ! {up, Node};
       {nodedown, Node, Info} -> Agent ! {down, Node, proplists:get_value(nodedown_reason, Info)};
       _ -> ok

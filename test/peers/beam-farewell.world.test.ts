@@ -84,6 +84,22 @@ for (const otp of releases) {
       assert.equal(await c.evaluate(NODEDOWNS), '0')
     })
 
+    test('leaves again for a peer that hears it for the first time, while it still waits for another one', async (t) => {
+      const [a, b, c] = await Promise.all([start(t), start(t), start(t)])
+      const [agent] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
+      await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
+      await agent.leave()
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(a, 0)
+      // From now on the wait of the process that leaves never ends.
+      await a.evaluate(`
+        {dictionary, Own} = process_info(persistent_term:get(watcher), dictionary), Test = self(),
+        spawn(fun() -> Test ! (catch erlang:suspend_process(proplists:get_value(leaver, Own))), timer:sleep(infinity) end),
+        receive _ -> ok end`)
+      await c.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(c, 0)
+    })
+
     test('keeps the connection of a node without an agent, as of one with an older agent', async (t) => {
       const [a, b] = [await start(t), await start(t)]
       const agent = await sidecar(t, a)

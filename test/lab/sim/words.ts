@@ -22,8 +22,10 @@ export interface Words {
 
 interface Speaker {
   word: Word
-  /** Whether the node leaves again, because somebody who did not know that it has left connected it. */
-  isLeaving: boolean
+  /** Set while the node leaves again, because somebody who did not know that it has left connected it. */
+  leaver?: symbol | undefined
+  /** The peers that were connected since its last word. */
+  told: Set<NodeName>
   readonly farewells: Farewells
 }
 
@@ -50,12 +52,24 @@ export function createWords(world: {
     })
   }
 
+  function greet(node: NodeName, peer: NodeName): void {
+    const speaker = speakers.get(node)
+    if (speaker?.word === 'leaves' && !speaker.told.has(peer)) {
+      speaker.told.add(peer)
+      speaker.leaver = undefined
+    }
+    tell(node, peer)
+  }
+
   function leaveAgain(node: NodeName, own: Machine): void {
     const speaker = speakers.get(node)
-    if (speaker === undefined || speaker.isLeaving) return
+    if (speaker === undefined || speaker.leaver !== undefined) return
+    const leaver = (speaker.leaver = Symbol(node))
     const leave = (waitMs: number) => {
-      speaker.isLeaving = speakers.get(node) === speaker && speaker.word === 'leaves' && waitMs <= LAST_WAIT
-      if (!speaker.isLeaving) return
+      if (speakers.get(node) !== speaker || speaker.word !== 'leaves' || waitMs > LAST_WAIT) {
+        if (speaker.leaver === leaver) speaker.leaver = undefined
+        return
+      }
       beam().leave(node)
       time.after(waitMs, () => on(own, () => leave(2 * waitMs)))
     }
@@ -64,7 +78,7 @@ export function createWords(world: {
 
   return {
     begin(node, wallClock) {
-      speakers.set(node, { word: 'stays', isLeaving: false, farewells: createFarewells(wallClock) })
+      speakers.set(node, { word: 'stays', told: new Set(), farewells: createFarewells(wallClock) })
       for (const peer of beam().links(node)) tell(node, peer)
     },
     end: (node) => void speakers.delete(node),
@@ -72,11 +86,12 @@ export function createWords(world: {
       const speaker = speakers.get(node)
       if (speaker === undefined || speaker.word === word) return
       speaker.word = word
+      speaker.told = new Set(beam().links(node))
       for (const peer of beam().links(node)) tell(node, peer)
     },
     meet(a, b) {
-      tell(a, b)
-      tell(b, a)
+      greet(a, b)
+      greet(b, a)
     },
     hasLeft: (node) => speakers.get(node)?.word === 'leaves',
     heardBy: (node) => speakers.get(node)?.farewells.ages() ?? {},
