@@ -10,6 +10,7 @@ const CLI = fileURLToPath(new URL('../../agent/cli.ts', import.meta.url))
 // A test with a process that does not end, or does not say what it should, fails after this time. Without a limit it would only hang.
 const [END_MS, WORD_MS] = [60_000, 100_000]
 
+const { PATH, NODE_COMPILE_CACHE } = process.env
 const running = new Set<ChildProcess>()
 
 /** The result of a run of the real command line. */
@@ -45,7 +46,7 @@ export function startCli(
   const child = spawn(program, [...first, ...args], {
     cwd,
     // Its control socket is among the temporary files, and goes with the folder of the suite.
-    env: { PATH: process.env['PATH'] ?? '', HOME: cwd, TMPDIR: cwd, ...env },
+    env: { PATH, NODE_COMPILE_CACHE, HOME: cwd, TMPDIR: cwd, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   running.add(child)

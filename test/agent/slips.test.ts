@@ -125,7 +125,7 @@ describe('a text that looks right and is not', () => {
       const found = read(configWith(path, text))
       return typeof found === 'string' ? `${name}: ${found}` : []
     })
-    assert.deepEqual(wrong, [])
+    assert.deepEqual(wrong, [], `expected the required options of each source in BESIDE, got ${wrong.join('; ')}`)
     assert.ok(options.length > 150)
   })
 

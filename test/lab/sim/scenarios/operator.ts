@@ -34,7 +34,7 @@ export const renaming: Scenario = {
   durationMs: 30 * MINUTE,
 }
 
-/** What an operator does, and what happens to a cluster. docs/decision.md has a table of how long the mesh is wrong each time. */
+/** What an operator does, and what happens to a cluster. `npm run sim:report` prints how long the mesh is wrong each time. */
 export const operator: readonly Scenario[] = [
   ten(
     'scale up',
