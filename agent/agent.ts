@@ -180,7 +180,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     mesh.reportLinks()
     if (!isPaused && !current.leave) void distribution.stay?.()
     if (!isPaused) dialler.apply(current, mesh.links())
-    if (!isPaused) apart.review(dialler.failures(), knownNodes(...Object.values(state.topologies)))
+    if (!isPaused) apart.review(dialler.failures(), knownNodes(...Object.values(state.topologies)), mesh.links())
     hasHeard ||= deliveries.some(({ observation }) => observation.outcome !== 'failed')
     const mustLeave = current.leave && (leaving || hasHeard) && !departure.isAnnouncing()
     const forMs = longestGrace(state, input.topologies)

@@ -27,8 +27,8 @@ export interface Apart {
   reasons(): string[]
   /** Why a dial of the peer fails, if this is known to be a pair apart. */
   readonly causeOf: (peer: NodeName) => { code: string; message: string } | undefined
-  /** Looks at the dials that fail now. `members` are all that the sources list. */
-  review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>): void
+  /** Looks at the dials that fail now. `members` are all that the sources list, and `links` the connected nodes. */
+  review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
 }
 
 type DatedComplaint = Complaint & { readonly at: number }
@@ -64,6 +64,8 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   let causes = new Map<NodeName, { code: string; message: string }>()
   let isOut = false
   let isLooking = false
+  /** Since when no member is connected. */
+  let aloneSince: number | undefined = -Infinity
   /** The last complaint of each member that names this node. */
   const complaints = new Map<NodeName, DatedComplaint>()
   /** Ends the wait for the next look. */
@@ -95,7 +97,9 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
     if (isOut) await Promise.all(Array.from(failing, meet))
     const complaint = ownComplaint()
     const freshSince = clock.now() - FRESH_MS
-    const witnesses = members.filter((node) => !failing.has(node))
+    // A node that connects to nobody disturbs nobody. Its first complaint would name one peer only, and could take that healthy one out.
+    const isAlone = !isOut && aloneSince !== undefined && clock.now() - aloneSince > COMPLAINT_MS
+    const witnesses = isAlone ? [] : members.filter((node) => !failing.has(node))
     const peers = complaint.apart.slice(0, MAX_ASKED)
     for (const answer of await pairs.exchange(complaint, { peers, witnesses, signal: own })) note(answer)
     const found: typeof causes = new Map()
@@ -150,9 +154,10 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
     reasons: () => (isOut ? Array.from(causes.values(), ({ message }) => message) : []),
     causeOf: (peer) => causes.get(peer),
 
-    review(failures, listed) {
+    review(failures, listed, links) {
       if (pairs === undefined) return
       members = [...listed].filter((node) => node !== self)
+      aloneSince = members.some((node) => links.has(node)) ? undefined : (aloneSince ?? clock.now())
       if (!isOut) {
         failing = new Set([...failures].flatMap(([node, { code }]) => (NOT_APART.has(code) ? [] : [node])))
       }

@@ -8,7 +8,12 @@ const MEMBERS = ['a@h', 'b@h', 'c@h', 'd@h']
 const FAILURE = { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }
 
 /** Starts the watch of a node whose dials of these peers fail. Each that a witness reaches answers which members it cannot connect to itself. */
-async function watch(t: TestContext, self: string, others: Record<string, readonly string[] | undefined>) {
+async function watch(
+  t: TestContext,
+  self: string,
+  others: Record<string, readonly string[] | undefined>,
+  links = new Set(MEMBERS),
+) {
   const ending = new AbortController()
   t.after(() => ending.abort())
   const clock = createManualClock()
@@ -20,8 +25,10 @@ async function watch(t: TestContext, self: string, others: Record<string, readon
     self,
     pairs: {
       listen: (listener) => void (hear = listener),
-      exchange: async (_own, { peers }) =>
-        peers.flatMap((node) => (others[node] ? { node, apart: others[node], isOut: false } : [])),
+      exchange: async (_own, { peers, witnesses }) =>
+        peers.flatMap((node) =>
+          others[node] && witnesses.length > 0 ? { node, apart: others[node], isOut: false } : [],
+        ),
       canMeet: async (peer) => met.has(peer),
     },
     clock,
@@ -30,7 +37,7 @@ async function watch(t: TestContext, self: string, others: Record<string, readon
     wake: () => void woken.push(apart.isOut()),
   })
   async function fail(...peers: string[]) {
-    apart.review(new Map(peers.map((peer) => [peer, FAILURE])), MEMBERS)
+    apart.review(new Map(peers.map((peer) => [peer, FAILURE])), MEMBERS, links)
     await clock.advance(0)
   }
   async function complain(node: string, isOut = false) {
@@ -110,4 +117,26 @@ test('a node stays if the network is repaired before it goes out, and many plans
   met.add('a@h')
   await complain('a@h')
   assert.deepEqual([woken, clock.sleeping()], [[], 1])
+})
+
+test('a node that has been connected to no member asks no witness, but one that has just lost all of them does', async (t) => {
+  const links = new Set(['shell@h'])
+  const { clock, fail, named } = await watch(t, 'a@h', { 'b@h': ['a@h'] }, links)
+  await clock.advance(60_000)
+  assert.deepEqual(named, [])
+  links.add('c@h')
+  await fail('b@h')
+  links.clear()
+  await fail('b@h')
+  await clock.advance(10_000)
+  assert.deepEqual(named, ['b@h'])
+})
+
+test('a node that is out goes on asking its witnesses, although it has no connection', async (t) => {
+  const links = new Set(['c@h'])
+  const { clock, fail, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] }, links)
+  links.clear()
+  await fail('a@h')
+  await clock.advance(120_000)
+  assert.deepEqual(woken, [true])
 })
