@@ -45,7 +45,7 @@ export const TICK_MS = [45_000, 75_000] as const
 // The measured time from a new connection to the connections that `global` makes because of it.
 const INTRODUCTION_MS = 200
 // epmd, TCP and the two halves of the handshake. A lost packet is repeated after 1 s, then 2 s, then 4 s.
-const ROUND_TRIPS = 4
+export const ROUND_TRIPS = 4
 const FIRST_REPEAT_MS = 1_000
 /** Why a connection is closed: a node was taken out of the mesh. */
 export const LEFT = 'left'

@@ -1,5 +1,5 @@
 import type { NodeName } from '../../../core/node.ts'
-import { SETUP_MS } from './beam.ts'
+import { ROUND_TRIPS, SETUP_MS } from './beam.ts'
 
 /** A fault of the network. */
 export type NetworkFault =
@@ -77,6 +77,11 @@ export function createNetwork(changed: () => void, after: (ms: number, run: () =
     for (const fault of all) if (fault.kind === 'loss') kept *= 1 - fault.share
     return 1 - kept
   }
+  const latencyOf = (all: Iterable<NetworkFault>) => {
+    let ms = LATENCY_MS
+    for (const fault of all) if (fault.kind === 'slow') ms += fault.extraMs
+    return ms
+  }
 
   function flap(left: readonly NodeName[], right: readonly NodeName[], periodMs: number): () => void {
     let unblock: (() => void) | undefined
@@ -111,15 +116,11 @@ export function createNetwork(changed: () => void, after: (ms: number, run: () =
 
     canFail(from, to) {
       const all = [...faults, ...lately.faults]
-      return isBlocked([...blocks, ...lately.blocks], from, to) || isRefused(all, from, to) || lossOf(all) >= MUCH_LOSS
+      const isTooBad = lossOf(all) >= MUCH_LOSS || 2 * ROUND_TRIPS * latencyOf(all) > SETUP_MS
+      return isBlocked([...blocks, ...lately.blocks], from, to) || isRefused(all, from, to) || isTooBad
     },
 
-    latencyMs() {
-      let ms = LATENCY_MS
-      for (const fault of faults) if (fault.kind === 'slow') ms += fault.extraMs
-      return ms
-    },
-
+    latencyMs: () => latencyOf(faults),
     loss: () => lossOf(faults),
 
     begin(fault) {
