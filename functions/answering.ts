@@ -8,7 +8,7 @@ import type { Compress } from './snapshot.ts'
 import { prefersText } from './text.ts'
 
 /** The answer of a route, or the response of the instance that owns the topology. */
-export type Outgoing = Reply | Response
+type Outgoing = Reply | Response
 
 /** What all routes of an app share. */
 export interface AnsweringOptions {

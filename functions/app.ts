@@ -3,7 +3,7 @@ import type { AuthEntry, Config } from '../core/config.ts'
 import { type Member, memberNamed } from '../core/member.ts'
 import { plan } from '../core/plan.ts'
 import { VERSION } from '../runtime/version.ts'
-import { createAnswering, isTextFor, type Outgoing } from './answering.ts'
+import { createAnswering, isTextFor } from './answering.ts'
 import { type Figures, figuresOf, type RequestCounts } from './figures.ts'
 import { selectionOf } from './selection.ts'
 import { authorize, createAuthenticate, maySee, type Permission } from './auth.ts'
@@ -141,28 +141,19 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     return [...caches.values()].filter(({ topology }) => maySee(caller, topology))
   }
 
-  /** Gives the caller and the topology's cache. Throws if the caller may not use the topology. */
-  function admitted(c: Call, verb: Permission['verb']): Admitted | Promise<Admitted> {
-    return after(identify(c), (caller) => {
-      const topology = c.req.param('topology') ?? ''
-      authorize(caller, { verb, topology })
-      const cache = caches.get(topology)
-      if (cache !== undefined) return { caller, cache }
-      throw problem('unknown_topology', 'a configured topology, got another')
-    })
-  }
-
   /**
    * Wraps the handler of a topology's route. Strangers get no further than the token check, which touches no store and no other instance.
    * Then the topology's owner answers, if it has one.
    */
   const inTopology = (verb: Permission['verb'], handle: (c: Call, admitted: Admitted) => Reply | Promise<Reply>) =>
-    answering((c) =>
-      after<Admitted, Outgoing>(
-        admitted(c, verb),
-        (given) => registration.handOver(c, given.cache.topology) ?? handle(c, given),
-      ),
-    )
+    answering(async (c) => {
+      const caller = await identify(c)
+      const topology = c.req.param('topology') ?? ''
+      authorize(caller, { verb, topology })
+      const cache = caches.get(topology)
+      if (cache === undefined) throw problem('unknown_topology', 'a configured topology, got another')
+      return await (registration.handOver(c, topology) ?? handle(c, { caller, cache }))
+    })
 
   function refreshed(c: Call, cache: TopologyCache): Promise<void> | undefined {
     return cache.refresh((ask) => c.env?.waitUntil?.(ask))
@@ -186,10 +177,9 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     return ok(JSON.stringify({ topologies }), REVALIDATED)
   }
 
-  function listMembers(c: Call, { cache }: Admitted): Reply | Promise<Reply> {
-    return after(refreshed(c, cache), () =>
-      after(registration.waited(c, cache), (refusal) => membersReply(c, cache, refusal)),
-    )
+  async function listMembers(c: Call, { cache }: Admitted): Promise<Reply> {
+    await refreshed(c, cache)
+    return membersReply(c, cache, await registration.waited(c, cache))
   }
 
   function membersReply(c: Call, cache: TopologyCache, refusal: object | undefined): Reply {
@@ -297,14 +287,6 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
   }
   app.notFound(answering(refuse))
   return app
-}
-
-/** Calls `proceed` at once if `value` is no promise. Most calls have nothing to wait for, and with promises `GET members` falls below 0.8 of a bare route. */
-function after<Value, Result>(
-  value: Value | Promise<Value>,
-  proceed: (value: Value) => Result | Promise<Result>,
-): Result | Promise<Result> {
-  return value instanceof Promise ? value.then(proceed) : proceed(value)
 }
 
 function ok(body: string, headers: Reply['headers']): Reply {
