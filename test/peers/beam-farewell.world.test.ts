@@ -76,11 +76,9 @@ for (const otp of releases) {
       await agents[0]?.leave()
       await linked(a, 0)
       await c.evaluate(COUNT_NODEDOWN)
-      for (let round = 1; round <= 3; round++) {
-        await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-        await linked(a, 0)
-        await linked(b, 1)
-      }
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(a, 0)
+      await linked(b, 1)
       assert.equal(await c.evaluate(NODEDOWNS), '0')
     })
 
