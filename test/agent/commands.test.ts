@@ -10,6 +10,7 @@ import { type TestContext, test } from 'node:test'
 import { main } from '../../agent/command-line.ts'
 import { pause } from '../../agent/commands/control.ts'
 import { findControl } from '../../agent/commands/find-control.ts'
+import { init } from '../../agent/commands/init.ts'
 import { look } from '../../agent/commands/look.ts'
 import { plan } from '../../agent/commands/plan.ts'
 import { status } from '../../agent/commands/status.ts'
@@ -143,6 +144,21 @@ test('config prints the config with its defaults, in YAML or for a function', as
   assert.match(text, /^node: a@10\.0\.0\.1\n.*interval: 5s/s)
   const [, served] = await said(() => main(['config', '--json', '--config', file]))
   assert.deepEqual(JSON.parse(served), { topologies: { web: { sources: ['none'] } } })
+})
+
+test('a command that does not exist ends with 2', async (t) => {
+  t.mock.method(process.stderr, 'write', () => true)
+  assert.equal(await main(['no-such-command']), 2)
+})
+
+test('init names its config in the next command, and overwrites none', async (t) => {
+  const { folder, common, said } = await setUp(t, {})
+  // No epmd has this port.
+  t.mock.property(process, 'env', { ERL_EPMD_PORT: '1', HOME: folder })
+  const config = join(folder, 'other.yaml')
+  const [, text] = await said(() => init({ ...common, config }, 'local'))
+  assert.ok(text.includes(`rollcall --config ${config} agent`), text)
+  await assert.rejects(init({ ...common, config }, 'local'), { message: /because it would be overwritten/ })
 })
 
 test('token prints a text for people, and JSON for programs', async (t) => {

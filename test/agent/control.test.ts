@@ -12,7 +12,7 @@ import { explain } from '../../agent/commands/explain.ts'
 import { createAgent } from '../../agent/index.ts'
 import { controlPathOf } from '../../core/control-path.ts'
 import { AnyCodeError, RollcallError } from '../../core/error.ts'
-import { until } from '../peers/until.ts'
+import { soon, until } from '../peers/until.ts'
 import { configOf, createFakeMesh, createFakeLog, listing } from './fakes.ts'
 
 const LIMIT = { timeoutMs: 10_000 }
@@ -41,7 +41,7 @@ async function serve(t: TestContext, path: string, given: Partial<Controls> = {}
   const { closed } = await serveControl(path, { controls, signal: ended.signal })
   t.after(async () => {
     ended.abort()
-    await closed
+    await soon('the socket to close', closed)
   })
   return { asked, closed, ended }
 }
