@@ -3,7 +3,7 @@ import { describeError, RollcallError } from '../core/error.ts'
 import { parseJson } from '../core/json.ts'
 import type { NodeName } from '../core/node.ts'
 import { NEVER_MS } from '../core/plan.ts'
-import { dictionary, ownEntry, type SourceState, type State } from '../core/state.ts'
+import { dictionary, ownEntry, type SourceState, type State, update } from '../core/state.ts'
 import { parseState } from '../core/state-schema.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -41,7 +41,8 @@ export function ageState(
     const uncountedMs = Math.max(0, now - state.at - intervalMs)
     const sources = Object.entries(topology.sources).map(([id, source]) => [
       id,
-      ageSource(source, uncountedMs, state.self),
+      // After a clock that was ahead, `plan` would take the first answer of this run for one that it has counted.
+      ageSource(state.at > now ? update({ ...source }, { at: undefined }) : source, uncountedMs, state.self),
     ])
     return [name, { ...topology, sources: Object.fromEntries(sources) }]
   })

@@ -207,3 +207,15 @@ test('a cron job with the period of the interval remembers nodes for as long as 
     assert.equal(isKnown(state, B), minutes < 60, `after ${minutes} minutes`)
   }
 })
+
+test('after a clock that was ahead, the first answer counts, and a node that has come back is not disconnected', () => {
+  const policy = { ...defaultPolicy, drain: 0 }
+  function planAt(now: number, state: State | undefined, status: 'up' | 'leaving', links: NodeName[]) {
+    const members = [up(SELF), { node: B, status }]
+    const observations: Observation[] = [{ source: 's', at: now, outcome: 'complete', members }]
+    const topologies = { web: { sources: ['s'], intervalMs: 5_000, policy, observations } }
+    return plan(state && ageState(state, { now, topologies }), { self: SELF, now, links, topologies })
+  }
+  const { state } = planAt(BEGAN + HOUR_MS, undefined, 'leaving', [])
+  assert.deepEqual(planAt(BEGAN, state, 'up', [B]).disconnect, [])
+})
