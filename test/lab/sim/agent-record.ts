@@ -16,6 +16,8 @@ export interface AgentRecord {
   readonly listedAnew: Map<NodeName, number>
   /** When each removal was decided, in observed ms. A clock that jumps adds one interval at most. */
   removedAt: { node: NodeName; at: number }[]
+  /** Adds that the agent has started with its old state. */
+  addStart(): void
   /** Adds the input of a plan. */
   addInput(input: PlanInput, at: number): void
   /** Adds which sources the plan doubts. A node that such a source omits is not removed for now. */
@@ -57,6 +59,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
   const listedAnew = new Map<NodeName, number>()
   let observedMs = 0
   let heardAt: number | undefined
+  let hasStarted = false
 
   /** Deletes everything about a node. */
   function forget(node: NodeName): void {
@@ -114,7 +117,12 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
     listedAnew,
     removedAt: [],
 
+    addStart: () => void (hasStarted = true),
+
     addInput(input, at) {
+      // A state that is dated in the future makes no answer of the new run an old one.
+      if (hasStarted && input.now < (heardAt ?? 0)) for (const source of sources.values()) source.at = -Infinity
+      hasStarted = false
       const [elapsedMs, intervals] = [input.now - (heardAt ?? input.now), Object.values(input.topologies)]
       observedMs += Math.min(Math.max(0, elapsedMs), ...intervals.map(({ intervalMs }) => intervalMs))
       heardAt = input.now

@@ -34,6 +34,7 @@ function keepRecords({ time, scenario }: World, checks: readonly Check[]): Monit
     agentStarted(agent, remembers) {
       // An agent with its old state remembers the old answers, so keep their record.
       if (remembers === 'nothing' || !all.has(agent.self)) start(agent)
+      else all.get(agent.self)?.addStart()
     },
     planned(agent, input, plan) {
       const record = all.get(agent.self) ?? start(agent)
