@@ -153,8 +153,10 @@ test('a command that does not exist ends with 2', async (t) => {
 
 test('init names its config in the next command, and overwrites none', async (t) => {
   const { folder, common, said } = await setUp(t, {})
+  const { env } = process
+  t.after(() => void (process.env = env))
   // No epmd has this port.
-  t.mock.property(process, 'env', { ERL_EPMD_PORT: '1', HOME: folder })
+  process.env = { ERL_EPMD_PORT: '1', HOME: folder }
   const config = join(folder, 'other.yaml')
   const [, text] = await said(() => init({ ...common, config }, 'local'))
   assert.ok(text.includes(`rollcall --config ${config} agent`), text)
