@@ -92,9 +92,10 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
 
   async function look(own: AbortSignal): Promise<void> {
     if (pairs === undefined) return
-    // A node that is out makes no other dials.
+    // A node that is out makes no other dials. It skips a peer that was asked and is silent: that one may be dead, and its dial would delay the return.
+    const mayKeepOut = (peer: NodeName, place: number) => causes.has(peer) || place >= MAX_ASKED
     const meet = async (peer: NodeName) => (await pairs.canMeet(peer, own)) && failing.delete(peer)
-    if (isOut) await Promise.all(Array.from(failing, meet))
+    if (isOut) await Promise.all([...failing].filter(mayKeepOut).map(meet))
     const complaint = ownComplaint()
     const freshSince = clock.now() - FRESH_MS
     // A node that connects to nobody disturbs nobody. Its first complaint would name one peer only, and could take that healthy one out.

@@ -4,7 +4,8 @@ import { createApart } from '../../agent/apart.ts'
 import type { Complaint } from '../../agent/distributions/distribution.ts'
 import { createManualClock } from './manual-clock.ts'
 
-const MEMBERS = ['a@h', 'b@h', 'c@h', 'd@h']
+const DEAD = 'dead@h'
+const MEMBERS = ['a@h', 'b@h', 'c@h', 'd@h', 'e@h', 'f@h', 'g@h', DEAD]
 const FAILURE = { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }
 
 /** Starts the watch of a node whose dials of these peers fail. Each that a witness reaches answers which members it cannot connect to itself. */
@@ -29,7 +30,7 @@ async function watch(
         peers.flatMap((node) =>
           others[node] && witnesses.length > 0 ? { node, apart: others[node], isOut: false } : [],
         ),
-      canMeet: async (peer) => met.has(peer),
+      canMeet: async (peer) => (peer === DEAD ? await new Promise(() => {}) : met.has(peer)),
     },
     clock,
     signal: ending.signal,
@@ -55,6 +56,21 @@ test('of two nodes that are apart the one whose name sorts last stays out, until
   met.add('a@h')
   await clock.advance(20_000)
   assert.deepEqual([woken, apart.reasons(), clock.sleeping()], [[true, false], [], 0])
+})
+
+test('a node comes back without a wait for the dial of a dead peer', async (t) => {
+  const { clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'], [DEAD]: undefined })
+  met.add('a@h')
+  await clock.advance(10_000)
+  assert.deepEqual(woken, [true, false])
+})
+
+test('a node that is apart from more peers than it asks comes back after one look', async (t) => {
+  const peers = MEMBERS.slice(0, 6)
+  const { clock, met, woken } = await watch(t, 'g@h', Object.fromEntries(peers.map((peer) => [peer, ['g@h']])))
+  for (const peer of peers) met.add(peer)
+  await clock.advance(250)
+  assert.deepEqual(woken, [true, false])
 })
 
 test('a node that is apart from more members stays out, whatever its name', async (t) => {
