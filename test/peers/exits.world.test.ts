@@ -15,6 +15,9 @@ const FATE = `(fun Ask(0) -> alive; Ask(Times) ->
   N = monitor(process, P),
   receive {_, N, _, _, noproc} -> dead; {_, N, _, _, _} -> Ask(Times - 1)
   after 50 -> demonitor(N, [flush]), Ask(Times - 1) end end)(400)`
+// A spawn can fail just after the end of a connection. It then returns a dead process of this node.
+const SPAWN = `(fun Spawn() ->
+  case spawn_monitor(Node, timer, sleep, [infinity]) of {Pid, _} = Both when node(Pid) =:= Node -> Both; _ -> Spawn() end end)()`
 const linking = (end: string) => `spawn(fun() -> link(P), ${end} end)`
 const sights: readonly (readonly [string, string])[] = [
   ['exit(P, shutdown)', `exit(P, shutdown), ${DOWN}`],
@@ -59,12 +62,10 @@ for (const otp of releases) {
         const of = (node: string) =>
           here.evaluate(`
             process_flag(trap_exit, true), Node = '${node}',
-            {P, M} = spawn_monitor(Node, timer, sleep, [infinity]), ${sight}`)
+            {P, M} = ${SPAWN}, ${sight}`)
         let seen = await of(real.node)
         // The connection itself may have ended, which is another sight.
         while (seen === 'noconnection' && !sight.includes('disconnect_node')) seen = await of(real.node)
-        // Now and then a real node answers `noproc` here. Its usual answer counts.
-        if (seen === 'noproc' && name.startsWith('a monitored process')) seen = await of(real.node)
         t.diagnostic(`${name}: ${seen}`)
         assert.equal(await of(member.name), seen, name)
       }
