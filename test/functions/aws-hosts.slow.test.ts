@@ -96,7 +96,7 @@ describe('a host', { timeout: 600_000 }, () => {
 
   it('registers a node although DynamoDB throttles writes, and its connection has died', async (t) => {
     const faults = ['ProvisionedThroughputExceededException', 'dead', 'ThrottlingException']
-    const { url } = await serveAws(t, ({ operation }, index) => {
+    const { url, calls } = await serveAws(t, ({ operation }, index) => {
       // The registry counts its nodes first.
       if (index === 0) return (request) => void request.socket.destroy()
       const fault = /^(Put|Transact)/.test(operation) ? faults.shift() : undefined
@@ -110,6 +110,11 @@ describe('a host', { timeout: 600_000 }, () => {
     const address = 'http://app/v1/topologies/web/members/app@10.0.0.1'
     const { status } = await app.fetch(new Request(address, { method: 'PUT', body: '{"id":"a"}' }))
     assert.deepEqual([status, faults], [200, []])
+    // The table is empty, and another instance may write the same node.
+    assert.match(
+      JSON.stringify(calls.findLast(({ operation }) => operation !== 'Query')?.input),
+      /attribute_not_exists/,
+    )
   })
 
   it('on Lambda answers behind a named stage of API Gateway, which is in the path', async () => {
