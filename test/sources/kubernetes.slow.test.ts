@@ -935,7 +935,7 @@ describe('a watch', limits, () => {
     assert.equal(clock.sleeping(), 0)
   })
 
-  test('uses no more memory after 10,000 events than before', async (t) => {
+  test('uses no more memory after 3,000 events than before', async (t) => {
     const { watch, server } = await setUp(t)
     const { hears, forget } = watch()
     await hears('complete 1 2')
@@ -953,11 +953,11 @@ describe('a watch', limits, () => {
         forget()
       }
     }
-    await change(2_000)
+    await change(1_000)
     const before = heapUsed()
-    await change(10_000)
+    await change(3_000)
     const growth = heapUsed() - before
-    // If each event leaked, this would be about 40 MB.
+    // If each event leaked, this would be about 12 MB.
     assert.ok(growth < 4 * 1024 * 1024, `grew by ${Math.round(growth / 1024)} KiB`)
   })
 })

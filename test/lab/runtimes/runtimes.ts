@@ -17,8 +17,8 @@ const SHOWN_FAULTS = 10
 const MAX_SHOWN = 2_000
 
 const ROOT = join(import.meta.dirname, '../../..')
-// Without the stories, which read files, the exhaustive check, which is a command for Node, and the meshes with caches, which take minutes.
-const FILES = ['test/core/!(stories|caches.slow).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
+// Without the stories, which read files, and the meshes with caches, which take minutes.
+const FILES = ['test/core/!(stories|caches.world).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
 
 const execute = promisify(execFile)
 
