@@ -3,48 +3,14 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import { RollcallError } from '../../core/error.ts'
-import { membersDocumentSchema, problemSchema, registeredDocumentSchema } from '../../core/wire.ts'
-import { type AppOptions, createApp } from '../../functions/app.ts'
+import { membersDocumentSchema, registeredDocumentSchema } from '../../core/wire.ts'
+import type { AppOptions } from '../../functions/app.ts'
 import { openMemoryStore } from '../../functions/stores/memory.ts'
 import type { OpenStore, StoreOptions } from '../../functions/stores/store.ts'
-import { settledHeap } from '../beam/settled-heap.ts'
-import { complete, createClock, createMemoryLog, createScripted, topologiesOf } from './scripted.ts'
+import { MEMBERS, refusal, setUp } from './registry-app.ts'
+import { complete, createScripted, topologiesOf } from './scripted.ts'
 
-const MEMBERS = '/v1/topologies/web/members'
 const TOKEN = 'x'.repeat(43)
-
-function setUp({ policy = {}, interval = '5s', ...options }: Partial<AppOptions> & Setting = {}) {
-  const clock = createClock()
-  const log = createMemoryLog()
-  const app = createApp({
-    topologies: topologiesOf({ web: { interval, sources: [{ registry: {} }], policy } }),
-    auth: 'none',
-    loaders: {},
-    stores: { memory: openMemoryStore },
-    now: clock.now,
-    log,
-    ...options,
-  })
-  const put = (node: string, body: unknown, headers = {}) =>
-    app.request(`${MEMBERS}/${node}`, {
-      method: 'PUT',
-      body: typeof body === 'string' ? body : JSON.stringify(body),
-      headers,
-    })
-  const members = async () => membersDocumentSchema.parse(await (await app.request(MEMBERS)).json()).members
-  return { app, clock, log, put, members }
-}
-
-interface Setting {
-  policy?: object
-  interval?: string
-}
-
-async function refusal(response: Response | Promise<Response>): Promise<[number, string]> {
-  const { status, code, detail } = problemSchema.parse(await (await response).json())
-  assert.match(detail, /^\[\w+\] expected /)
-  return [status, code]
-}
 
 function authOf(...entries: object[]): AppOptions['auth'] {
   const sha256 = createHash('sha256').update(TOKEN).digest('hex')
@@ -234,24 +200,6 @@ describe('a registration', () => {
       (await members()).map(({ node }) => node),
       ['%ff@h', '..@h'],
     )
-  })
-
-  it('beyond maxMembers is refused, 20,000 times in a row, and uses no memory', async () => {
-    const quiet = () => {}
-    const log = { debug: quiet, info: quiet, warn: quiet, error: quiet }
-    const { put, members, clock } = setUp({ policy: { maxMembers: 1_000 }, interval: '1h', log })
-    for (let index = 0; index < 1_000; index++) assert.equal((await put(`n${index}@h`, { id: '1' })).status, 200)
-    const before = await settledHeap()
-    const codes = new Set<number>()
-    for (let index = 1_000; index < 21_000; index++) codes.add((await put(`n${index}@h`, { id: '1' })).status)
-    assert.deepEqual([...codes], [503])
-    const grown = (await settledHeap()) - before
-    assert.ok(grown < 1024 * 1024, `${grown} bytes`)
-    assert.deepEqual(await refusal(put('z@h', { id: '1' })), [503, 'registry_full'])
-    assert.equal((await put('n5@h', { id: '2' })).status, 200, 'who is in it goes on')
-    assert.equal((await members()).length, 1_000)
-    clock.pass(120_000)
-    assert.equal((await put('z@h', { id: '1' })).status, 200, 'their leases have ended')
   })
 
   it('is allowed only with a token for that node', async () => {

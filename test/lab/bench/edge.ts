@@ -105,7 +105,7 @@ async function coldStart(folder: string, root: string): Promise<ColdStart> {
   }
 }
 
-/** The size of each part of the Worker, beside its limit in test/functions/worker-size.test.ts. */
+/** The size of each part of the Worker, beside its limit in test/functions/worker-size.world.test.ts. */
 async function sizeFigures(): Promise<Figure[]> {
   const { metafile } = await build(WORKER_BUNDLE)
   return sizesOf(metafile).map(({ part: { name, atMost }, bytes }) => ({

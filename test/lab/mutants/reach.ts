@@ -34,7 +34,7 @@ interface V8Coverage {
 export const PARTS = {
   core: 'test/core/!(*.slow|*.world).test.ts',
   quick: 'test/{runtime,beam,sources,functions,agent}/**/!(*.slow|*.world).test.ts',
-  slow: 'test/{{sources,functions,agent}/**/*.slow,{core,beam,agent}/!(build).world,sources/fleet.world,contract/!(generated-requests.world),peers/{postgres*,otlp}.world}.test.ts',
+  slow: 'test/{{sources,functions,agent}/**/*.slow,{core,beam,functions,agent}/!(build).world,sources/fleet.world,contract/!(generated-requests.world),peers/{postgres*,otlp}.world}.test.ts',
 } as const
 
 const CACHE = join(ROOT, 'node_modules/.cache/rollcall-reach-by-process')
