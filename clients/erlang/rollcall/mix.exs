@@ -5,7 +5,7 @@ defmodule Rollcall.MixProject do
   def project do
     [
       app: :rollcall,
-      version: "0.1.0",
+      version: "0.2.0",
       description: "Keeps a BEAM node in its mesh, with the help of a rollcall function",
       language: :erlang,
       erlc_options: [:debug_info],

@@ -1,0 +1,1 @@
+export * from '../../../sources/function/index.ts'
