@@ -1,25 +1,25 @@
-import { type Config, isController } from '../core/config.ts'
-import { controlPathOf } from '../core/control-path.ts'
-import { describeError, RollcallError } from '../core/error.ts'
-import type { Observation } from '../core/member.ts'
-import type { NodeName } from '../core/node.ts'
-import { plan as decide } from '../core/plan.ts'
-import { type Plan, type PlanInput, type PlanTopology } from '../core/decision.ts'
-import { isSure } from '../core/report.ts'
-import { longestGrace } from '../core/standing.ts'
-import { isKnown, knownNodes, type State } from '../core/state.ts'
+import { type Config, isController } from '../core/config/config.ts'
+import { controlPathOf } from '../core/config/control-path.ts'
+import { describeError, RollcallError } from '../core/common/error.ts'
+import type { Observation } from '../core/model/member.ts'
+import type { NodeName } from '../core/model/node-name.ts'
+import { plan as decide } from '../core/plan/plan.ts'
+import { type Plan, type PlanInput, type PlanTopology } from '../core/plan/types.ts'
+import { isSure } from '../core/plan/report.ts'
+import { longestGrace } from '../core/plan/node-status.ts'
+import { isKnown, knownNodes, type State } from '../core/plan/state.ts'
 import { systemClock, yieldToLoop } from '../runtime/clock.ts'
 import { withDeadline } from '../runtime/with-timeout.ts'
-import type { AgentPlan } from './dialler.ts'
-import { exposureOf } from './exposure.ts'
-import { discover, type Discovery } from './discover.ts'
+import type { AgentPlan } from './loop/dialler.ts'
+import { exposureOf } from './config/security-warnings.ts'
+import { discover, type Discovery } from './run/discover.ts'
 import type { Distribution } from './distributions/distribution.ts'
-import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './events.ts'
-import { createLog } from './log.ts'
-import type { OpenSource } from '../sources/all.ts'
-import { CONTROLLER_STAYS } from './self.ts'
-import { supervise } from './supervisor.ts'
-import { type AgentSeams, openResources, type AgentResources } from './resources.ts'
+import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
+import { createLog } from './loop/log.ts'
+import type { OpenSource } from './plugins/open.ts'
+import { CONTROLLER_STAYS } from './config/node-name.ts'
+import { supervise } from './loop/supervisor.ts'
+import { type AgentSeams, openResources, type AgentResources } from './run/resources.ts'
 
 /** Keeps one node in its mesh. A controller connects all listed nodes to each other instead. */
 export interface Agent {
@@ -252,7 +252,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
       const causes = exposureOf(config, distribution.self)
       if (causes.length > 0) events.emit({ type: 'exposed', message: causes.join('; ') })
       if (config.agent.listen !== undefined) {
-        const { serveHealth } = await import('./listen.ts')
+        const { serveHealth } = await import('./server/http.ts')
         const { listen, token } = config.agent
         const { url, closed } = await serveHealth(listen, { view, signal, token })
         log.info({ url }, 'answers /healthz, /readyz, /metrics and the paths below /v1, and shows a status page')
@@ -272,7 +272,10 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   async function openControl(): Promise<void> {
     const path = controlPathOf(config.agent)
     if (path === undefined) return
-    const [{ serveControl }, { reportsOf }] = await Promise.all([import('./control.ts'), import('./reports.ts')])
+    const [{ serveControl }, { reportsOf }] = await Promise.all([
+      import('./server/control-socket.ts'),
+      import('./server/reports.ts'),
+    ])
     const controls = { leave, discover: discoverNow, pause, resume }
     try {
       tasks.push((await serveControl(path, { controls, reports: reportsOf(view), signal })).closed)

@@ -1,14 +1,14 @@
 // The package entry `rollcall/agent`: runs an agent inside another program.
 export { type Agent, createAgent } from './agent.ts'
 export { type Clock, systemClock } from '../runtime/clock.ts'
-export { readConfig } from './config.ts'
-export type { AgentPlan, DialFailure } from './dialler.ts'
-export type { AgentFailure, Discovery } from './discover.ts'
+export { readConfig } from './config/read.ts'
+export type { AgentPlan, DialFailure } from './loop/dialler.ts'
+export type { AgentFailure, Discovery } from './run/discover.ts'
 export type { Distribution } from './distributions/distribution.ts'
 export { distributionOf } from './distributions/member.ts'
-export type { AgentEvent, AgentEventType, RecentEvent, Listener } from './events.ts'
-export type { CustomSource } from '../sources/custom.ts'
-export type { AgentSeams } from './resources.ts'
+export type { AgentEvent, AgentEventType, RecentEvent, Listener } from './loop/events.ts'
+export type { CustomSource } from './plugins/custom.ts'
+export type { AgentSeams } from './run/resources.ts'
 
 // The first release had these names here. They cost nothing, because an agent needs the protocol anyway.
 export {
@@ -35,4 +35,4 @@ export type {
   /** @deprecated Import it from `rollcall/beam`. */ Term,
   /** @deprecated Import it from `rollcall/beam`. */ TlsFiles,
 } from '../beam/index.ts'
-export type { /** @deprecated It is `CustomSource`. */ CustomSource as OwnSource } from '../sources/custom.ts'
+export type { /** @deprecated It is `CustomSource`. */ CustomSource as OwnSource } from './plugins/custom.ts'

@@ -1,9 +1,9 @@
 // The package entry `rollcall/agent/lambda`: the controller as a handler of AWS Lambda, for a schedule.
-import { createConsoleLog } from '../functions/console-log.ts'
-import { readConfigVariable } from './config-variable.ts'
-import type { Discovery } from './discover.ts'
-import { parseScheduledConfig } from './lambda-config.ts'
-import { runRound } from './round.ts'
+import { createConsoleLog } from '../runtime/console-log.ts'
+import { readConfigVariable } from './config/from-env.ts'
+import type { Discovery } from './run/discover.ts'
+import { parseScheduledConfig } from './config/scheduled.ts'
+import { runRound } from './once.ts'
 
 /** Runs one round, whatever the event is. Gives the connected nodes, and the failures that did not keep the mesh from forming. */
 export type ScheduledHandler = (event?: unknown, context?: { getRemainingTimeInMillis(): number }) => Promise<Discovery>

@@ -1,5 +1,5 @@
-import type { RollcallError } from '../core/error.ts'
-import type { NodeName } from '../core/node.ts'
+import type { RollcallError } from '../core/common/error.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 import type { Pid, Ref, Term } from './etf/term.ts'
 import type { Modules } from './rpc-server.ts'
 

@@ -1,6 +1,6 @@
 import { connect as connectTcp, type Socket } from 'node:net'
-import { RollcallError } from '../core/error.ts'
-import { basenameOf, hostOf, type NodeName } from '../core/node.ts'
+import { RollcallError } from '../core/common/error.ts'
+import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { lookUpPort } from './epmd/client.ts'
 import { askName, initiate } from './handshake.ts'

@@ -1,5 +1,5 @@
-import { RollcallError } from '../core/error.ts'
-import type { NodeName } from '../core/node.ts'
+import { RollcallError } from '../core/common/error.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 import { ask, type CallOptions } from './request.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Ref, type Term, tuple } from './etf/term.ts'
 import { raised } from './rpc-server.ts'

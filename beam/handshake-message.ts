@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { type ErrorCode, RollcallError } from '../core/error.ts'
-import type { NodeName } from '../core/node.ts'
+import { type ErrorCode, RollcallError } from '../core/common/error.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 
 /** What each node sends about itself in the handshake. */
 export interface Introduction {

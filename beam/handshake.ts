@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
-import { RollcallError } from '../core/error.ts'
-import { excerpt } from '../core/excerpt.ts'
-import { isNodeName, type NodeName } from '../core/node.ts'
+import { RollcallError } from '../core/common/error.ts'
+import { excerpt } from '../core/common/excerpt.ts'
+import { isNodeName, type NodeName } from '../core/model/node-name.ts'
 import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
 import {
   areSufficient,

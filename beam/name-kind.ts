@@ -1,6 +1,6 @@
-import type { RollcallError } from '../core/error.ts'
-import { excerpt } from '../core/excerpt.ts'
-import { basenameOf, hostOf, isNodeName, type NodeName } from '../core/node.ts'
+import type { RollcallError } from '../core/common/error.ts'
+import { excerpt } from '../core/common/excerpt.ts'
+import { basenameOf, hostOf, isNodeName, type NodeName } from '../core/model/node-name.ts'
 import { failure } from './handshake-message.ts'
 
 /** Whether the node has a long name (`-name`): its host has a dot or is an IPv6 address. A short name (`-sname`) has neither. */

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { RollcallError } from '../core/error.ts'
-import type { NodeName } from '../core/node.ts'
+import { RollcallError } from '../core/common/error.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Ref, type Term } from './etf/term.ts'
 import { createRpcServer, readCall } from './rpc-server.ts'
 import { readServerCall, reply } from './gen.ts'

@@ -1,4 +1,4 @@
-import { RollcallError } from '../core/error.ts'
+import { RollcallError } from '../core/common/error.ts'
 import { MAX_TIMER_MS } from '../runtime/clock.ts'
 import type { Term } from './etf/term.ts'
 import type { Channel, Mailbox, Signal } from './channel.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { RollcallError } from '../core/error.ts'
-import { shorten } from '../core/excerpt.ts'
+import { RollcallError } from '../core/common/error.ts'
+import { shorten } from '../core/common/excerpt.ts'
 import { ask, type CallOptions } from './request.ts'
 import { atom, charlist, isAtom, isKind, isTuple, type Pid, type Term, textOf, tuple } from './etf/term.ts'
 import type { Channel, Signal } from './channel.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { RollcallError } from '../core/error.ts'
+import { RollcallError } from '../core/common/error.ts'
 import { withTimeout } from '../runtime/with-timeout.ts'
 
 /** Default time limit in ms for each step of a connection setup, as Erlang's `net_setuptime`. */

@@ -1,4 +1,4 @@
-import { RollcallError } from '../core/error.ts'
+import { RollcallError } from '../core/common/error.ts'
 import { causeOf } from './socket.ts'
 
 // Alerts about a certificate. OTP also sends 40, handshake_failure, for a certificate that is missing or names another host.

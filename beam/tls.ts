@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from 'node:tls'
-import { RollcallError } from '../core/error.ts'
+import { RollcallError } from '../core/common/error.ts'
 import { decodePem } from '../runtime/decode.ts'
 import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
 import { causeOf } from './socket.ts'

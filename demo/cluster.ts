@@ -5,7 +5,7 @@ import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { serveEpmd } from '../beam/epmd/server.ts'
-import { basenameOf } from '../core/node.ts'
+import { basenameOf } from '../core/model/node-name.ts'
 import { type Program, startProgram } from './program.ts'
 
 /** A node of the demo. */

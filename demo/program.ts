@@ -25,7 +25,7 @@ export interface DemoProgramOptions {
   readonly env?: NodeJS.ProcessEnv
 }
 
-const CLI = fileURLToPath(new URL('../agent/cli.ts', import.meta.url))
+const CLI = fileURLToPath(new URL('../cli/main.ts', import.meta.url))
 // Much longer than a member needs: it takes its name out of epmd and exits, within milliseconds.
 const STOP_TIMEOUT_MS = 5_000
 

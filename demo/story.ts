@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
-import { AnyCodeError } from '../core/error.ts'
+import { AnyCodeError } from '../core/common/error.ts'
 import type { Cluster, NodeView } from './cluster.ts'
 import type { Screen } from './screen.ts'
 

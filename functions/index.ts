@@ -1,5 +1,5 @@
 // The package entry `rollcall/functions`: serves topologies from any host, and has a client for the HTTP API.
-export type { RouteCaller } from './app.ts'
+export type { RouteCaller } from './api/app.ts'
 export {
   type ReleasedAppOptions as AppOptions,
   type ReleasedCache as TopologyCache,
@@ -8,9 +8,9 @@ export {
   createReleasedApp as createApp,
   createReleasedCache as createTopologyCache,
   createReleasedReadOnlyApp as createReadOnlyApp,
-} from './released.ts'
-export { type Bindings, type Owner } from './call.ts'
-export type { SourceLoaders } from './cached-source.ts'
+} from './deprecated.ts'
+export { type Bindings, type Owner } from './api/context.ts'
+export type { SourceLoaders } from './cache/cached-source.ts'
 export {
   type Asked,
   type RequestOptions,
@@ -23,11 +23,11 @@ export {
   type Registered,
   type RegisterOptions,
   type Registration,
-} from '../sources/function/client.ts'
+} from '../clients/typescript/client.ts'
 export type { Clock } from '../runtime/clock.ts'
-export { createConsoleLog } from './console-log.ts'
-export { description, pageRoutes, readiness } from './host-routes.ts'
-export type { MembersSnapshot } from './snapshot.ts'
+export { createConsoleLog } from '../runtime/console-log.ts'
+export { description, pageRoutes, readiness } from './routes/host-routes.ts'
+export type { MembersSnapshot } from './cache/snapshot.ts'
 export { portableSources } from '../sources/portable.ts'
 export { observe, type Source, type SourceContext } from '../sources/source.ts'
 export { type Log } from '../runtime/log.ts'
@@ -38,9 +38,9 @@ export {
   /** @deprecated Use `createTopologyCache`. */ createReleasedCache as createObserver,
   /** @deprecated Use `TopologyCache`. */ type ReleasedCache as Observer,
   /** @deprecated Use `TopologyCacheOptions`. */ type ReleasedCacheOptions as ObserverOptions,
-} from './released.ts'
-export type { /** @deprecated Use `MembersSnapshot`. */ MembersSnapshot as View } from './snapshot.ts'
+} from './deprecated.ts'
+export type { /** @deprecated Use `MembersSnapshot`. */ MembersSnapshot as View } from './cache/snapshot.ts'
 export type {
   /** @deprecated Use `RequestOptions`. */ RequestOptions as CallOptions,
-} from '../sources/function/client.ts'
+} from '../clients/typescript/client.ts'
 export type { /** @deprecated Use `StoredLeases`. */ StoredLeases as Kept } from './stores/store.ts'

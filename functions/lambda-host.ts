@@ -1,12 +1,12 @@
 // The package entry `rollcall/functions/lambda`: the function as a handler of AWS Lambda.
 import { gzipSync } from 'node:zlib'
 import { handle, type LambdaEvent } from 'hono/aws-lambda'
-import { awsSources } from '../core/aws-sources.ts'
-import { servedSources } from '../core/function-config.ts'
-import { createEdgeApp, type Env } from './edge.ts'
-import { description, pageRoutes } from './host-routes.ts'
+import { awsSources } from '../core/sources/aws-sources.ts'
+import { servedSources } from '../core/config/served.ts'
+import { createEdgeApp, type Env } from './hosts/edge-app.ts'
+import { description, pageRoutes } from './routes/host-routes.ts'
 import { portableSources } from '../sources/portable.ts'
-import { transports } from '../sources/transports.ts'
+import { transports } from '../sources/shared/transports.ts'
 import { openDynamodbStore } from './stores/dynamodb.ts'
 
 /**

@@ -1,12 +1,12 @@
 // The package entry `rollcall/functions/worker`: the function as a Cloudflare Worker.
 import type { Hono } from 'hono'
-import type { Bindings } from './call.ts'
-import { createEdgeApp, type Env } from './edge.ts'
-import { edgeSources } from './edge-sources.ts'
-import { ownerOf } from './registry-object.ts'
-import { statusPage } from './status-page.ts'
+import type { Bindings } from './api/context.ts'
+import { createEdgeApp, type Env } from './hosts/edge-app.ts'
+import { edgeSources } from './hosts/edge-sources.ts'
+import { ownerOf } from './hosts/durable-object.ts'
+import { statusPage } from './routes/status-page.ts'
 
-export { RegistryObject } from './registry-object.ts'
+export { RegistryObject } from './hosts/durable-object.ts'
 
 /** The default export of a Cloudflare Worker. */
 export interface Worker {

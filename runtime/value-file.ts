@@ -1,5 +1,5 @@
-import { type ErrorCode, RollcallError } from '../core/error.ts'
-import { visible } from '../core/written-name.ts'
+import { type ErrorCode, RollcallError } from '../core/common/error.ts'
+import { visible } from '../core/model/parse-name.ts'
 import { decodeText } from './decode.ts'
 
 /** The part of rollcall that reads a file, and what to do if it cannot. */

@@ -1,4 +1,4 @@
-import { RollcallError } from '../core/error.ts'
+import { RollcallError } from '../core/common/error.ts'
 import { type Clock, systemClock } from './clock.ts'
 
 /** How long some work may take. */

@@ -22,7 +22,7 @@ if (process.platform !== 'linux') {
 const script: Plugin = {
   name: 'script',
   setup(bundler) {
-    bundler.onLoad({ filter: /[/\\]agent[/\\]cli\.ts$/ }, async ({ path }) => {
+    bundler.onLoad({ filter: /[/\\]cli[/\\]main\.ts$/ }, async ({ path }) => {
       const module = (await readFile(path, 'utf8')).replace(/^#!.*/, '')
       return { contents: `void (async () => {${module}})()`, loader: 'ts' }
     })

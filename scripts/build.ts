@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { appendFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import { COMMAND_BUNDLE, refuseWhatFailsLater } from './bundling.ts'
@@ -9,7 +9,7 @@ import { COMMAND_BUNDLE, refuseWhatFailsLater } from './bundling.ts'
 const root = join(import.meta.dirname, '..')
 const [dist = join(root, 'dist')] = process.argv.slice(2)
 const [ENTRY] = COMMAND_BUNDLE.entryPoints
-const AGENT = 'agent/commands/agent.ts'
+const AGENT = 'cli/commands/agent.ts'
 
 /** The lazily loaded modules of this package, except those that the entry itself loads: they also run without an agent. */
 function partsOf({ inputs, outputs }: Metafile): Set<string> {
@@ -97,7 +97,9 @@ function noticesOf(packages: readonly Bundled[]): string {
 await rm(join(dist, 'agent/chunks'), { recursive: true, force: true })
 const options = {
   ...COMMAND_BUNDLE,
+  // Users' Dockerfiles and scripts run the command as dist/agent/cli.js.
   outdir: join(dist, 'agent'),
+  entryNames: 'cli',
   chunkNames: 'chunks/[name]-[hash]',
   splitting: true,
   format: 'esm',
@@ -110,6 +112,12 @@ await writeFile(join(dist, 'agent/THIRD-PARTY-NOTICES'), noticesOf(await bundled
 
 // A Worker serves this folder. tsc copies only the file in it that the code imports.
 await cp(join(root, 'functions/public'), join(dist, 'functions/public'), { recursive: true })
+
+// The bundle.ts in every directory that `init lambda` has written looks for these modules here.
+await mkdir(join(dist, 'sources/aws'), { recursive: true })
+for (const stub of ['cloudmap-client.js', 'dynamodb-client.js', 'ec2-client.js']) {
+  await writeFile(join(dist, 'sources/aws', stub), `export * from '../bundle-stubs/${stub}'\n`)
+}
 
 // The types of zod use the global type URL, which a program that uses the core may not have. This declaration merges with an existing one.
 // The file is missing when a test runs this script without tsc.

@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import type { BuildOptions, Plugin } from 'esbuild'
-import { MANIFESTS } from '../agent/init/manifests.ts'
-import { TEMPLATES } from '../agent/init/templates.ts'
+import { MANIFESTS } from '../cli/init/manifests.ts'
+import { TEMPLATES } from '../cli/init/templates.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
 
 export { refuseWhatFailsLater } from '../infra/aws/node-modules.ts'
@@ -17,11 +17,11 @@ const root = join(import.meta.dirname, '..')
 const manifests: Plugin = {
   name: 'manifests',
   setup(bundler) {
-    bundler.onLoad({ filter: /[/\\]agent[/\\]init[/\\]manifests\.ts$/ }, () => ({
+    bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]manifests\.ts$/ }, () => ({
       contents: `export const MANIFESTS = ${JSON.stringify(MANIFESTS)}`,
     }))
     // Compressed, the code in these texts is a third as large, and no tool takes its imports for those of the bundle.
-    bundler.onLoad({ filter: /[/\\]agent[/\\]init[/\\]templates\.ts$/ }, () => ({
+    bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]templates\.ts$/ }, () => ({
       contents: `import { gunzipSync } from 'node:zlib'
 export const TEMPLATES = JSON.parse(gunzipSync(Buffer.from('${gzipSync(JSON.stringify(TEMPLATES)).toString('base64')}', 'base64')))`,
     }))
@@ -31,7 +31,7 @@ export const TEMPLATES = JSON.parse(gunzipSync(Buffer.from('${gzipSync(JSON.stri
 /** The options of esbuild for the command line, in the package and in the single executable. */
 export const COMMAND_BUNDLE = {
   absWorkingDir: root,
-  entryPoints: ['agent/cli.ts'] as const,
+  entryPoints: ['cli/main.ts'] as const,
   bundle: true,
   minify: true,
   platform: 'node',

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openapiDocument } from '../functions/openapi.ts'
-import { ASSETS } from '../functions/page/assets.ts'
+import { openapiDocument } from '../functions/api/openapi.ts'
+import { ASSETS } from '../runtime/page/assets.ts'
 
 // Writes functions/public: the files that a Worker serves without any code. So no bundle needs the schema generator.
 const folder = join(import.meta.dirname, '../functions/public')

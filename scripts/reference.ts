@@ -1,7 +1,7 @@
 // Writes docs/configuration.md and the table in docs/sources.md from the JSON Schema of the config: npm run reference
 import { readFileSync, writeFileSync } from 'node:fs'
-import { configJsonSchema } from '../agent/commands/schema.ts'
-import type { JsonSchema } from '../agent/schema/rules.ts'
+import { configJsonSchema } from '../cli/config/schema.ts'
+import type { JsonSchema } from '../cli/config/schema-rules.ts'
 
 const HEAD = `# Configuration
 
@@ -138,7 +138,7 @@ function optionsIn(outer: JsonSchema, above: readonly string[]): Option[] {
       const path = [...above, key]
       if (schema.description === undefined) {
         throw new TypeError(
-          `[reference] expected a description of ${path.join('.')}, got none: add it to agent/schema/texts.ts`,
+          `[reference] expected a description of ${path.join('.')}, got none: add it to cli/config/schema-texts.ts`,
         )
       }
       return [

@@ -1,10 +1,10 @@
-import { RollcallError } from '../core/error.ts'
-import { isLike, pick } from '../core/pick.ts'
+import { RollcallError } from '../core/common/error.ts'
+import { isLike, pick } from '../core/sources/json-path.ts'
 import { badAnswer, type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
-import { type HttpAnswer, jsonOf, refusal, send } from '../runtime/http.ts'
-import { basenameFor } from './basename.ts'
+import { type HttpAnswer, jsonOf, refusal, send } from '../runtime/http/request.ts'
+import { basenameFor } from './shared/basename.ts'
 import type { Source, SourceContext } from './source.ts'
 
 // 10,000 servers of a large cloud are some 30 MB. All pages together may have a page more.

@@ -1,4 +1,4 @@
-import type { PortableKind } from '../core/config.ts'
+import type { PortableKind } from '../core/config/config.ts'
 import { createCloudmapSource } from './aws/cloudmap.ts'
 import { createEc2Source } from './aws/ec2.ts'
 import type { Source } from './source.ts'
@@ -10,7 +10,7 @@ import { staticSource } from './static.ts'
  */
 export const portableSources: Readonly<Record<PortableKind, () => Promise<Source<unknown>>>> = {
   static: async () => staticSource,
-  dns: async () => (await import('./dns/dns.ts')).dnsSource,
+  dns: async () => (await import('./dns/source.ts')).dnsSource,
   http: async () => (await import('./http.ts')).createHttpSource(),
   ec2: async () => createEc2Source(),
   cloudmap: async () => createCloudmapSource(),

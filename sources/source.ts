@@ -1,8 +1,8 @@
 import type * as z from 'zod/mini'
-import { describeError, RollcallError } from '../core/error.ts'
-import type { Member, Observation } from '../core/member.ts'
-import type { NodeName } from '../core/node.ts'
-import type { SystemResolver } from './dns/resolv-conf.ts'
+import { describeError, RollcallError } from '../core/common/error.ts'
+import type { Member, Observation } from '../core/model/member.ts'
+import type { NodeName } from '../core/model/node-name.ts'
+import type { SystemResolver } from '../runtime/dns/resolv-conf.ts'
 import type { Log } from '../runtime/log.ts'
 
 /** What rollcall passes to a source: the name of this node, the clock, the log and the network. */

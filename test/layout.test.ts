@@ -3,15 +3,19 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { allSources } from '../sources/all.ts'
+import { allSources } from '../agent/plugins/open.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-// Each layer may only import from the ones before it.
-const LAYERS = ['core', 'runtime', 'beam', 'sources', 'functions', 'agent']
+// A directory imports only from itself and from earlier layers. The directories of one layer do not import each other.
+const LAYERS = [['core'], ['runtime'], ['sources', 'clients', 'beam'], ['functions', 'agent'], ['cli']]
 // The protocol is an independent library. It may only use these modules of the core.
-const BEAM_NEEDS = ['core/error.ts', 'core/excerpt.ts', 'core/node.ts', 'core/pattern.ts']
+const BEAM_NEEDS = ['core/common/error.ts', 'core/common/excerpt.ts', 'core/model/node-name.ts', 'core/common/glob.ts']
 
-const modules = new Map(LAYERS.flatMap(filesIn).map((file) => [file, importsOf(file)]))
+const modules = new Map(
+  LAYERS.flat()
+    .flatMap(filesIn)
+    .map((file) => [file, importsOf(file)]),
+)
 
 function filesIn(folder: string): string[] {
   const entries = readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
@@ -31,9 +35,15 @@ function layerOf(file: string): string {
   return file.split('/', 1)[0] ?? ''
 }
 
-test('imports go in one direction, from the agent towards the core', () => {
+test('imports go in one direction, from the command line towards the core', () => {
   const wrong = [...modules].flatMap(([file, imports]) => {
-    const allowed = LAYERS.slice(0, LAYERS.indexOf(layerOf(file)) + 1)
+    const allowed = [
+      layerOf(file),
+      ...LAYERS.slice(
+        0,
+        LAYERS.findIndex((layer) => layer.includes(layerOf(file))),
+      ).flat(),
+    ]
     return imports.filter((path) => !allowed.includes(layerOf(path))).map((path) => `${file} imports ${path}`)
   })
   assert.deepEqual(wrong, [])
@@ -48,16 +58,31 @@ test('the Erlang protocol imports from the core only what any library would need
   )
 })
 
-test('no module imports itself through other modules, types included', () => {
+/** What each entry of a directory imports among its siblings. A subdirectory is one entry, with everything below it. */
+function importsBetweenSiblings(): Map<string, Set<string>> {
+  const graph = new Map<string, Set<string>>()
+  for (const [file, imports] of modules) {
+    for (const imported of imports) {
+      const [own, other] = [file.split('/'), imported.split('/')]
+      const depth = own.findIndex((name, index) => name !== other[index]) + 1
+      const from = own.slice(0, depth).join('/')
+      graph.set(from, (graph.get(from) ?? new Set<string>()).add(other.slice(0, depth).join('/')))
+    }
+  }
+  return graph
+}
+
+test('no imports form a cycle between the files and directories of any directory, types included', () => {
+  const graph = importsBetweenSiblings()
   const done = new Set<string>()
   const cycles: string[] = []
-  function visit(file: string, path: readonly string[]): void {
-    if (path.includes(file)) cycles.push([...path.slice(path.indexOf(file)), file].join(' -> '))
-    if (path.includes(file) || done.has(file)) return
-    for (const next of modules.get(file) ?? []) visit(next, [...path, file])
-    done.add(file)
+  function visit(entry: string, path: readonly string[]): void {
+    if (path.includes(entry)) cycles.push([...path.slice(path.indexOf(entry)), entry].join(' -> '))
+    if (path.includes(entry) || done.has(entry)) return
+    for (const next of graph.get(entry) ?? []) visit(next, [...path, entry])
+    done.add(entry)
   }
-  for (const file of modules.keys()) visit(file, [])
+  for (const entry of graph.keys()) visit(entry, [])
   assert.deepEqual(cycles, [])
 })
 
@@ -75,11 +100,11 @@ test('no type name has two meanings', () => {
   )
 })
 
-test('docs/architecture.md says what each folder is for', () => {
+test('docs/architecture.md says what each directory is for', () => {
   const folders = readdirSync(ROOT, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !/^\.|^node_modules$|^dist$/.test(entry.name))
     .map(({ name }) => name)
-  const [, table = ''] = readFileSync(join(ROOT, 'docs/architecture.md'), 'utf8').split('| folder |')
+  const [, table = ''] = readFileSync(join(ROOT, 'docs/architecture.md'), 'utf8').split('| directory |')
   const told = [...(table.split('\n\n', 1)[0] ?? '').matchAll(/^\| `(\w+)\/` \|/gm)].map(([, name = '']) => name)
   assert.deepEqual(told.toSorted(), folders.toSorted())
 })

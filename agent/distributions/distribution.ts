@@ -1,6 +1,6 @@
-import type { DisconnectReason } from '../../core/decision.ts'
-import type { NodeName } from '../../core/node.ts'
-import type { PeerLinks } from './peer-links.ts'
+import type { DisconnectReason } from '../../core/plan/types.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { PeerLinks } from './erlang/peer-links.ts'
 
 /** What a node says to the peers that it cannot connect to. */
 export interface Complaint {

@@ -1,9 +1,9 @@
-import type { ExecDistributionConfig } from '../../core/config.ts'
-import { RollcallError } from '../../core/error.ts'
-import { excerpt } from '../../core/excerpt.ts'
-import { hostOf, isNodeName, type NodeName } from '../../core/node.ts'
-import { readName } from '../../core/written-name.ts'
-import { runProgram } from '../../sources/program.ts'
+import type { ExecDistributionConfig } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { excerpt } from '../../core/common/excerpt.ts'
+import { hostOf, isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { readName } from '../../core/model/parse-name.ts'
+import { runProgram } from '../../runtime/run-program.ts'
 import type { Distribution } from './distribution.ts'
 
 // Every plan needs the list and waits at most 10 s for it. The other calls also end by the signal of their caller.

@@ -1,13 +1,13 @@
-import type { BeamConfig } from '../../core/config.ts'
-import { hostOf, type NodeName } from '../../core/node.ts'
+import type { BeamConfig } from '../../core/config/config.ts'
+import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
 import { type MemberNode, startMember } from '../../beam/member.ts'
 import { atom, isAtom, isKind, isTuple, tuple } from '../../beam/etf/term.ts'
-import { describeError } from '../../core/error.ts'
+import { describeError } from '../../core/common/error.ts'
 import type { Distribution } from './distribution.ts'
-import { createFarewells, SPEAKER, type Word } from './farewells.ts'
-import { namesOf, notLinked, type PeerLinks } from './peer-links.ts'
+import { createFarewells, SPEAKER, type Word } from './erlang/leave-notices.ts'
+import { namesOf, notLinked, type PeerLinks } from './erlang/peer-links.ts'
 
 /** Starts a member node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
 export async function openMemberDistribution(

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
-import { RollcallError } from '../../core/error.ts'
-import { excerpt, listNames } from '../../core/excerpt.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { excerpt, listNames } from '../../core/common/excerpt.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { causeOf, established, STEP_TIMEOUT_MS } from '../socket.ts'
 

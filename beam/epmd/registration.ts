@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { describeError, RollcallError } from '../../core/error.ts'
-import { isLoopback } from '../../core/node.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import { isLoopback } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, jitter } from '../../runtime/clock.ts'
 import { type Announcement, announce } from './client.ts'

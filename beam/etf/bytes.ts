@@ -1,4 +1,4 @@
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 
 /** Bytes to read, and the position `at` of the next one. Integers are big-endian. Reading beyond the end throws `etf`. */
 export interface Reader {

@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../duration.ts'
-import { basename, name } from '../setting.ts'
+import { timeoutSchema } from '../schema/duration.ts'
+import { basename, name } from '../schema/fields.ts'
 import { baseUrl, caFile } from './base-url.ts'
 
 /** Options that all AWS sources share; `timeout` in ms. */

@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import { text } from '../setting.ts'
+import { text } from '../schema/fields.ts'
 
 // Messages show this address, so it must have no credentials. These may have a slash: in `https://me:7/x@host` the @ ends them, and only without a
 // colon before it the @ is one of a path. A query would end up in the middle of the full URL.

@@ -1,6 +1,6 @@
-import type { Member } from '../member.ts'
-import { hostOf, isNodeName, type NodeName } from '../node.ts'
-import { portNumber } from '../member-schema.ts'
+import type { Member } from '../model/member.ts'
+import { hostOf, isNodeName, type NodeName } from '../model/node-name.ts'
+import { portNumber } from '../model/member-schema.ts'
 
 /** How a node registers itself as an instance of a service. */
 export interface ConsulRegistration {

@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import { name } from '../setting.ts'
+import { name } from '../schema/fields.ts'
 
 // Require a path: a bare `my-source.ts` may be a misspelt kind.
 const PATH = /^(\.{1,2})?\/.*\.(ts|js|mjs)$/

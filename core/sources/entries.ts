@@ -1,10 +1,10 @@
-import { expectation, sentenceAt, valueAt } from '../config-error.ts'
-import { excerpt } from '../excerpt.ts'
-import { type Member, mergeMembers } from '../member.ts'
-import { memberSchema } from '../member-schema.ts'
-import { isNodeName } from '../node.ts'
-import { expectedName } from '../written-name.ts'
-import { livingOf } from './living.ts'
+import { expectation, sentenceAt, valueAt } from '../schema/errors.ts'
+import { excerpt } from '../common/excerpt.ts'
+import { type Member, mergeMembers } from '../model/member.ts'
+import { memberSchema } from '../model/member-schema.ts'
+import { isNodeName } from '../model/node-name.ts'
+import { expectedName } from '../model/parse-name.ts'
+import { livingOf } from './newest-incarnation.ts'
 
 /** The readable part of a list from outside. */
 export interface Entries {

@@ -1,4 +1,4 @@
-import { hostOf, type NodeName, parseIpv4, parseIpv6 } from '../node.ts'
+import { hostOf, type NodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 
 /** An IP family. */
 export type Family = 4 | 6

@@ -1,10 +1,10 @@
 import * as z from 'zod/mini'
-import { durationSchema } from '../duration.ts'
-import { parseJson } from '../json.ts'
-import { type Member } from '../member.ts'
-import { nodeNameSchema, portNumber } from '../member-schema.ts'
-import { type NodeName, parseIpv4 } from '../node.ts'
-import { name, text } from '../setting.ts'
+import { durationSchema } from '../schema/duration.ts'
+import { parseJson } from '../common/json.ts'
+import { type Member } from '../model/member.ts'
+import { nodeNameSchema, portNumber } from '../model/member-schema.ts'
+import { type NodeName, parseIpv4 } from '../model/node-name.ts'
+import { name, text } from '../schema/fields.ts'
 
 /** Options of the `gossip` source after parsing; `heartbeat` in ms. */
 export type GossipOptions = z.infer<typeof gossipOptionsSchema>

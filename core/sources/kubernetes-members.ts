@@ -1,5 +1,5 @@
-import type { Member } from '../member.ts'
-import { canonicalHost, isNodeName, nodeName, parseIpv4, parseIpv6 } from '../node.ts'
+import type { Member } from '../model/member.ts'
+import { canonicalHost, isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { addressFor, type Family, familyOf } from './family.ts'
 import { describe, type Fields, fieldsOf, type KubernetesOptions, type KubernetesResource } from './kubernetes.ts'
 import type { ParsedAnswer } from './outcome.ts'

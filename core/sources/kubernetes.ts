@@ -1,8 +1,8 @@
 import * as z from 'zod/mini'
-import { RollcallError } from '../error.ts'
-import { excerpt } from '../excerpt.ts'
-import { isLoopback } from '../node.ts'
-import { basename, name, text } from '../setting.ts'
+import { RollcallError } from '../common/error.ts'
+import { excerpt } from '../common/excerpt.ts'
+import { isLoopback } from '../model/node-name.ts'
+import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 
 /** Options of the `kubernetes` source after parsing. */

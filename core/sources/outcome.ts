@@ -1,8 +1,8 @@
-import { type ErrorCode, RollcallError } from '../error.ts'
-import { excerpt, joinMessages } from '../excerpt.ts'
-import { type Member, mergeMembers, up } from '../member.ts'
-import { expectedName, readName } from '../written-name.ts'
-import { livingOf } from './living.ts'
+import { type ErrorCode, RollcallError } from '../common/error.ts'
+import { excerpt, joinMessages } from '../common/excerpt.ts'
+import { type Member, mergeMembers, up } from '../model/member.ts'
+import { expectedName, readName } from '../model/parse-name.ts'
+import { livingOf } from './newest-incarnation.ts'
 
 /** The members in one answer, and warnings that say why there may be more. */
 export interface ParsedAnswer {

@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import { name } from '../setting.ts'
+import { name } from '../schema/fields.ts'
 import { caFile, postgresUrl } from './base-url.ts'
 import { heartbeat } from './gossip.ts'
 import { readingsOf, urlOf } from './postgres-address.ts'

@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
-import { durationFrom } from '../duration.ts'
-import { name, text } from '../setting.ts'
+import { durationFrom } from '../schema/duration.ts'
+import { name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, postgresUrl, withTls } from './base-url.ts'
 
 /** Options of the `registry` source after parsing; `ttl` in ms. */

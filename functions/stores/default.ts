@@ -1,5 +1,5 @@
-import type { RollcallError } from '../../core/error.ts'
-import type { ServedConfig } from '../../core/function-config.ts'
+import type { RollcallError } from '../../core/common/error.ts'
+import type { ServedConfig } from '../../core/config/served.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { SqliteStores } from './sqlite.ts'

@@ -1,4 +1,4 @@
-import { isClockDue, isForgotten, type Lease, type RegistryClock, startClock } from '../../core/lease.ts'
+import { isClockDue, isForgotten, type Lease, type RegistryClock, startClock } from '../../core/api/lease.ts'
 import type { OpenStore } from './store.ts'
 
 /**

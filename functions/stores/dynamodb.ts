@@ -5,9 +5,9 @@ import type {
   QueryCommandInput,
   TransactWriteItemsCommandInput,
 } from '@aws-sdk/client-dynamodb'
-import { RollcallError } from '../../core/error.ts'
-import { hash32 } from '../../core/hash.ts'
-import { isClockDue, type Lease, type LeaseChange, type RegistryClock, startClock } from '../../core/lease.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { hash32 } from '../../core/common/hash.ts'
+import { isClockDue, type Lease, type LeaseChange, type RegistryClock, startClock } from '../../core/api/lease.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type AwsCall, type AwsConfig, createAwsService } from '../../sources/aws/service.ts'

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import type { Client, DatabaseError } from 'pg'
-import { RollcallError } from '../../core/error.ts'
-import { hash32 } from '../../core/hash.ts'
-import { isClockDue, type Lease, type LeaseChange, startClock } from '../../core/lease.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { hash32 } from '../../core/common/hash.ts'
+import { isClockDue, type Lease, type LeaseChange, startClock } from '../../core/api/lease.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { yieldToLoop } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
@@ -91,7 +91,7 @@ export const openPostgresStore: OpenStore = async (given) => {
     ])
     if (changed.length > 0 && isClockDue(stored, clock, ttlMs)) {
       changed.push([CLOCK, JSON.stringify(clock), null])
-      // As `isForgotten` of core/lease.ts.
+      // As `isForgotten` of core/api/lease.ts.
       await client.query(DELETE, [topology, now() - ttlMs - clock.extendedMs])
     }
     const columns = [0, 1, 2].map((column) => changed.map((row) => row[column]))

@@ -1,9 +1,9 @@
 import * as z from 'zod/mini'
-import { describeError, RollcallError } from '../../core/error.ts'
-import { excerpt } from '../../core/excerpt.ts'
-import { parseJson } from '../../core/json.ts'
-import type { Lease, RegistryClock } from '../../core/lease.ts'
-import { memberSchema } from '../../core/member-schema.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import { excerpt } from '../../core/common/excerpt.ts'
+import { parseJson } from '../../core/common/json.ts'
+import type { Lease, RegistryClock } from '../../core/api/lease.ts'
+import { memberSchema } from '../../core/model/member-schema.ts'
 import type { StoreOptions } from './store.ts'
 
 /** The key of a topology's clock, beside those of its nodes. It cannot be a node's name, because it has no @. */

@@ -1,6 +1,6 @@
 // The modules of Node are not imported: a bundle of `rollcall/functions` for a browser would fail, also if it uses no store.
 import type * as Sqlite from 'node:sqlite'
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createObjectStore, type ObjectStorage } from './durable-object.ts'
 import type { OpenStore } from './store.ts'

@@ -1,4 +1,4 @@
-import type { Lease, LeaseChange, RegistryClock } from '../../core/lease.ts'
+import type { Lease, LeaseChange, RegistryClock } from '../../core/api/lease.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { SourceContext } from '../../sources/source.ts'
 

@@ -1,4 +1,4 @@
-import type { DeployedSource } from '../../agent/deploy/index.ts'
+import type { DeployedSource } from '../../cli/deploy/index.ts'
 
 /** An IAM policy statement that allows actions. */
 export interface Statement {

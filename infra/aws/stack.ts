@@ -14,7 +14,7 @@ import {
 } from 'aws-cdk-lib/aws-lambda'
 import { LogGroup, RetentionDays } from 'aws-cdk-lib/aws-logs'
 import { Topic } from 'aws-cdk-lib/aws-sns'
-import { type Deployment, OWN_TABLE } from '../../agent/deploy/index.ts'
+import { type Deployment, OWN_TABLE } from '../../cli/deploy/index.ts'
 import type { Network } from './network.ts'
 import { permissionsOf } from './permissions.ts'
 import { SCHEDULED_TIMEOUT_MS, schedule } from './schedule.ts'

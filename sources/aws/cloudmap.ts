@@ -10,7 +10,7 @@ import { ownFamily } from '../../core/sources/family.ts'
 import { outcomeOf } from '../../core/sources/outcome.ts'
 import { createAwsService } from './service.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { basenameFor } from '../basename.ts'
+import { basenameFor } from '../shared/basename.ts'
 import { loadCloudmap } from '../optional/cloudmap.ts'
 import type { Source, SourceContext } from '../source.ts'
 

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 import {
   type Ec2Filter,
   type Ec2Options,
@@ -15,7 +15,7 @@ import { collect, outcomeOf } from '../../core/sources/outcome.ts'
 import { openMetadata } from './metadata.ts'
 import { createAwsService } from './service.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { basenameFor } from '../basename.ts'
+import { basenameFor } from '../shared/basename.ts'
 import { loadEc2 } from '../optional/ec2.ts'
 import type { Source, SourceContext } from '../source.ts'
 

@@ -1,5 +1,5 @@
-import { RollcallError } from '../../core/error.ts'
-import { readBody } from '../../runtime/body.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { readBody } from '../../runtime/http/body.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 

@@ -1,6 +1,6 @@
-import { type ErrorCode, RollcallError } from '../../core/error.ts'
-import { firstLine } from '../../core/excerpt.ts'
-import { retryAfter } from '../../runtime/http.ts'
+import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { firstLine } from '../../core/common/excerpt.ts'
+import { retryAfter } from '../../runtime/http/request.ts'
 
 /** The fields of an SDK error that are used: https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html */
 interface SdkError {

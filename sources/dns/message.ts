@@ -1,5 +1,5 @@
 import { type Answer, decode, encode, RECURSION_DESIRED } from 'dns-packet'
-import type { RollcallError } from '../../core/error.ts'
+import type { RollcallError } from '../../core/common/error.ts'
 import { type DnsMessage, type DnsQuestion, dnsError, nameOfServer } from '../../core/sources/dns.ts'
 
 /** Encodes a question. An OPT record in `additionals` makes it one with EDNS. */

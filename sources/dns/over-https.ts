@@ -1,6 +1,6 @@
 // Without `node:`, a bundle for a browser gets the package of this name. dns-packet needs it there too.
 import { Buffer } from 'buffer'
-import { AnyCodeError, RollcallError } from '../../core/error.ts'
+import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import {
   type DnsAnswer,
   type DnsQuestion,
@@ -9,9 +9,9 @@ import {
   nameOfServer,
   readAnswer,
 } from '../../core/sources/dns.ts'
-import { readBody } from '../../runtime/body.ts'
-import { retryAfter } from '../../runtime/http.ts'
-import { noAnswer } from '../../runtime/http-failure.ts'
+import { readBody } from '../../runtime/http/body.ts'
+import { retryAfter } from '../../runtime/http/request.ts'
+import { noAnswer } from '../../runtime/http/failure.ts'
 import { decodeMessage, encodeQuestion, malformed, timeout } from './message.ts'
 import type { SourceContext } from '../source.ts'
 

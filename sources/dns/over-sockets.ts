@@ -1,5 +1,5 @@
 import type { Answer } from 'dns-packet'
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 import { type DnsAnswer, type DnsMessage, type DnsQuestion, dnsError, readAnswer } from '../../core/sources/dns.ts'
 import type { SourceContext } from '../source.ts'
 import { decodeMessage, encodeQuestion } from './message.ts'

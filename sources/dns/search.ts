@@ -1,6 +1,6 @@
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 import type { Nobody, ParsedAnswer } from '../../core/sources/outcome.ts'
-import type { FindName } from './look.ts'
+import type { FindName } from './lookup.ts'
 
 interface SearchOptions {
   /** The full names to try for the query, in order. */

@@ -1,4 +1,4 @@
-import type * as Cloudmap from '../aws/cloudmap-client.ts'
+import type * as Cloudmap from '../bundle-stubs/cloudmap-client.ts'
 import { explainMissing } from './missing.ts'
 
 /** Loads the client of Cloud Map. Rejects with `no_package`. */

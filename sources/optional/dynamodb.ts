@@ -1,4 +1,4 @@
-import type * as Dynamodb from '../aws/dynamodb-client.ts'
+import type * as Dynamodb from '../bundle-stubs/dynamodb-client.ts'
 import { explainMissing } from './missing.ts'
 
 /** Loads the client of DynamoDB. Rejects with `no_package`. */

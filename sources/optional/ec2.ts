@@ -1,4 +1,4 @@
-import type * as Ec2 from '../aws/ec2-client.ts'
+import type * as Ec2 from '../bundle-stubs/ec2-client.ts'
 import { explainMissing } from './missing.ts'
 
 /** Loads the client of EC2. Rejects with `no_package`. */

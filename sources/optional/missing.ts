@@ -1,4 +1,4 @@
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 
 /**
  * Makes the `catch` for the import of a package that a user may not have installed. It throws `no_package`, or the error of the package.

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 import type { Client, DatabaseError } from 'pg'
-import { AnyCodeError, RollcallError } from '../../core/error.ts'
-import { firstLine, joinMessages } from '../../core/excerpt.ts'
-import { cleanError, secretsOf } from '../../core/secrets.ts'
+import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
+import { cleanError, secretsOf } from '../../core/schema/redact.ts'
 import { mistakeIn, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
-import { readCa } from '../../runtime/ca.ts'
-import { noAnswer } from '../../runtime/http-failure.ts'
+import { readCa } from '../../runtime/http/ca.ts'
+import { noAnswer } from '../../runtime/http/failure.ts'
 import { loadPostgres } from '../optional/postgres.ts'
 
 /** An open connection to a server that accepts writes. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../agent/agent.ts'
-import { describeStatus } from '../../agent/commands/status.ts'
-import type { RecentEvent } from '../../agent/events.ts'
-import { statusOf } from '../../agent/status.ts'
-import { RollcallError } from '../../core/error.ts'
-import { configOf, createFakeLog, createFakeMesh, createFakeView, listing } from './fakes.ts'
-import { createManualClock } from './manual-clock.ts'
+import { describeStatus } from '../../cli/commands/status.ts'
+import type { RecentEvent } from '../../agent/loop/events.ts'
+import { statusOf } from '../../agent/status/status.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { configOf, createFakeLog, createFakeMesh, createFakeView, listing } from '../support/fakes.ts'
+import { createManualClock } from '../support/manual-clock.ts'
 
 const SELF = 'rollcall@ops'
 const [B, C, D] = ['b@10.0.0.2', 'c@10.0.0.3', 'd@10.0.0.4'] as const

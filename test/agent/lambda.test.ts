@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createHandler } from '../../agent/lambda.ts'
-import { parseScheduledConfig } from '../../agent/lambda-config.ts'
-import { serveLoopback } from '../contract/loopback.ts'
+import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
+import { serveLoopback } from '../support/loopback.ts'
 
 function configOf(source: object, mode = 'controller') {
   return {

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { setImmediate as turn } from 'node:timers/promises'
 import { createAgent } from '../../agent/index.ts'
-import { parseConfig } from '../../core/config.ts'
+import { parseConfig } from '../../core/config/config.ts'
 
 // A program that runs an agent with every resource an agent can open, stops it, and prints the resources that are still open.
 const [folder = '', port = ''] = process.argv.slice(2)

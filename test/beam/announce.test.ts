@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { announce } from '../../beam/epmd/client.ts'
-import { startFake } from './fake-node.ts'
+import { startFake } from '../support/fake-node.ts'
 
 const announced = { basename: 'a', port: 4_000, hidden: true }
 

@@ -9,8 +9,8 @@ import { dial } from '../../beam/dial.ts'
 import { createNode } from '../../beam/node.ts'
 import { type Signal } from '../../beam/channel.ts'
 import { call, evaluateLinked } from '../../beam/rpc.ts'
-import { acceptAs, frame, startFake } from './fake-node.ts'
-import { soon } from '../peers/until.ts'
+import { acceptAs, frame, startFake } from '../support/fake-node.ts'
+import { soon } from '../support/until.ts'
 
 const PEER = 'b@127.0.0.1'
 const self = createNode('js@127.0.0.1')

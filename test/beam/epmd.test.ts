@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { epmdPortIn, lookUpPort, registeredNames } from '../../beam/epmd/client.ts'
-import { startFake } from './fake-node.ts'
+import { startFake } from '../support/fake-node.ts'
 
 test('a lookup sends one PORT_PLEASE2_REQ and returns the port', async (t) => {
   const asked: Buffer[] = []

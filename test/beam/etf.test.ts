@@ -6,7 +6,7 @@ import { deflateSync } from 'node:zlib'
 import { decode, decodeFrom, encode } from '../../beam/etf/codec.ts'
 import { showTerm } from '../../beam/rpc.ts'
 import { atom, binary, charlist, isAtom, isKind, isTuple, type Term, textOf, tuple } from '../../beam/etf/term.ts'
-import { RollcallError } from '../../core/error.ts'
+import { RollcallError } from '../../core/common/error.ts'
 
 setFlagsFromString('--expose-gc')
 const gc: () => void = runInNewContext('gc')

@@ -5,7 +5,7 @@ import { dial } from '../../beam/dial.ts'
 import { createNode } from '../../beam/node.ts'
 import { createFrameReader } from '../../beam/socket.ts'
 import { certificateRefused } from '../../beam/tls-refusal.ts'
-import { acceptAs, challengeOf, frame, startFake } from './fake-node.ts'
+import { acceptAs, challengeOf, frame, startFake } from '../support/fake-node.ts'
 
 const PEER = 'b@127.0.0.1'
 const self = createNode('js@127.0.0.1')

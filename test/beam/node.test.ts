@@ -5,7 +5,7 @@ import type { Channel, Signal } from '../../beam/channel.ts'
 import { atom, type Pid, type Ref, type Term, tuple } from '../../beam/etf/term.ts'
 import { createNode } from '../../beam/node.ts'
 import { call } from '../../beam/rpc.ts'
-import type { RollcallError } from '../../core/error.ts'
+import type { RollcallError } from '../../core/common/error.ts'
 
 const PEER = 'b@127.0.0.1'
 const theirs: Pid = { type: 'pid', node: PEER, id: 9, serial: 0, creation: 77 }

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { encodeName, encodeReply, encodeStatus, flagsOf } from '../../beam/handshake-message.ts'
 import { createFrameReader, type FrameReader } from '../../beam/socket.ts'
-import { challengeOf, type FakeServer, frame, startFake } from './fake-node.ts'
+import { challengeOf, type FakeServer, frame, startFake } from '../support/fake-node.ts'
 
 /** A host without the cookie that nodes dial. It hands them the challenge of the node at `target`, and passes their answer on. */
 export interface Relay extends FakeServer {

@@ -9,11 +9,11 @@ import {
   planDocumentSchema,
   problemSchema,
   topologiesDocumentSchema,
-} from '../../core/wire.ts'
-import { revisionOf } from '../../core/revision.ts'
+} from '../../core/api/documents.ts'
+import { revisionOf } from '../../core/api/revision.ts'
 import openapi from '../../functions/public/openapi.json' with { type: 'json' }
 import { describeRegistry } from './registry-contract.ts'
-import { startUpstream, type Upstream } from './upstream.ts'
+import { startUpstream, type Upstream } from '../support/upstream.ts'
 
 /** A running function. */
 export interface Host {

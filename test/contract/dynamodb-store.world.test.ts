@@ -1,7 +1,7 @@
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
-import { createTable, CREDENTIALS } from '../peers/dynamodb-table.ts'
-import { startMoto } from '../peers/moto.ts'
-import { missingPrograms } from '../peers/programs.ts'
+import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
+import { startMoto } from '../peers/aws/moto.ts'
+import { missingPrograms } from '../support/programs.ts'
 import { describeStore } from './store-contract.ts'
 import { createFunction, createInstance, FEW_MEMBERS } from './store-instance.ts'
 

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import type { RequestListener } from 'node:http'
 import { it, type TestContext } from 'node:test'
-import { RollcallError } from '../../core/error.ts'
-import type { NodeName } from '../../core/node.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { openSource } from '../../sources/all.ts'
+import { openSource } from '../../agent/plugins/open.ts'
 import type { Source } from '../../sources/source.ts'
-import { createFakeLog } from '../agent/fakes.ts'
-import { serveLoopback } from './loopback.ts'
-import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from './tls-servers.ts'
+import { createFakeLog } from '../support/fakes.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from '../support/tls-servers.ts'
 
 export const CONTRACT_NOW = 1_700_000_000_000
 

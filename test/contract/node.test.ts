@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { type Config, parseConfig } from '../../core/config.ts'
+import { type Config, parseConfig } from '../../core/config/config.ts'
 import { serve } from '../../functions/node.ts'
-import { createMemoryLog } from '../functions/scripted.ts'
+import { createMemoryLog } from '../support/scripted.ts'
 import { describeContract, refusal } from './contract.ts'
 
 const TOPOLOGIES = { web: { sources: [{ static: { nodes: ['a@h'] } }] } }

@@ -1,6 +1,6 @@
 import { openPostgresStore } from '../../functions/stores/postgres.ts'
-import { startPostgres } from '../peers/postgres.ts'
-import { missingPrograms } from '../peers/programs.ts'
+import { startPostgres } from '../peers/postgres/postgres.ts'
+import { missingPrograms } from '../support/programs.ts'
 import { describeStore } from './store-contract.ts'
 import { createFunction, createInstance } from './store-instance.ts'
 

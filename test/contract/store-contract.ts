@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import type { Observation } from '../../core/member.ts'
-import { revisionOf } from '../../core/revision.ts'
-import { createClient, type Registration } from '../../sources/function/client.ts'
+import type { Observation } from '../../core/model/member.ts'
+import { revisionOf } from '../../core/api/revision.ts'
+import { createClient, type Registration } from '../../clients/typescript/client.ts'
 import { type Instance, MANY_MEMBERS, MAX_MEMBERS, TTL_MS } from './store-instance.ts'
 
 const URL = 'http://function.test'

@@ -1,8 +1,8 @@
-import type { Claim } from '../../core/lease.ts'
-import type { Observation } from '../../core/member.ts'
-import { parseServedConfig, type TopologyConfig } from '../../core/function-config.ts'
-import { createApp } from '../../functions/app.ts'
-import { createRegistry } from '../../functions/registry-source.ts'
+import type { Claim } from '../../core/api/lease.ts'
+import type { Observation } from '../../core/model/member.ts'
+import { parseServedConfig, type TopologyConfig } from '../../core/config/served.ts'
+import { createApp } from '../../functions/api/app.ts'
+import { createRegistry } from '../../functions/registry/registry.ts'
 import type { Stores } from '../../functions/stores/store.ts'
 
 export const TTL_MS = 30_000

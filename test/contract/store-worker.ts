@@ -1,5 +1,5 @@
-import type { Claim } from '../../core/lease.ts'
-import { describeError } from '../../core/error.ts'
+import type { Claim } from '../../core/api/lease.ts'
+import { describeError } from '../../core/common/error.ts'
 import { createObjectStore, type ObjectStorage, sweep } from '../../functions/stores/durable-object.ts'
 import { createFunction, createInstance, FEW_MEMBERS, type Instance } from './store-instance.ts'
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
-import { membersDocumentSchema, registeredDocumentSchema } from '../../core/wire.ts'
+import { membersDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
 import { describeContract, type Host, refusal } from './contract.ts'
 import { startHarness } from './harness.ts'
-import { startUpstream } from './upstream.ts'
-import { serveRecipes } from '../sources/http-recipes.ts'
+import { startUpstream } from '../support/upstream.ts'
+import { serveRecipes } from '../support/http-recipes.ts'
 
 interface WorkerHost extends Host {
   logs(): string[]

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parse, stringify } from 'yaml'
-import { describeMetrics } from '../../agent/metrics.ts'
-import { functionMetrics } from '../../functions/metrics.ts'
+import { describeMetrics } from '../../agent/status/metrics.ts'
+import { functionMetrics } from '../../functions/routes/metrics.ts'
 import { renderMetrics } from '../../runtime/exposition.ts'
-import { temporaryFolder } from '../agent/cli-process.ts'
-import { createFakeView } from '../agent/fakes.ts'
-import { missingPrograms } from '../peers/programs.ts'
+import { temporaryFolder } from '../support/cli-process.ts'
+import { createFakeView } from '../support/fakes.ts'
+import { missingPrograms } from '../support/programs.ts'
 
 const FOLDER = join(import.meta.dirname, '../../infra/monitoring')
 const run = promisify(execFile)

@@ -5,11 +5,11 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { stringify } from 'yaml'
-import { startCli, temporaryFolder } from '../agent/cli-process.ts'
-import { serveLoopback } from '../contract/loopback.ts'
-import { freePort, startEpmd, startErl } from '../peers/erlang.ts'
-import { missingPrograms } from '../peers/programs.ts'
-import { until } from '../peers/until.ts'
+import { startCli, temporaryFolder } from '../support/cli-process.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { freePort, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { until } from '../support/until.ts'
 
 const FOLDER = join(import.meta.dirname, '../../infra/monitoring')
 

@@ -8,14 +8,14 @@ import { after, before, describe, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { parse } from 'yaml'
-import { parseConfig } from '../../core/config.ts'
+import { parseConfig } from '../../core/config/config.ts'
 import { type Served, serve } from '../../functions/node.ts'
-import { readDeployment } from '../../agent/deploy/index.ts'
-import { createFakeLog } from '../agent/fakes.ts'
-import { missingPrograms } from '../peers/programs.ts'
+import { readDeployment } from '../../cli/deploy/index.ts'
+import { createFakeLog } from '../support/fakes.ts'
+import { missingPrograms } from '../support/programs.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const CLI = join(ROOT, 'agent/cli.ts')
+const CLI = join(ROOT, 'cli/main.ts')
 const WAYS = ['AWS Lambda', 'Cloudflare Workers', 'Node, with systemd', 'Node, with Docker']
 // `name   1 + 2 = 3`: a name in words, followed only by numbers and operators.
 const SUM = /^ *[A-Za-z][\w, -]*? +([\d(][\d.()*/+ -]*) = ([\d.]+)$/

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { missingPrograms } from '../peers/programs.ts'
+import { missingPrograms } from '../support/programs.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 const FOLDER = new URL('.github/workflows/', ROOT)

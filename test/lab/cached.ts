@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { durationOf, seedOf } from './sim/flags.ts'
-import { type CachedMesh, type CachedMeshOptions, RUNNING, startCachedMesh } from '../peers/cached-mesh.ts'
+import { type CachedMesh, type CachedMeshOptions, RUNNING, startCachedMesh } from '../peers/dns/cached-mesh.ts'
 
 const USAGE = `usage: node test/lab/cached.ts [--ttl 60s] [--minutes 20] [--shared] [--seed N]
 

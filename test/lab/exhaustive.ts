@@ -1,11 +1,11 @@
 import { isDeepStrictEqual, parseArgs } from 'node:util'
-import type { Observation } from '../../core/member.ts'
-import { plan } from '../../core/plan.ts'
-import { type Plan } from '../../core/decision.ts'
-import { defaultPolicy } from '../../core/policy.ts'
-import { type State } from '../../core/state.ts'
-import { parseState } from '../../core/state-schema.ts'
-import { observation } from '../core/rounds.ts'
+import type { Observation } from '../../core/model/member.ts'
+import { plan } from '../../core/plan/plan.ts'
+import { type Plan } from '../../core/plan/types.ts'
+import { defaultPolicy } from '../../core/model/policy.ts'
+import { type State } from '../../core/plan/state.ts'
+import { parseState } from '../../core/plan/state-schema.ts'
+import { observation } from '../support/rounds.ts'
 
 /**
  * Every history of a formed mesh of three nodes, up to a number of steps. In each step, each source gives any possible answer and each

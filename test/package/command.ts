@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { after, before, it, type TestContext } from 'node:test'
 import { decode, encode } from 'dns-packet'
 import manifest from '../../package.json' with { type: 'json' }
-import { type Ended, type Running, startCli, temporaryFolder } from '../agent/cli-process.ts'
-import { until } from '../peers/until.ts'
+import { type Ended, type Running, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { until } from '../support/until.ts'
 
 /** The command in one of the forms in which a user can have it. */
 export interface Command {

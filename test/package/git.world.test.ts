@@ -6,9 +6,9 @@ import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
-import { serveLoopback } from '../contract/loopback.ts'
-import { blocks, documents } from '../documents.ts'
-import { missingPrograms } from '../peers/programs.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { blocks, documents } from '../support/documents.ts'
+import { missingPrograms } from '../support/programs.ts'
 import { run } from './installed.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

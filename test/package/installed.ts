@@ -12,6 +12,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SOURCES = [
   'agent',
   'beam',
+  'cli',
+  'clients',
   'core',
   'functions',
   'infra/aws',

@@ -5,8 +5,8 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import manifest from '../../package.json' with { type: 'json' }
-import { ASSETS } from '../../functions/page/assets.ts'
-import { headingsOf } from '../documents.ts'
+import { ASSETS } from '../../runtime/page/assets.ts'
+import { headingsOf } from '../support/documents.ts'
 import { checkFirstSteps } from './command.ts'
 import { commandOf, installPackage } from './installed.ts'
 import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
@@ -74,7 +74,7 @@ describe('the packed package', { skip: missing }, () => {
     for (const file of start) await reached(file, reachable)
     const assets = Object.keys(ASSETS).map((path) => `dist/functions/public${path}`)
     const others = ['dist/agent/THIRD-PARTY-NOTICES', 'LICENSE', 'package.json']
-    // A bundler can put these in the place of the whole clients of AWS.
+    // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
     const expected = new Set([...reachable, ...parts, ...assets, ...others].map(moduleOf))
     const files = (await filesOf()).filter((file) => !/^(docs|clients)\/|\.md$/.test(file))

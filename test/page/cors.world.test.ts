@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { build } from 'esbuild'
-import { parseConfig } from '../../core/config.ts'
+import { parseConfig } from '../../core/config/config.ts'
 import { serve } from '../../functions/node.ts'
-import { createFakeLog } from '../agent/fakes.ts'
-import { serveLoopback } from '../contract/loopback.ts'
-import { missingPrograms } from '../peers/programs.ts'
-import { startBrowser } from './browser.ts'
+import { createFakeLog } from '../support/fakes.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { startBrowser } from '../support/browser.ts'
 
 test('the client in Chromium calls the function from a listed origin, and from no other', {
   skip: missingPrograms('chromium'),
@@ -25,7 +25,7 @@ test('the client in Chromium calls the function from a listed origin, and from n
   }
   const served = await serve({ config: parseConfig(raw, { file: 'test', env: {} }), log: createFakeLog(), port: 0 })
   t.after(served.close)
-  const entryPoints = [join(import.meta.dirname, '../../sources/function/index.ts')]
+  const entryPoints = [join(import.meta.dirname, '../../clients/typescript/index.ts')]
   const { outputFiles } = await build({ entryPoints, bundle: true, write: false, globalName: 'rollcall' })
   const page = await browser.newPage()
 

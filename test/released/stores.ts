@@ -7,10 +7,10 @@ import { createObjectStore } from '../../functions/stores/durable-object.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { openPostgresStore } from '../../functions/stores/postgres.ts'
 import { createSqliteStores } from '../../functions/stores/sqlite.ts'
-import { serveLoopback } from '../contract/loopback.ts'
+import { serveLoopback } from '../support/loopback.ts'
 import { createInstance, type Instance } from '../contract/store-instance.ts'
-import { CREDENTIALS } from '../peers/dynamodb-table.ts'
-import { startPostgres } from '../peers/postgres.ts'
+import { CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
+import { startPostgres } from '../peers/postgres/postgres.ts'
 
 /** Opens a registry over what a release has stored, by the name of the file in `data/`. */
 export const openStored: Readonly<Record<string, (file: string, t: TestContext) => Promise<Instance>>> = {

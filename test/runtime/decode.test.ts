@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { decodePem } from '../../runtime/decode.ts'
-import { certificateFiles, withoutTls } from '../contract/tls-servers.ts'
+import { certificateFiles, withoutTls } from '../support/tls-servers.ts'
 
 test('a certificate is read as it is copied and as Windows exports it', { skip: withoutTls }, async () => {
   const pem = await readFile(certificateFiles().ca, 'utf8')

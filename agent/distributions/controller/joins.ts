@@ -1,7 +1,7 @@
-import { RollcallError } from '../../../core/error.ts'
-import type { NodeName } from '../../../core/node.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import type { Reach } from './reach.ts'
+import type { Reach } from './watched-nodes.ts'
 
 /** Connects nodes to the mesh. */
 export interface Joins {

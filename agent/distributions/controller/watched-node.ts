@@ -1,13 +1,13 @@
-import { RollcallError } from '../../../core/error.ts'
-import type { NodeName } from '../../../core/node.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { atom, isAtom, isKind, isTuple, type Term, tuple } from '../../../beam/etf/term.ts'
 import { type DialOptions, dial } from '../../../beam/dial.ts'
 import { call, evaluateLinked } from '../../../beam/rpc.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
-import { SPEAKER } from '../farewells.ts'
-import { leaveMesh } from '../leave-mesh.ts'
-import { namesOf } from '../peer-links.ts'
+import { SPEAKER } from '../erlang/leave-notices.ts'
+import { leaveMesh } from '../erlang/leave-mesh.ts'
+import { namesOf } from '../erlang/peer-links.ts'
 
 /** A node to which the controller has a hidden connection. */
 export interface WatchedNode {

@@ -90,7 +90,7 @@ test('close ends running programs', async () => {
 
 // Regression test: with ten thousand dials at once, a process that could not be started had no pipes, and the error ended the agent.
 test('if no process can be started, the call fails and the agent continues', () => {
-  const program = new URL('../../../sources/program.ts', import.meta.url).href
+  const program = new URL('../../../runtime/run-program.ts', import.meta.url).href
   const script = `
     const { runProgram } = await import(${JSON.stringify(program)})
     const run = () => runProgram(['true'], { part: 'test', signal: new AbortController().signal, timeoutMs: 60_000 })

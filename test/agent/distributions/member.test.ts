@@ -4,8 +4,8 @@ import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../agent/distributions/member.ts'
 import { atom, type Term, tuple } from '../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../beam/member.ts'
-import { freePort } from '../../peers/erlang.ts'
-import { soon, until } from '../../peers/until.ts'
+import { freePort } from '../../peers/erlang/erlang.ts'
+import { soon, until } from '../../support/until.ts'
 
 const options = () => ({ signal: new AbortController().signal })
 

@@ -33,7 +33,7 @@ export const onNode: AgentsHost = {
   async serve(topologies, { root, folder }) {
     const config = join(folder, 'agents.json')
     await writeFile(config, JSON.stringify({ topologies, log }))
-    return await startServer(['agent/cli.ts', 'serve', '--port', '0', '--config', config], root)
+    return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], root)
   },
   serveBare: ({ root }) => startServer(['test/lab/bench/bare-waits-server.ts'], root),
 }

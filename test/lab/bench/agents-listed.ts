@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { createClient } from '../../../sources/function/client.ts'
+import { createClient } from '../../../clients/typescript/client.ts'
 import { hold } from './load.ts'
 
 // An agent's registration includes the address of its node.

@@ -1,4 +1,4 @@
-import { createClient } from '../../../sources/function/client.ts'
+import { createClient } from '../../../clients/typescript/client.ts'
 import { jitter, systemClock } from '../../../runtime/clock.ts'
 
 // `node agents-peer.ts URL TOPOLOGY COUNT WAIT_MS INTERVAL_MS` runs COUNT clients. Like agents, each waits for changes, or polls at the

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { bundle } from '../../../infra/aws/bundle.ts'
-import { sizesOf, WORKER_BUNDLE } from '../../functions/worker-bundle.ts'
+import { sizesOf, WORKER_BUNDLE } from '../../support/worker-bundle.ts'
 import { lineOf, startNode } from './child.ts'
 import { type Figure, formatMs, median } from './figure.ts'
 import { httpFigure } from './http.ts'
@@ -105,7 +105,7 @@ async function coldStart(folder: string, root: string): Promise<ColdStart> {
   }
 }
 
-/** The size of each part of the Worker, beside its limit in test/functions/worker-size.world.test.ts. */
+/** The size of each part of the Worker, beside its limit in test/functions/hosts/worker-size.world.test.ts. */
 async function sizeFigures(): Promise<Figure[]> {
   const { metafile } = await build(WORKER_BUNDLE)
   return sizesOf(metafile).map(({ part: { name, atMost }, bytes }) => ({

@@ -1,4 +1,4 @@
-import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
 
 /** How many nodes form a mesh in a benchmark. */
 export const NODES = 5

@@ -17,7 +17,7 @@ const WAIT_MS = 25_000
 function requestAfter(etag: string, waits: number): string {
   const lines = [`host: ${host}`, 'accept: application/json', 'accept-encoding: gzip, deflate']
   if (etag !== '') lines.push(`if-none-match: ${etag}`)
-  // As in sources/function/source.ts: the first wait brings agents that started together apart.
+  // As in agent/plugins/function/source.ts: the first wait brings agents that started together apart.
   const share = waits === 0 ? Math.random() : 0.8 + 0.2 * Math.random()
   const query = etag === '' ? '' : `?wait=${Math.ceil(WAIT_MS * share)}ms`
   return `GET ${pathname}${query} HTTP/1.1\r\n${lines.join('\r\n')}\r\n\r\n`

@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
-import { startUpstream } from '../../contract/upstream.ts'
+import { startUpstream } from '../../support/upstream.ts'
 import { onNode, type Serving } from './agents-hosts.ts'
 import { type Child, lineOf, startNode } from './child.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'

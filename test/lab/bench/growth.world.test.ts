@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { plan } from '../../../core/plan.ts'
-import { defaultPolicy } from '../../../core/policy.ts'
-import type { State } from '../../../core/state.ts'
-import { members, names } from '../../core/rounds.ts'
+import { plan } from '../../../core/plan/plan.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import type { State } from '../../../core/plan/state.ts'
+import { members, names } from '../../support/rounds.ts'
 
 const ALL = names(1_000).sort()
 const LEFT = members(ALL.slice(0, 500))

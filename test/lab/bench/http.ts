@@ -17,7 +17,7 @@ export async function httpFigures({ root, folder }: { root: string; folder: stri
   const nodes = Array.from({ length: MEMBERS }, (_, index) => `app@10.0.0.${index}`)
   const topologies = { web: { sources: [{ static: { nodes } }] } }
   await writeFile(config, JSON.stringify({ topologies, log: { level: 'warn' } }))
-  const served = startNode(['agent/cli.ts', 'serve', '--port', '0', '--config', config], { root })
+  const served = startNode(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
   const started = [served]
   try {
     const members = `${await lineOf(served, /http:\/\/127\.0\.0\.1:\d+/)}/v1/topologies/web/members`

@@ -1,4 +1,4 @@
-import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
 
 /** The cookie of the nodes. */
 export const COOKIE = 'bench'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { missingPrograms } from '../../peers/programs.ts'
+import { missingPrograms } from '../../support/programs.ts'
 import { type Figure, formatMs, type Skipped } from './figure.ts'
 import { type BenchNodes, full, startNodes } from './mesh-nodes.ts'
 import { startMeshAgent } from './mesh-agent.ts'

@@ -1,7 +1,7 @@
-import type { Member } from '../../../core/member.ts'
-import { plan } from '../../../core/plan.ts'
-import { defaultPolicy } from '../../../core/policy.ts'
-import type { State } from '../../../core/state.ts'
+import type { Member } from '../../../core/model/member.ts'
+import { plan } from '../../../core/plan/plan.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import type { State } from '../../../core/plan/state.ts'
 import { elapsedMs, type Figure, formatMs, median } from './figure.ts'
 
 const SELF = 'self@127.0.0.1'

@@ -4,8 +4,8 @@ import { type Child, lineOf, startNode } from './child.ts'
 import { type Figure, formatMs, type Skipped } from './figure.ts'
 import { putAll } from './load.ts'
 import { startWorkerd } from './workerd.ts'
-import { startPostgres } from '../../peers/postgres.ts'
-import { missingPrograms } from '../../peers/programs.ts'
+import { startPostgres } from '../../peers/postgres/postgres.ts'
+import { missingPrograms } from '../../support/programs.ts'
 
 const pathOf = (topology: string) => `/v1/topologies/${topology}/members`
 const PATH = pathOf('web')
@@ -40,7 +40,7 @@ async function sharedFigure({ root, folder }: Place): Promise<Figure | Skipped> 
   try {
     for (const count of [1, 2]) {
       await writeFile(config, configOf({ store: 'postgres', url: database.url }, `of${count}`))
-      const args = ['agent/cli.ts', 'serve', '--port', '0', '--config', config]
+      const args = ['cli/main.ts', 'serve', '--port', '0', '--config', config]
       const functions = Array.from({ length: count }, () => startNode(args, { root }))
       try {
         const urls = await Promise.all(functions.map((started) => lineOf(started, /http:\/\/127\.0\.0\.1:\d+/)))
@@ -70,7 +70,7 @@ async function sharedFigure({ root, folder }: Place): Promise<Figure | Skipped> 
 async function nodeFigure({ root, folder }: Place): Promise<Figure> {
   const config = join(folder, 'registry.json')
   await writeFile(config, configOf({ store: 'memory' }))
-  const started = [startNode(['agent/cli.ts', 'serve', '--port', '0', '--config', config], { root })]
+  const started = [startNode(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })]
   try {
     const url = await lineOf(started[0] as ReturnType<typeof startNode>, /http:\/\/127\.0\.0\.1:\d+/)
     const bare = startNode(['test/lab/bench/bare-server.ts', `${url}${PATH}`], { root })

@@ -1,7 +1,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { WORKER_BUNDLE } from '../../functions/worker-bundle.ts'
+import { WORKER_BUNDLE } from '../../support/worker-bundle.ts'
 import { type Child, lineOf, startProgram } from './child.ts'
 
 /** A Worker in a workerd. */

@@ -1,5 +1,5 @@
-import type { NodeName } from '../../../core/node.ts'
-import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
 import { type ChaosNode, follow, isRegistered, nodeOn, type NodeOptions, type Part, writeConfig } from './node.ts'
 import { type LogEntry, type Rollcall, startRollcall } from './rollcall.ts'
 import { COOKIE, EPMD_PORT, TICK_TIME_S } from './settings.ts'

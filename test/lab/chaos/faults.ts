@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { type ChaosNode, type Part, programOf } from './node.ts'
 import { BASENAME, ZONE } from './settings.ts'
 import type { HostedMesh } from './hosted-mesh.ts'

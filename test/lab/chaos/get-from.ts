@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import type { Host } from '../../peers/namespaces.ts'
+import type { Host } from '../../support/namespaces.ts'
 
 // Each namespace has its own network, so the requests must come from a process inside it.
 const SCRIPT = `

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { NodeName } from '../../../core/node.ts'
-import type { Host } from '../../peers/namespaces.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Host } from '../../support/namespaces.ts'
 import type { LogEntry } from './rollcall.ts'
 import {
   AGENT_PORT,

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import type { Host } from '../../peers/namespaces.ts'
+import type { Host } from '../../support/namespaces.ts'
 
 export type LogEntry = Readonly<Record<string, unknown>>
 
@@ -24,7 +24,7 @@ export interface RollcallOptions {
   readonly upAt: string
 }
 
-const CLI = fileURLToPath(new URL('../../../agent/cli.ts', import.meta.url))
+const CLI = fileURLToPath(new URL('../../../cli/main.ts', import.meta.url))
 // Enough lines to understand a failed test.
 const KEPT_LINES = 200
 

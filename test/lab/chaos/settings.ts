@@ -1,4 +1,4 @@
-import { policySchema } from '../../../core/policy-schema.ts'
+import { policySchema } from '../../../core/config/policy-schema.ts'
 
 /** The interval of each source in ms, so that the mesh heals within seconds. */
 export const INTERVAL_MS = 1_000

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { durationOf, seedOf } from '../sim/flags.ts'
-import { until } from '../../peers/until.ts'
+import { until } from '../../support/until.ts'
 import { createRandomFaults } from './random-faults.ts'
 import { type Census, takeCensus } from './census.ts'
 import type { Fault } from './faults.ts'

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { healingMs } from '../sim/bounds.ts'
 import type { Fault } from './faults.ts'
 import type { ChaosNode, Loss } from './node.ts'

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises'
-import { random } from '../../core/rounds.ts'
+import { random } from '../../support/rounds.ts'
 import { startCoverage } from './coverage.ts'
 import { createMutator } from './mutate.ts'
 import { bytesOf, type Target } from './target.ts'

@@ -23,16 +23,16 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: nobody reads this error; it only costs less than a new one',
   },
   {
-    wrong: 'sources/kubernetes/source.ts followFrom: let waitMs = [0 => 1]',
+    wrong: 'agent/plugins/kubernetes/source.ts followFrom: let waitMs = [0 => 1]',
     why: 'equivalent: the wait after a failure is at least 800 ms in any case',
   },
   {
-    wrong: 'sources/gossip/libcluster.ts termOf: if ([error instanceof RollcallError => true]) return undefined',
+    wrong: 'agent/plugins/gossip/libcluster.ts termOf: if ([error instanceof RollcallError => true]) return undefined',
     why: 'equivalent: the decoder throws no other error, unless it has a bug',
   },
   {
     wrong:
-      'sources/dns/exchange.ts isAnswerTo: const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -[1 => 10])',
+      'runtime/dns/exchange.ts isAnswerTo: const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -[1 => 10])',
     why: 'equivalent: no byte is negative',
   },
   {
@@ -46,31 +46,31 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'agent/distributions/evictions.ts createEvictions: for (const [name, { at }] of evictions) if (now - at [> => >=] 2 * MAX_WAIT_MS) evictions.delete(name)',
+      'agent/distributions/erlang/evictions.ts createEvictions: for (const [name, { at }] of evictions) if (now - at [> => >=] 2 * MAX_WAIT_MS) evictions.delete(name)',
     why: 'equivalent: an entry is forgotten a millisecond earlier, long after its last use',
   },
   {
     wrong:
-      "sources/kubernetes/reflector.ts watchOnce: if (patienceMs() <= [0 => 1]) return 'the watch has been silent for long: listing again'",
+      "agent/plugins/kubernetes/reflector.ts watchOnce: if (patienceMs() <= [0 => 1]) return 'the watch has been silent for long: listing again'",
     why: 'equivalent: it lists again a millisecond earlier, after minutes of silence',
   },
   {
     wrong:
-      "functions/cached-source.ts createCachedSource: const isTooOld = last?.outcome === 'failed' && answer !== undefined && now() - answer.at [> => >=] config.policy.stale",
+      "functions/cache/cached-source.ts createCachedSource: const isTooOld = last?.outcome === 'failed' && answer !== undefined && now() - answer.at [> => >=] config.policy.stale",
     why: 'equivalent: an answer is too old a millisecond earlier, after minutes',
   },
   {
     wrong:
-      'functions/registry-room.ts createRoom.refusal: bytes > SMALL_BYTES ? Math.min((maxMembers - seats.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : [0 => 1]',
+      'functions/registry/quota.ts createRoom.refusal: bytes > SMALL_BYTES ? Math.min((maxMembers - seats.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : [0 => 1]',
     why: 'a byte of five million: no store and no node is so exact',
   },
   {
-    wrong: 'sources/consul.ts ask: timeoutMs: timeout + Math.ceil((since?.waitMs ?? [0 => 1]) * SPREAD),',
+    wrong: 'agent/plugins/consul/source.ts ask: timeoutMs: timeout + Math.ceil((since?.waitMs ?? [0 => 1]) * SPREAD),',
     why: 'equivalent: a request may take a millisecond more',
   },
   {
     wrong:
-      'sources/function/lease.ts createLeaseKeeper.noteFailure: const { code, message, retryAfterMs = [0 => 1] } = describeError(error)',
+      'agent/plugins/function/lease.ts createLeaseKeeper.noteFailure: const { code, message, retryAfterMs = [0 => 1] } = describeError(error)',
     why: 'equivalent: after a failure the node registers again a millisecond later',
   },
   {
@@ -93,11 +93,11 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'runtime/https.ts createConnections.begin: return ([isTls => true] ? httpsRequest : httpRequest)(url, { ...options, agent })',
+      'runtime/http/node-fetch.ts createConnections.begin: return ([isTls => true] ? httpsRequest : httpRequest)(url, { ...options, agent })',
     why: 'equivalent on Node: the agent in the options decides whether the connection uses TLS',
   },
   {
-    wrong: 'sources/gossip/source.ts createListener: let wasHearing = [true => false]',
+    wrong: 'agent/plugins/gossip/source.ts createListener: let wasHearing = [true => false]',
     why: 'equivalent: the first heartbeat sets it before anything reads it',
   },
   {
@@ -106,7 +106,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      "sources/dns/exchange.ts readResolvConf: if ([error instanceof Error && 'code' in error && error.code === 'ENOENT' => true]) return ''",
+      "runtime/dns/exchange.ts readResolvConf: if ([error instanceof Error && 'code' in error && error.code === 'ENOENT' => true]) return ''",
     why: 'a test would need a machine whose /etc/resolv.conf cannot be read',
   },
   {
@@ -115,25 +115,25 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'functions/listening-source.ts createListeningSource: if ([heard === undefined => false]) await Promise.race([first.promise, listening])',
+      'functions/cache/listening-source.ts createListeningSource: if ([heard === undefined => false]) await Promise.race([first.promise, listening])',
     why: 'equivalent: the promise has been resolved since the source was heard',
   },
   {
-    wrong: "agent/control.ts serveControl: if ([code === 'EADDRINUSE' => false]) throw running(path)",
+    wrong: "agent/server/control-socket.ts serveControl: if ([code === 'EADDRINUSE' => false]) throw running(path)",
     why: 'a test would need two agents that make the socket in the same millisecond',
   },
   {
     wrong:
-      'sources/gossip/source.ts createListener.receive: if (now() - allowedAt [>= => >] options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]',
+      'agent/plugins/gossip/source.ts createListener.receive: if (now() - allowedAt [>= => >] options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]',
     why: 'equivalent: the allowance is renewed a millisecond later',
   },
   {
     wrong:
-      'sources/heartbeats.ts followHeartbeats: if ([!hasNews => true]) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)',
+      'sources/shared/heartbeats.ts followHeartbeats: if ([!hasNews => true]) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)',
     why: 'equivalent: with news the signal has been aborted, and the sleep ends at once',
   },
   {
-    wrong: 'functions/registry-routes.ts requireNode: if ([isNodeName(node) => true]) return node',
+    wrong: 'functions/api/registry-routes.ts requireNode: if ([isNodeName(node) => true]) return node',
     why: 'no name is known whose other form is refused; the check guards against one',
   },
   {
@@ -146,7 +146,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      "agent/commands/schema.ts withInside: const inner = (each: JsonSchema | boolean) => ([typeof each === 'object' => true] ? withInside(each, path, ofText) : each)",
+      "cli/config/schema.ts withInside: const inner = (each: JsonSchema | boolean) => ([typeof each === 'object' => true] ? withInside(each, path, ofText) : each)",
     why: 'equivalent: no schema of the config has a boolean there',
   },
 ]

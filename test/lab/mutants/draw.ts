@@ -26,7 +26,7 @@ export interface DrawOptions {
   readonly match?: string | undefined
 }
 
-const FILES = '{core,agent,sources,functions,beam,runtime}/**/*.ts'
+const FILES = '{core,cli,agent,clients,sources,functions,beam,runtime}/**/*.ts'
 
 /** Draws faults from the code as it is now. The same code and seed give the same faults. */
 export function draw(root: string, { count, seed, since, match = '', folder = '' }: DrawOptions): Drawn[] {

@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs'
 import { before, beforeEach, type TestContext } from 'node:test'
 import fc from 'fast-check'
-import '../../dead-end.ts'
+import '../../support/dead-end.ts'
 
 // The first counterexample is enough to detect the mutant. A smaller one would take hundreds of runs.
 fc.configureGlobal({ endOnFailure: true })

@@ -32,9 +32,9 @@ interface V8Coverage {
  * tests with a real PostgreSQL run the code for it, and only one with a collector that for OpenTelemetry.
  */
 export const PARTS = {
-  core: 'test/core/!(*.slow|*.world).test.ts',
-  quick: 'test/{runtime,beam,sources,functions,agent}/**/!(*.slow|*.world).test.ts',
-  slow: 'test/{{sources,functions,agent}/**/*.slow,{core,beam,functions,agent}/!(build).world,sources/fleet.world,contract/!(generated-requests.world),peers/{postgres*,otlp}.world}.test.ts',
+  core: 'test/core/**/!(*.slow|*.world).test.ts',
+  quick: 'test/{runtime,beam,sources,clients,functions,agent,cli}/**/!(*.slow|*.world).test.ts',
+  slow: 'test/{{sources,functions,agent,cli}/**/*.slow,{core,beam,functions,agent,cli}/**/!(build|peers-faults).world,contract/!(generated-requests.world),peers/{postgres,otlp}/*.world}.test.ts',
 } as const
 
 const CACHE = join(ROOT, 'node_modules/.cache/rollcall-reach-by-process')

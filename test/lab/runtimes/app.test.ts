@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { parseConfig } from '../../../core/config.ts'
-import { membersDocumentSchema } from '../../../core/wire.ts'
-import { createApp } from '../../../functions/app.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { membersDocumentSchema } from '../../../core/api/documents.ts'
+import { createApp } from '../../../functions/api/app.ts'
 import { staticSource } from '../../../sources/static.ts'
 
 const log = { debug() {}, info() {}, warn() {}, error() {} }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisedNodes } from '../../package/nodes.ts'
-import { missingPrograms } from '../../peers/programs.ts'
+import { missingPrograms } from '../../support/programs.ts'
 import type { Form } from './bundle.ts'
 
 const { dirname: here } = import.meta

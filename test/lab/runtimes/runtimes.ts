@@ -18,7 +18,7 @@ const MAX_SHOWN = 2_000
 
 const ROOT = join(import.meta.dirname, '../../..')
 // Without the stories, which read files, and the meshes with caches, which take minutes.
-const FILES = ['test/core/!(stories|caches.world).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
+const FILES = ['test/core/**/!(stories|caches.world).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
 
 const execute = promisify(execFile)
 

@@ -1,6 +1,6 @@
-import type { Member, Observation } from '../../../core/member.ts'
-import type { NodeName } from '../../../core/node.ts'
-import type { Plan, PlanInput } from '../../../core/decision.ts'
+import type { Member, Observation } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Plan, PlanInput } from '../../../core/plan/types.ts'
 
 /**
  * A record of what the sources answered to an agent, and of what the agent decided. It follows the rules in docs/decision.md, and uses no

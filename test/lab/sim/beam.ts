@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { between } from './random.ts'
 import { answers, type Machine } from './machine.ts'
 import type { Network } from './network.ts'

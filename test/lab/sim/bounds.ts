@@ -1,4 +1,4 @@
-import { confirmOf, graceOf } from '../../../core/policy.ts'
+import { confirmOf, graceOf } from '../../../core/model/policy.ts'
 import type { AgentView } from './world.ts'
 
 type Rules = Pick<AgentView, 'policy' | 'intervalMs'> & Partial<Pick<AgentView, 'periodMs'>>

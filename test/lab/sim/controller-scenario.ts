@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { between, pick, randomFor } from './random.ts'
 import type { NetworkFault } from './network.ts'
 import { randomScenario, type RandomOptions } from './random-scenario.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { invariants } from './invariants/all.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND, type Step } from './step.ts'

@@ -1,11 +1,11 @@
 import type { ControllerSeams } from '../../../agent/distributions/controller/controller.ts'
 import type { PairInquiry } from '../../../agent/distributions/distribution.ts'
-import type { DisconnectReason } from '../../../core/decision.ts'
-import type { Observation } from '../../../core/member.ts'
-import type { MeshShape } from '../../../core/mesh.ts'
-import type { NodeName } from '../../../core/node.ts'
-import type { plan } from '../../../core/plan.ts'
-import type { Policy } from '../../../core/policy.ts'
+import type { DisconnectReason } from '../../../core/plan/types.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import type { MeshShape } from '../../../core/model/mesh-shape.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { plan } from '../../../core/plan/plan.ts'
+import type { Policy } from '../../../core/model/policy.ts'
 import type { DialEnd } from './beam.ts'
 
 /** Decides which nodes to connect to and which to disconnect: rollcall's `plan`, or the function of another library. */

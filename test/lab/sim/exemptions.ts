@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Scenario } from './scenario.ts'
 import type { SourceFault } from './source.ts'
 import type { Step } from './step.ts'

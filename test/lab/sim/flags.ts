@@ -1,4 +1,4 @@
-import { parseDuration } from '../../../core/duration.ts'
+import { parseDuration } from '../../../core/schema/duration.ts'
 
 /** Parses a whole number from `least` to `most`. The error names the flag. */
 export function wholeNumber(flag: string, text: string, { least, most }: { least: number; most: number }): number {

@@ -1,5 +1,5 @@
-import type { NodeName } from '../../../core/node.ts'
-import { defaultPolicy } from '../../../core/policy.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
 import { exemptionsOf, type Threshold } from './exemptions.ts'
 import { answers } from './machine.ts'
 import type { Monitor, World } from './world.ts'

@@ -1,5 +1,5 @@
-import { AnyCodeError } from '../../../core/error.ts'
-import type { NodeName } from '../../../core/node.ts'
+import { AnyCodeError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { TICK_MS } from './beam.ts'
 import { answers, type Machine } from './machine.ts'
 import type { Network } from './network.ts'

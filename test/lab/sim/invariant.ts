@@ -1,4 +1,4 @@
-import type { Plan } from '../../../core/decision.ts'
+import type { Plan } from '../../../core/plan/types.ts'
 import type { Monitor, World } from './world.ts'
 
 /** A rule that must hold in every run. */

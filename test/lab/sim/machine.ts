@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 
 /** A node of the simulated mesh, and its machine. */
 export interface Machine {

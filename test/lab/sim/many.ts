@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { describeError } from '../../../core/error.ts'
+import { describeError } from '../../../core/common/error.ts'
 import { runSeeds } from './workers.ts'
 import { seedOf, wholeNumber } from './flags.ts'
 import type { SeedRun } from './seed-run.ts'

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { FAREWELL_MS } from './bounds.ts'
 import { answers } from './machine.ts'
 import type { AgentView, Monitor, World } from './world.ts'

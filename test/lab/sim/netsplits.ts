@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { answers } from './machine.ts'
 import type { World } from './world.ts'
 

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import { ROUND_TRIPS, SETUP_MS } from './beam.ts'
 
 /** A fault of the network. */

@@ -1,5 +1,5 @@
 import type { Complaint, PairInquiry } from '../../../agent/distributions/distribution.ts'
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { VirtualTime } from './virtual-time.ts'
 

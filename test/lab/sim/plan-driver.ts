@@ -1,10 +1,10 @@
-import { describeError } from '../../../core/error.ts'
-import type { Observation } from '../../../core/member.ts'
-import type { NodeName } from '../../../core/node.ts'
-import type { Plan, PlanInput } from '../../../core/decision.ts'
-import { isSure } from '../../../core/report.ts'
-import { longestGrace } from '../../../core/standing.ts'
-import type { State } from '../../../core/state.ts'
+import { describeError } from '../../../core/common/error.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Plan, PlanInput } from '../../../core/plan/types.ts'
+import { isSure } from '../../../core/plan/report.ts'
+import { longestGrace } from '../../../core/plan/node-status.ts'
+import type { State } from '../../../core/plan/state.ts'
 import type { AgentEnvironment } from './environment.ts'
 
 const ROUND_SPACING_MS = 20

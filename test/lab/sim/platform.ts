@@ -1,5 +1,5 @@
-import type { Member } from '../../../core/member.ts'
-import type { NodeName } from '../../../core/node.ts'
+import type { Member } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 
 /** The platform, for example an orchestrator. It knows the true members, and all sources read its list. */
 export interface Platform {

@@ -1,5 +1,5 @@
-import { hash32 } from '../../../core/hash.ts'
-import { random } from '../../core/rounds.ts'
+import { hash32 } from '../../../core/common/hash.ts'
+import { random } from '../../support/rounds.ts'
 
 /**
  * Returns a generator of random numbers from 0 to below 1, with a sequence of its own for each purpose. So a scenario with one step less is

@@ -1,4 +1,4 @@
-import { hash32 } from '../../../core/hash.ts'
+import { hash32 } from '../../../core/common/hash.ts'
 
 /** A log of everything that happened in a run: its last lines, and a hash of all lines. */
 export interface RunLog {

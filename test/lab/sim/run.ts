@@ -1,4 +1,4 @@
-import { plan } from '../../../core/plan.ts'
+import { plan } from '../../../core/plan/plan.ts'
 import { startAgent } from './agent-driver.ts'
 import type { Invariant, Violation } from './invariant.ts'
 import { startPlanning } from './plan-driver.ts'

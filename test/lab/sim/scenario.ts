@@ -1,6 +1,6 @@
-import type { MeshShape } from '../../../core/mesh.ts'
-import type { NodeName } from '../../../core/node.ts'
-import type { Policy } from '../../../core/policy.ts'
+import type { MeshShape } from '../../../core/model/mesh-shape.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Policy } from '../../../core/model/policy.ts'
 import type { SourceOptions } from './source.ts'
 import type { Step } from './step.ts'
 

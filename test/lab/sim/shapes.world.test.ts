@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { ringNeighbours } from '../../../core/neighbours.ts'
-import type { NodeName } from '../../../core/node.ts'
-import { random, sample } from '../../core/rounds.ts'
+import { ringNeighbours } from '../../../core/plan/partial-mesh.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { random, sample } from '../../support/rounds.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND } from './step.ts'
 

@@ -1,7 +1,7 @@
-import { AnyCodeError } from '../../../core/error.ts'
-import type { Member, Observation } from '../../../core/member.ts'
-import type { NodeName } from '../../../core/node.ts'
-import { sample } from '../../core/rounds.ts'
+import { AnyCodeError } from '../../../core/common/error.ts'
+import type { Member, Observation } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { sample } from '../../support/rounds.ts'
 import { between } from './random.ts'
 import type { Platform } from './platform.ts'
 

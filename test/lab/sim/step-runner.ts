@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/node.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { RunLog } from './run-log.ts'
 import { type Machine, on } from './machine.ts'

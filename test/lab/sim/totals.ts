@@ -1,4 +1,4 @@
-import { hash64 } from '../../../core/hash.ts'
+import { hash64 } from '../../../core/common/hash.ts'
 import { type Threshold, THRESHOLDS } from './exemptions.ts'
 import type { Counts, SeedRun } from './seed-run.ts'
 import { HOUR, SECOND } from './step.ts'

@@ -1,5 +1,5 @@
-import { createFarewells, type Farewells, type Word } from '../../../agent/distributions/farewells.ts'
-import type { NodeName } from '../../../core/node.ts'
+import { createFarewells, type Farewells, type Word } from '../../../agent/distributions/erlang/leave-notices.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import { type Machine, on } from './machine.ts'
 import type { Network } from './network.ts'

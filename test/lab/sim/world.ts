@@ -1,10 +1,10 @@
-import { createEvictions } from '../../../agent/distributions/evictions.ts'
-import { ageState, withoutDials } from '../../../agent/state-file.ts'
-import { describeError } from '../../../core/error.ts'
-import type { NodeName } from '../../../core/node.ts'
-import type { Plan, PlanInput } from '../../../core/decision.ts'
-import { defaultPolicy, type Policy } from '../../../core/policy.ts'
-import { knownNodes, type State } from '../../../core/state.ts'
+import { createEvictions } from '../../../agent/distributions/erlang/evictions.ts'
+import { ageState, withoutDials } from '../../../agent/loop/state-file.ts'
+import { describeError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Plan, PlanInput } from '../../../core/plan/types.ts'
+import { defaultPolicy, type Policy } from '../../../core/model/policy.ts'
+import { knownNodes, type State } from '../../../core/plan/state.ts'
 import { type Beam, CUT, createBeam, type DialEnd } from './beam.ts'
 import { between, randomFor } from './random.ts'
 import { createStepRunner } from './step-runner.ts'
@@ -94,7 +94,7 @@ export interface WorldOptions {
 
 // All clocks begin here. With 0, a time that was never set would look like a real one.
 const EPOCH_MS = 1_700_000_000_000
-// As in core/controller-config.ts.
+// As in core/config/controller.ts.
 const CONTROLLER_POLICY = { dialsPerRound: Infinity, dialTimeout: 60_000 }
 // The nodes of a scenario start within this time.
 const START_SPREAD_MS = 3_000

@@ -1,1 +1,1 @@
-export * from '../../../sources/function/index.ts'
+export * from '../../../clients/typescript/index.ts'

@@ -1,1 +1,1 @@
-export * from '../../../agent/deploy/index.ts'
+export * from '../../../cli/deploy/index.ts'

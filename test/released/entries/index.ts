@@ -1,1 +1,1 @@
-export * from '../../../sources/index.ts'
+export * from '../../../clients/typescript/with-core.ts'

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { serveHealth } from '../../../agent/listen.ts'
-import { plan } from '../../../core/plan.ts'
-import { defaultPolicy } from '../../../core/policy.ts'
-import { complete, createFakeView } from '../../agent/fakes.ts'
+import { serveHealth } from '../../../agent/server/http.ts'
+import { plan } from '../../../core/plan/plan.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import { complete, createFakeView } from '../../support/fakes.ts'
 
 /** What a running agent serves, as lines: its paths, and its metrics with their types and labels. */
 export async function agentLines(): Promise<{ paths: string[]; metrics: string[] }> {

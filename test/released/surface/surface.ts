@@ -2,7 +2,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import manifest from '../../../package.json' with { type: 'json' }
-import { configJsonSchema } from '../../../agent/commands/schema.ts'
+import { configJsonSchema } from '../../../cli/config/schema.ts'
 import { agentLines } from './agent.ts'
 import { commandLines } from './commands.ts'
 import { httpLines } from './http.ts'
@@ -38,14 +38,14 @@ export async function readSurface(): Promise<Surface> {
   }
 }
 
-// test/errors.test.ts checks that this page has every code.
+// test/docs/errors.test.ts checks that this page has every code.
 function errorCodes(): string[] {
   const rows = readFileSync(join(ROOT, 'docs/errors.md'), 'utf8').matchAll(/^\| (`.*?) \|/gm)
   return [...rows].flatMap(([, codes = '']) => [...codes.matchAll(/`(.+?)`/g)].map(([, code]) => `code ${code}`))
 }
 
 function variables(): string[] {
-  const files = globSync('{core,runtime,beam,sources,functions,agent}/**/*.ts', { cwd: ROOT })
+  const files = globSync('{core,runtime,beam,sources,clients,functions,agent,cli}/**/*.ts', { cwd: ROOT })
   const code = files.map((file) => readFileSync(join(ROOT, file), 'utf8')).join('\n')
   const names = code.matchAll(/(?:\benv\.|\benv\['|'(?=ROLLCALL_|RELEASE_))([A-Z][A-Z0-9_]+)/g)
   return [...names].map(([, name]) => `variable ${name}`)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { isNodeName } from '../../../../core/node.ts'
+import { isNodeName } from '../../../../core/model/node-name.ts'
 import { httpOptionsSchema } from '../../../../core/sources/http.ts'
 import { createHttpSource } from '../../../../sources/http.ts'
 import { observe } from '../../../../sources/source.ts'

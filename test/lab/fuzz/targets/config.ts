@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { stringify } from 'yaml'
-import { parseYaml } from '../../../../agent/yaml.ts'
-import { type Config, parseConfig } from '../../../../core/config.ts'
-import { RollcallError } from '../../../../core/error.ts'
+import { parseYaml } from '../../../../agent/config/yaml.ts'
+import { type Config, parseConfig } from '../../../../core/config/config.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
 import { decodeText } from '../../../../runtime/decode.ts'
 import type { Target } from '../target.ts'
 

@@ -10,8 +10,8 @@ import { callServer, serve } from '../../../../beam/gen.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { type Mailbox } from '../../../../beam/channel.ts'
 import { createFrameReader } from '../../../../beam/socket.ts'
-import { RollcallError } from '../../../../core/error.ts'
-import { frame } from '../../../beam/fake-node.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
+import { frame } from '../../../support/fake-node.ts'
 import { joinParts, partsOf, replaceMarker, type Target } from '../target.ts'
 
 // This marker in an input is replaced with the creation of the tested node. Without the right creation, no pid belongs to that node.

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { encode as encodePacket, type Answer } from 'dns-packet'
-import { RollcallError } from '../../../../core/error.ts'
-import { isNodeName } from '../../../../core/node.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
+import { isNodeName } from '../../../../core/model/node-name.ts'
 import { type DnsOptions, dnsOptionsSchema } from '../../../../core/sources/dns.ts'
-import { dnsSource } from '../../../../sources/dns/dns.ts'
+import { dnsSource } from '../../../../sources/dns/source.ts'
 import type { SourceContext } from '../../../../sources/source.ts'
 import { joinParts, partsOf, type Target } from '../target.ts'
 

@@ -3,8 +3,8 @@ import { connect } from 'node:net'
 import { lookUpPort, registeredNames } from '../../../../beam/epmd/client.ts'
 import { createEpmdNames } from '../../../../beam/epmd/names.ts'
 import { serveEpmd } from '../../../../beam/epmd/server.ts'
-import { RollcallError } from '../../../../core/error.ts'
-import { startFake } from '../../../beam/fake-node.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
+import { startFake } from '../../../support/fake-node.ts'
 import { joinParts, partsOf, type Target } from '../target.ts'
 
 const log = { debug() {}, info() {}, warn() {}, error() {} }

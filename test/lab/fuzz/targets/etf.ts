@@ -3,7 +3,7 @@ import { deflateSync } from 'node:zlib'
 import { decodeFrom, encode } from '../../../../beam/etf/codec.ts'
 import { atom, binary, charlist, type Term, textOf, tuple } from '../../../../beam/etf/term.ts'
 import { showTerm } from '../../../../beam/rpc.ts'
-import { RollcallError } from '../../../../core/error.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
 import type { Target } from '../target.ts'
 
 const node = 'app@10.0.0.1'

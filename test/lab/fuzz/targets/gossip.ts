@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { heartbeatOf, createLibclusterWire } from '../../../../sources/gossip/libcluster.ts'
-import { createRollcallWire } from '../../../../sources/gossip/wire.ts'
-import { isNodeName } from '../../../../core/node.ts'
+import { heartbeatOf, createLibclusterWire } from '../../../../agent/plugins/gossip/libcluster.ts'
+import { createRollcallWire } from '../../../../agent/plugins/gossip/wire.ts'
+import { isNodeName } from '../../../../core/model/node-name.ts'
 import { createHeardNodes } from '../../../../core/sources/gossip.ts'
 import type { Target } from '../target.ts'
 

@@ -13,8 +13,8 @@ import {
   flagsOf,
 } from '../../../../beam/handshake-message.ts'
 import { createFrameReader } from '../../../../beam/socket.ts'
-import { RollcallError } from '../../../../core/error.ts'
-import { frame } from '../../../beam/fake-node.ts'
+import { RollcallError } from '../../../../core/common/error.ts'
+import { frame } from '../../../support/fake-node.ts'
 import { joinParts, partsOf, replaceMarker, type Target } from '../target.ts'
 
 const cookie = 'secret'

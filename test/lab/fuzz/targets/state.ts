@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { plan } from '../../../../core/plan.ts'
-import { type PlanInput } from '../../../../core/decision.ts'
-import { defaultPolicy } from '../../../../core/policy.ts'
-import { type State } from '../../../../core/state.ts'
-import { parseState } from '../../../../core/state-schema.ts'
-import { agent, names, observation } from '../../../core/rounds.ts'
+import { plan } from '../../../../core/plan/plan.ts'
+import { type PlanInput } from '../../../../core/plan/types.ts'
+import { defaultPolicy } from '../../../../core/model/policy.ts'
+import { type State } from '../../../../core/plan/state.ts'
+import { parseState } from '../../../../core/plan/state-schema.ts'
+import { agent, names, observation } from '../../../support/rounds.ts'
 import type { Target } from '../target.ts'
 
 const all = names(6)

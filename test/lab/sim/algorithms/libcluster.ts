@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../../core/node.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
 import type { Algorithm } from '../world.ts'
 import { namesOf, decidePerAnswer } from './poll.ts'
 

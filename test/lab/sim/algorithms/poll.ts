@@ -1,7 +1,7 @@
-import type { NodeName } from '../../../../core/node.ts'
-import type { Observation } from '../../../../core/member.ts'
-import type { Plan, PlanInput } from '../../../../core/decision.ts'
-import { emptyState } from '../../../../core/state.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
+import type { Observation } from '../../../../core/model/member.ts'
+import type { Plan, PlanInput } from '../../../../core/plan/types.ts'
+import { emptyState } from '../../../../core/plan/state.ts'
 import type { Decide } from '../environment.ts'
 
 /** What a library does after one answer. */

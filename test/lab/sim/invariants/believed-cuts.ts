@@ -1,5 +1,5 @@
-import type { NodeName } from '../../../../core/node.ts'
-import type { Plan, PlanInput } from '../../../../core/decision.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
+import type { Plan, PlanInput } from '../../../../core/plan/types.ts'
 import type { Finding, Invariant } from '../invariant.ts'
 import type { AgentRecord } from '../agent-record.ts'
 import type { AgentView } from '../world.ts'

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../../core/node.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
 import { settlingMs } from '../bounds.ts'
 import type { Invariant } from '../invariant.ts'
 import { answers } from '../machine.ts'

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../../core/node.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
 import { createAgentRecord, type AgentRecord } from '../agent-record.ts'
 import type { AgentView, Monitor, World } from '../world.ts'
 

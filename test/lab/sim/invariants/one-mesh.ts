@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../../core/node.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
 import { healingMs } from '../bounds.ts'
 import { watchMissingLinks } from '../missing-links.ts'
 import type { Invariant } from '../invariant.ts'

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../../core/node.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
 import type { Invariant } from '../invariant.ts'
 
 // The plans in a minute in which nothing happens: a wait, a drain or a retry is over.

@@ -1,0 +1,66 @@
+import { createReadStream } from 'node:fs'
+import { type ErrorCode, LineCounter, parseDocument } from 'yaml'
+import { configError } from '../../core/schema/errors.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { repairPasted, slipNear } from '../../core/config/text/repair-paste.ts'
+import { valuesOf } from '../../core/config/text/yaml-values.ts'
+import { decodeText } from '../../runtime/decode.ts'
+
+// A list of 50,000 nodes has 2 MB. The parser needs two seconds for 4 MB.
+const MAX_BYTES = 4 * 1024 * 1024
+
+/** Reads and parses a file of YAML or JSON. Throws `config` if the file cannot be read, is too large or has a syntax error. */
+export async function readYaml(file: string): Promise<unknown> {
+  return parseYaml(decodeText(await readBytes(file)), file)
+}
+
+async function readBytes(file: string): Promise<Uint8Array> {
+  let bytes: Buffer
+  try {
+    // Not with node:fs/promises, which costs each agent 1 MB of memory. A pipe has no size, so the limit is that of reading.
+    bytes = Buffer.concat(await createReadStream(file, { end: MAX_BYTES }).toArray())
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    const sentence = `expected a config file that can be read, got ${code}: give its place with --config FILE`
+    throw new RollcallError('config', `[config] ${file}: ${sentence}`, { cause })
+  }
+  if (bytes.length <= MAX_BYTES) return bytes
+  const advice = 'a source like http or exec can list more nodes'
+  throw configError(file, [], `expected a config of at most ${MAX_BYTES} bytes, got more: ${advice}`)
+}
+
+// For these errors the parser's message quotes the text of the file, which may contain a cookie. These messages replace it.
+const QUOTED: Partial<Record<ErrorCode, string>> = {
+  BAD_DIRECTIVE: 'an unknown directive (%)',
+  BAD_DQ_ESCAPE: 'an unknown escape (\\): use single quotes, which have no escapes',
+  TAG_RESOLVE_FAILED: 'an unknown tag (!): put text in quotes',
+}
+
+/** Parses a text of YAML or JSON. Throws `config` for a syntax error. The message never quotes the text, which may contain a cookie. */
+export function parseYaml(written: string, file: string): unknown {
+  const text = repairPasted(written)
+  const lineCounter = new LineCounter()
+  const placeAt = (offset: number) => {
+    const { line, col: column } = lineCounter.linePos(offset)
+    return { line, column }
+  }
+  const fail = (offset: number, what: string): never => {
+    const { line, column } = placeAt(offset)
+    throw configError(file, [], `expected YAML or JSON, got a mistake in line ${line}, column ${column}: ${what}`)
+  }
+  // Pretty errors quote the lines around a mistake, and warnings on stderr quote keys.
+  const document = parseDocument(text, { lineCounter, prettyErrors: false, logLevel: 'error', uniqueKeys: false })
+  const [mistake] = [...document.errors, ...document.warnings]
+  if (mistake === undefined) return withoutShared(valuesOf(document.contents, { placeAt, fail }))
+  // In these messages the text of the file follows the colon. Cut it off.
+  const what = QUOTED[mistake.code] ?? mistake.message.replace(/(stream|characters|documents)[:;] .*/s, '$1')
+  const slip = slipNear(text, mistake.pos[0])
+  return fail(mistake.pos[0], slip === undefined ? what : `${what}: there is ${slip}`)
+}
+
+/** Removes the keys at the top that begin with `x-`, as in Compose: they only hold parts that others share. Changes `config`. */
+function withoutShared(config: unknown): unknown {
+  if (typeof config !== 'object' || config === null) return config
+  for (const key of Object.keys(config)) if (key.startsWith('x-')) delete (config as Record<string, unknown>)[key]
+  return config
+}

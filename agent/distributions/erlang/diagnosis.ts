@@ -1,0 +1,131 @@
+import { isIP, type Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
+import { needsPerson } from '../../../core/model/dial-errors.ts'
+import type { BeamConfig } from '../../../core/config/config.ts'
+import { AnyCodeError, describeError, RollcallError } from '../../../core/common/error.ts'
+import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { readList } from '../../../core/model/parse-name.ts'
+import type { LocalNode } from '../../../beam/channel.ts'
+import { dial } from '../../../beam/dial.ts'
+import { epmdPortIn, lookUpPort } from '../../../beam/epmd/client.ts'
+import { notAllowed } from '../../../beam/handshake.ts'
+import { isLongName } from '../../../beam/name-kind.ts'
+
+/** Finds out why a BEAM node could not connect to a peer. The node itself says only that it failed. */
+export interface Diagnosis {
+  /**
+   * Returns the cause, as this agent sees it. It tries a handshake again only after the peer's port has changed, because each failed
+   * handshake is a warning in the peer's log.
+   */
+  find(peer: NodeName, signal: AbortSignal): Promise<RollcallError>
+  /** Forgets the cause for a peer that is connected now. */
+  forget(peer: NodeName): void
+}
+
+/** The two nodes that dial the peer, and the epmd port. */
+export interface DiagnosisOptions {
+  /** The BEAM node that could not connect. */
+  self: NodeName
+  /** The node of this agent. */
+  local: LocalNode
+  epmdPort: number
+}
+
+// Short enough for a diagnosis to end within the dial timeout of 10 s, after the 7 s of connect_node.
+const STEP_MS = 2_000
+const MAX_REMEMBERED = 1_000
+
+/** Finds out why a release of OTP refuses the peer's certificate, although this agent accepts it. */
+function certificateFault(socket: Socket, host: string): string | undefined {
+  if (isIP(host) === 0 || !('getPeerX509Certificate' in socket)) return undefined
+  const certificate = (socket as TLSSocket).getPeerX509Certificate()
+  if (certificate?.checkIP(host) === undefined) return `no IP:${host} (OTP 27 and later need it)`
+  const names = certificate.subjectAltName?.split(', ') ?? []
+  return names.includes(`DNS:${host}`) ? undefined : `no DNS:${host} (OTP 25 needs it)`
+}
+
+/** The error for a peer whose name is of the other kind. */
+export function otherKind(self: NodeName, peer: NodeName): RollcallError {
+  const [kind, whose] = isLongName(self) ? ['long host (-name)', 'the peer'] : ['short host (-sname)', 'this node']
+  return new RollcallError(
+    'name_kind_mismatch',
+    `[beam] expected a peer with a ${kind}, as ${self} has, got ${peer}: start ${whose} with RELEASE_DISTRIBUTION=name, because nodes with long and short hosts cannot connect`,
+  )
+}
+
+/** The epmd that a node uses. The config comes before the variables of `erl`. The host is undefined where it is that of the node's name. */
+export function epmdOf(
+  { epmd }: Pick<BeamConfig, 'epmd'>,
+  env: Readonly<Record<string, string | undefined>>,
+): { host: string | undefined; port: number } {
+  return {
+    host: epmd?.host ?? readList(env['ERL_EPMD_ADDRESS'] ?? '')[0],
+    port: epmd?.port ?? epmdPortIn(env),
+  }
+}
+
+/** Makes the diagnosis for one BEAM node. */
+export function createDiagnosis(
+  { cookie, port: configuredPort, tls }: Pick<BeamConfig, 'cookie' | 'port' | 'tls'>,
+  { self, local, epmdPort }: DiagnosisOptions,
+): Diagnosis {
+  const remembered = new Map<NodeName, { port: number; error: RollcallError }>()
+
+  async function find(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
+    if (isLongName(peer) !== isLongName(self)) return otherKind(self, peer)
+    try {
+      const epmd = { host: hostOf(peer), port: epmdPort, signal, timeoutMs: STEP_MS }
+      const port = configuredPort ?? (await lookUpPort(basenameOf(peer), epmd))
+      const known = remembered.get(peer)
+      if (known?.port === port) return known.error
+      const error = await tryHandshake(peer, port, signal)
+      const [oldest] = remembered.keys()
+      if (remembered.size >= MAX_REMEMBERED && oldest !== undefined) remembered.delete(oldest)
+      // A certificate can be replaced while the peer runs.
+      if (needsPerson(error.code) && error.code !== 'tls_failed') remembered.set(peer, { port, error })
+      return error
+    } catch (error) {
+      signal.throwIfAborted()
+      return seenFromHere(error)
+    }
+  }
+
+  async function tryHandshake(peer: NodeName, port: number, signal: AbortSignal): Promise<RollcallError> {
+    let fault: string | undefined
+    const onHandshake = (socket: Socket) => (fault = certificateFault(socket, hostOf(peer)))
+    try {
+      const connection = await dial(peer, {
+        self: local,
+        cookie,
+        port,
+        tls,
+        signal,
+        stepTimeoutMs: STEP_MS,
+        onHandshake,
+      })
+      connection.close()
+    } catch (error) {
+      signal.throwIfAborted()
+      // The node itself was refused before the agent, so the message names both.
+      const isRefused = error instanceof RollcallError && error.code === 'not_allowed'
+      return seenFromHere(isRefused ? notAllowed(peer, [self, local.name]) : error)
+    }
+    const others = 'its route to the peer (DNS, firewall, TLS), a cookie set for one node, and net_kernel:allow/1'
+    const check = fault === undefined ? others : `the peer's certificate, which has ${fault}; then ${others}`
+    return new RollcallError(
+      'connect_refused',
+      `[beam] expected ${self} to connect to ${peer}, got false, although a hidden handshake from this agent works: check on the node ${check}`,
+    )
+  }
+
+  function seenFromHere(error: unknown): RollcallError {
+    const { code, message } = describeError(error)
+    return new AnyCodeError(
+      code,
+      `${message} (seen from the agent ${local.name}; the node itself only returned false)`,
+      { cause: error },
+    )
+  }
+
+  return { find, forget: (peer) => void remembered.delete(peer) }
+}

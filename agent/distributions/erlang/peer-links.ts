@@ -1,0 +1,20 @@
+import { RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { isAtom, type Term } from '../../../beam/etf/term.ts'
+import { showTerm } from '../../../beam/rpc.ts'
+
+/** The connections of another node, or why they are not known. */
+export type PeerLinks = readonly NodeName[] | { readonly code: string; readonly message: string }
+
+/** The node names in a list of atoms. Throws `list_malformed` for any other term. */
+export function namesOf(term: Term | undefined): NodeName[] {
+  const names = Array.isArray(term) ? term.map((node) => (isAtom(node) ? node.name : undefined)) : [undefined]
+  if (names.every((name) => name !== undefined)) return names
+  const got = term === undefined ? 'nothing' : showTerm(term)
+  throw new RollcallError('list_malformed', `[beam] expected a list of node names, got ${got}`)
+}
+
+/** Says that a node cannot be asked for its connections, because `self` is not connected to it. */
+export function notLinked(self: NodeName, node: NodeName): PeerLinks {
+  return { code: 'not_connected', message: `[agent] expected a connection from ${self} to ${node}, got none` }
+}

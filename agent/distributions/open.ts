@@ -1,0 +1,41 @@
+import type { Config } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Distribution } from './distribution.ts'
+
+/** The names of the topologies whose members are all connected to each other. */
+export function fullMeshes(topologies: Config['topologies']): string[] {
+  return Object.keys(topologies).filter((topology) => (topologies[topology]?.mesh ?? 'full') === 'full')
+}
+
+/** Opens the distribution in the config, and loads only its code. Throws `config` if the config has none. */
+export async function openDistribution(
+  { distribution, topologies }: Config,
+  { self, log, known = [] }: { self: NodeName; log: Log; known?: readonly NodeName[] },
+): Promise<Distribution> {
+  if (distribution === undefined) {
+    throw new RollcallError(
+      'config',
+      '[config] distribution: expected beam or exec, got none: an agent needs a mesh to dial in',
+    )
+  }
+  if ('beam' in distribution && distribution.beam.mode === 'member') {
+    const { openMemberDistribution } = await import('./member.ts')
+    return await openMemberDistribution(distribution.beam, { self, log })
+  }
+  if ('beam' in distribution && distribution.beam.mode === 'controller') {
+    const { createController } = await import('./controller/controller.ts')
+    return createController(distribution.beam, { self, log, known })
+  }
+  if ('beam' in distribution) {
+    const { createBeamDistribution } = await import('./sidecar/sidecar.ts')
+    return createBeamDistribution(distribution.beam, {
+      self,
+      log,
+      isPartial: fullMeshes(topologies).length < Object.keys(topologies).length,
+    })
+  }
+  const { createExecDistribution } = await import('./exec.ts')
+  return createExecDistribution(distribution.exec, { self })
+}

@@ -1,0 +1,205 @@
+import { isDown } from '../../../core/model/dial-errors.ts'
+import { describeError, RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Log } from '../../../runtime/log.ts'
+import { backoffMs, type Clock } from '../../../runtime/clock.ts'
+import { createStream } from '../../../runtime/stream.ts'
+import type { Connection } from '../../../beam/connection.ts'
+import type { Term } from '../../../beam/etf/term.ts'
+import { type DialOptions, dial } from '../../../beam/dial.ts'
+import { showTerm } from '../../../beam/rpc.ts'
+import { adoptTickTime } from '../../../beam/tick-time.ts'
+import type { Word } from '../erlang/leave-notices.ts'
+import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
+
+/** A node that was connected (`up`) or disconnected. */
+export interface LinkChange {
+  node: NodeName
+  up: boolean
+}
+
+/** The connection of a sidecar to its node. */
+export interface SidecarConnection {
+  /** The open connection. Opens one if there is none. Rejects if that fails, and with `closed` after `close`. */
+  connection(): Promise<Connection>
+  /**
+   * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it gives the
+   * node itself and all its connections again.
+   */
+  changes(signal: AbortSignal): AsyncIterable<LinkChange>
+  /** Tells all connected nodes whether this node stays or leaves, and each one that connects later. Never rejects. */
+  say(word: Word): Promise<void>
+  /** Keeps the complaint of the node, as the answer to those of its peers. */
+  complain(own: Term): Promise<void>
+  /** Sets the function that gets the complaints of peers. */
+  onComplaint(listener: (complaint: Term | undefined) => void): void
+  /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
+  readonly creation: () => number | undefined
+  /** Closes the connection. At the node, only the watcher process ends. */
+  close(): Promise<void>
+}
+
+/** What a sidecar needs to connect to its node. */
+export interface SidecarConnectionOptions {
+  self: NodeName
+  dial: DialOptions
+  log: Log
+  clock: Clock
+  /** Called when the node has connected to another node. */
+  onUp: (node: NodeName) => void
+  /** Called when a node has said whether it stays or leaves. */
+  onWord: (node: NodeName, word: Word) => void
+}
+
+// A node boots in about a second, and the mesh is formed only when its last node is there. So the agent first tries often.
+const BOOTING = { everyMs: 100, forMs: 10_000 }
+const RECONNECT = { baseMs: 500, maxMs: 5_000 }
+
+/** Creates the connection of a sidecar to its node. It opens on the first call of `connection` or `changes`. */
+export function createSidecarConnection({
+  self,
+  dial: dialOptions,
+  log,
+  clock,
+  onUp,
+  onWord,
+}: SidecarConnectionOptions): SidecarConnection {
+  const ending = new AbortController()
+  const links = new Set<NodeName>()
+  const subscribers = new Set<(change: LinkChange) => void>()
+  let current: Connection | undefined
+  let opening: Promise<Connection> | undefined
+  let watcher: NodeWatcher | undefined
+  let creation: number | undefined
+  let word: Word = 'stays'
+  let hear: WatcherOptions['onComplaint'] | undefined
+
+  async function connection(): Promise<Connection> {
+    ending.signal.throwIfAborted()
+    if (current?.closed.aborted === false) return current
+    opening ??= open().finally(() => (opening = undefined))
+    return await opening
+  }
+
+  async function open(): Promise<Connection> {
+    const opened = await dial(self, { ...dialOptions, signal: ending.signal })
+    try {
+      await adoptTickTime(opened)
+      // A node that has started again has not said yet that it leaves.
+      if (opened.creation !== creation) word = 'stays'
+      creation = opened.creation
+      watcher = await startWatcher(opened, { word, onLinks, onChange, onWord, onComplaint: (term) => hear?.(term) })
+    } catch (error) {
+      opened.close()
+      throw error
+    }
+    if (opened.replaced) {
+      // Two agents with the same name would replace each other's connection again and again.
+      log.warn(
+        { type: 'agent_replaced', node: self, as: opened.self.name },
+        'replaced the connection of another agent with the same name: do two agents run beside this node?',
+      )
+    }
+    return (current = opened)
+  }
+
+  function onLinks(nodes: NodeName[]): void {
+    // Report the node itself first. It may have no connections, and the agent should still plan at once.
+    notifyAll({ node: self, up: true })
+    const present = new Set(nodes)
+    for (const node of links) if (!present.has(node)) publish({ node, up: false })
+    for (const node of nodes) publish({ node, up: true })
+  }
+
+  function onChange(change: LinkChange, reason: Term | undefined): void {
+    publish(change)
+    if (reason !== undefined) log.debug({ node: change.node, reason: showTerm(reason) }, 'a link went down')
+  }
+
+  function publish(change: LinkChange): void {
+    const { node, up } = change
+    if (up && !links.has(node)) onUp(node)
+    if (up) links.add(node)
+    else links.delete(node)
+    notifyAll(change)
+  }
+
+  function notifyAll(change: LinkChange): void {
+    for (const subscriber of subscribers) subscriber(change)
+  }
+
+  async function stayConnected(signal: AbortSignal): Promise<void> {
+    let failures = 0
+    let missedSince = clock.now()
+    while (!signal.aborted) {
+      const openedAt = clock.now()
+      let isBooting: boolean
+      try {
+        const { closed } = await connection()
+        await clock.sleep(Infinity, AbortSignal.any([closed, signal]))
+        // A connection that lasted ended by a restart of the node. One that closes at once has another cause.
+        isBooting = clock.now() - openedAt > RECONNECT.maxMs
+        if (isBooting) {
+          failures = 0
+          missedSince = clock.now()
+        }
+      } catch (error) {
+        const described = describeError(error)
+        log.debug({ node: self, ...described }, 'the agent cannot reach its node')
+        isBooting = isDown(described.code) && clock.now() - missedSince < BOOTING.forMs
+      }
+      await clock.sleep(isBooting ? BOOTING.everyMs : backoffMs(failures++, { ...RECONNECT, clock }), signal)
+    }
+  }
+
+  async function* changes(signal: AbortSignal): AsyncIterable<LinkChange> {
+    const present = current?.closed.aborted === false ? [self, ...links] : links
+    const queue = [...present].map((node): LinkChange => ({ node, up: true }))
+    const done = new AbortController()
+    const either = AbortSignal.any([signal, ending.signal, done.signal])
+    const { wake, read } = createStream(() => queue.shift(), either)
+    const subscriber = (change: LinkChange) => {
+      queue.push(change)
+      wake()
+    }
+    subscribers.add(subscriber)
+    const staying = stayConnected(either)
+    try {
+      yield* read()
+    } finally {
+      done.abort()
+      subscribers.delete(subscriber)
+      await staying
+    }
+  }
+
+  return {
+    connection,
+    changes,
+    creation: () => creation,
+
+    async say(next) {
+      try {
+        await connection()
+        if (word === next) return
+        word = next
+        await watcher?.say(next)
+      } catch (error) {
+        log.debug({ node: self, ...describeError(error) }, `the peers may not know that this node ${next}`)
+      }
+    },
+
+    onComplaint: (listener) => void (hear = listener),
+
+    async complain(own) {
+      await connection()
+      await watcher?.complain(own)
+    },
+
+    async close() {
+      ending.abort(new RollcallError('closed', `[beam] expected an agent of ${self} that runs, got a closed one`))
+      await opening?.catch(() => undefined)
+      current?.close()
+    },
+  }
+}

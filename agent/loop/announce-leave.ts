@@ -1,0 +1,34 @@
+import { describeError } from '../../core/common/error.ts'
+import type { Log } from '../../runtime/log.ts'
+import { type Clock } from '../../runtime/clock.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import type { OpenSource } from '../plugins/open.ts'
+
+// `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that does not answer must not use those up.
+const TIMEOUT_MS = 2_000
+
+/** Tells the other nodes, through every source that can, that this node leaves. Never rejects: a failure is logged, and the node leaves anyway. */
+export async function announceLeave(
+  sources: readonly OpenSource[],
+  { signal, clock, log }: { signal: AbortSignal; clock: Clock; log: Log },
+): Promise<void> {
+  await Promise.all(
+    sources.map(async ({ topology, id, leave }) => {
+      if (leave === undefined) return
+      try {
+        await withDeadline(leave, {
+          ms: TIMEOUT_MS,
+          signal,
+          clock,
+          expected: `[${id}] expected to announce that this node leaves`,
+        })
+      } catch (error) {
+        const { code, message } = describeError(error)
+        log.warn(
+          { type: 'leave_not_announced', topology, source: id, code },
+          `the source could not tell others that this node leaves: ${message}`,
+        )
+      }
+    }),
+  )
+}

@@ -1,0 +1,256 @@
+import type { PlanEvent } from '../../core/plan/types.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Log } from '../../runtime/log.ts'
+
+/** An event, as listeners and the log receive it. `type` is stable across versions. docs/events.md lists all types. */
+export type AgentEvent =
+  | PlanEvent
+  | {
+      type:
+        | 'nodeup'
+        | 'nodedown'
+        | 'formed'
+        | 'not_formed'
+        | 'dial_failed'
+        | 'disconnect_disputed'
+        | 'disconnect_failed'
+        | 'eviction_undone'
+        | 'distribution_unreachable'
+        | 'distribution_recovered'
+        | 'agent_replaced'
+        | 'leaving'
+        | 'left'
+        | 'leave_failed'
+        | 'leave_not_announced'
+        | 'plan_failed'
+        | 'plan_recovered'
+        | 'paused'
+        | 'resumed'
+        | 'control_failed'
+        | 'exposed'
+        | 'state_not_written'
+        | 'state_written'
+        | 'registration_failed'
+        | 'registration_recovered'
+        | 'lease_shortened'
+        | 'gossip_ignored'
+        | 'postgres_ignored'
+        | 'leaving_hidden'
+        | 'watch_refused'
+        | 'source_went_back'
+        | 'accept_failed'
+        | 'epmd_limited'
+        | 'events_dropped'
+      topology?: string
+      source?: string
+      node?: NodeName
+      /** The code of the error that the event reports. */
+      code?: string
+      message: string
+    }
+
+/** An event that has happened. `at` is in ms since the Unix epoch. */
+export type RecentEvent = AgentEvent & { readonly at: number }
+
+/** The type of an event, as `nodeup`. */
+export type AgentEventType = AgentEvent['type']
+/** Receives events. If it throws or rejects, the error is logged and the agent continues. */
+export type Listener = (event: RecentEvent) => void | Promise<void>
+
+/** Sends events to the log, to listeners and to streams, and counts them for the metrics. */
+export interface Events {
+  readonly emit: (event: AgentEvent) => void
+  /** A log for one part of the agent. Each of its lines has `fields`. A line with the `type` of an event is also emitted as that event. */
+  readonly logFor: (fields?: { topology?: string }) => Log
+  /** Calls `listener` for each event of the type, or for every event with `*`. Returns a function that removes the listener. */
+  readonly on: (type: AgentEventType | '*', listener: Listener) => () => void
+  /** Every event from now on, until the agent stops. */
+  readonly stream: () => AsyncIterableIterator<RecentEvent>
+  /** The last 100 events that are not only for debugging, the newest first. */
+  readonly recent: () => readonly RecentEvent[]
+  /** The number of events since the start, for every type. */
+  readonly counts: () => ReadonlyMap<string, number>
+  /** The number of troubles that last now, by the type of the event that reported their start. */
+  readonly troubles: () => ReadonlyMap<string, number>
+  readonly close: () => void
+}
+
+// The buffer of a stream must be bounded. A reader that is so many events behind loses the oldest.
+const MAX_BUFFERED = 1_000
+const MAX_RECENT = 100
+
+// `warn` is for what a person should check. `debug` is for events that come once for each member: a start would log them all.
+const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
+  member_listed: 'debug',
+  member_absent: 'info',
+  member_forgotten: 'debug',
+  member_leaving: 'info',
+  member_renewed: 'debug',
+  members_skipped: 'warn',
+  source_failed: 'warn',
+  source_recovered: 'info',
+  source_doubted: 'warn',
+  source_trusted: 'info',
+  source_blocks_removal: 'warn',
+  guard_raised: 'warn',
+  limit_reached: 'warn',
+  source_slow: 'info',
+  source_unknown: 'warn',
+  guard_released: 'info',
+  self_not_listed: 'warn',
+  state_discarded: 'warn',
+  nodeup: 'info',
+  nodedown: 'info',
+  dial_failed: 'warn',
+  formed: 'info',
+  not_formed: 'warn',
+  disconnect_disputed: 'warn',
+  disconnect_failed: 'warn',
+  eviction_undone: 'warn',
+  distribution_unreachable: 'warn',
+  distribution_recovered: 'info',
+  agent_replaced: 'warn',
+  leaving: 'info',
+  left: 'info',
+  leave_failed: 'warn',
+  leave_not_announced: 'warn',
+  plan_failed: 'warn',
+  plan_recovered: 'info',
+  paused: 'warn',
+  resumed: 'info',
+  control_failed: 'warn',
+  exposed: 'warn',
+  state_not_written: 'warn',
+  state_written: 'info',
+  registration_failed: 'warn',
+  registration_recovered: 'info',
+  lease_shortened: 'warn',
+  gossip_ignored: 'warn',
+  postgres_ignored: 'warn',
+  leaving_hidden: 'warn',
+  watch_refused: 'warn',
+  source_went_back: 'warn',
+  accept_failed: 'warn',
+  epmd_limited: 'warn',
+  events_dropped: 'info',
+}
+// Which event ends the trouble that another event reports. An alert needs to know whether a trouble still lasts.
+const TROUBLES: Partial<Record<AgentEventType, AgentEventType>> = {
+  plan_failed: 'plan_recovered',
+  paused: 'resumed',
+  registration_failed: 'registration_recovered',
+  state_not_written: 'state_written',
+}
+
+/** Creates the events of one agent. `log` is called for each event, because the agent may not have its log yet. */
+export function createEvents(log: () => Log, now: () => number = Date.now): Events {
+  const recent: RecentEvent[] = []
+  const listeners = new Set<{ type: string; listener: Listener }>()
+  const closed = new AbortController()
+  const counts = new Map(Object.keys(LEVELS).map((type) => [type, 0]))
+  const lasting = new Map(Object.keys(TROUBLES).map((type) => [type, new Set<string>()]))
+
+  /** Calls a listener. A listener that throws or rejects must not stop the agent. */
+  async function tell(listener: Listener, event: RecentEvent): Promise<void> {
+    try {
+      await listener(event)
+    } catch (err) {
+      log().error({ err, type: event.type }, 'a listener threw')
+    }
+  }
+
+  function on(type: AgentEventType | '*', listener: Listener): () => void {
+    const entry = { type, listener }
+    listeners.add(entry)
+    return () => void listeners.delete(entry)
+  }
+
+  function publish(given: AgentEvent): void {
+    const event = { at: now(), ...given }
+    counts.set(event.type, (counts.get(event.type) ?? 0) + 1)
+    if (LEVELS[event.type] !== 'debug') recent.unshift(event)
+    if (recent.length > MAX_RECENT) recent.pop()
+    const about = JSON.stringify([event.topology, event.source])
+    lasting.get(event.type)?.add(about)
+    for (const [begun, ended] of Object.entries(TROUBLES)) if (ended === event.type) lasting.get(begun)?.delete(about)
+    for (const { type, listener } of listeners) {
+      if (type === '*' || type === event.type) void tell(listener, event)
+    }
+  }
+
+  return {
+    on,
+
+    emit(event) {
+      const { message, ...fields } = event
+      log()[LEVELS[event.type]](fields, message)
+      publish(event)
+    },
+
+    logFor(common = {}) {
+      const write = (level: keyof Log) => (fields: object, message: string) => {
+        const line = { ...common, ...fields }
+        log()[level](line, message)
+        const event = eventOf(line, message)
+        if (event !== undefined) publish(event)
+      }
+      return { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') }
+    },
+
+    recent: () => recent,
+    counts: () => counts,
+    troubles: () => new Map([...lasting].map(([type, about]) => [type, about.size])),
+
+    stream() {
+      const buffer: RecentEvent[] = []
+      let more = Promise.withResolvers<void>()
+      function wake(): void {
+        more.resolve()
+        more = Promise.withResolvers()
+      }
+      const off = on('*', (event) => {
+        if (buffer.length >= MAX_BUFFERED) {
+          const message = `this reader is slower than the events: the oldest ${MAX_BUFFERED} are dropped`
+          buffer.splice(0, MAX_BUFFERED, { at: event.at, type: 'events_dropped', message })
+        }
+        buffer.push(event)
+        wake()
+      })
+      closed.signal.addEventListener('abort', wake, { once: true })
+      const ended = new AbortController()
+      return {
+        async next() {
+          while (buffer.length === 0 && !ended.signal.aborted && !closed.signal.aborted) await more.promise
+          const value = ended.signal.aborted ? undefined : buffer.shift()
+          return value === undefined ? { value, done: true } : { value, done: false }
+        },
+        async return() {
+          ended.abort()
+          off()
+          closed.signal.removeEventListener('abort', wake)
+          wake()
+          return { value: undefined, done: true }
+        },
+        [Symbol.asyncIterator]() {
+          return this
+        },
+      }
+    },
+
+    close: () => closed.abort(),
+  }
+}
+
+/** The event in a log line, or undefined if the line has no event type. Fields that no event has stay in the log only. */
+function eventOf(line: Partial<AgentEvent>, message: string): AgentEvent | undefined {
+  const { type, topology, source, node, code } = line as Partial<Exclude<AgentEvent, PlanEvent>>
+  if (type === undefined || !Object.hasOwn(LEVELS, type)) return undefined
+  return {
+    type,
+    ...(topology !== undefined && { topology }),
+    ...(source !== undefined && { source }),
+    ...(node !== undefined && { node }),
+    ...(code !== undefined && { code }),
+    message,
+  }
+}

@@ -1,0 +1,178 @@
+import { open, readFile, rename, stat, unlink } from 'node:fs/promises'
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import { parseJson } from '../../core/common/json.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { NEVER_MS } from '../../core/plan/plan.ts'
+import { dictionary, ownEntry, type SourceState, type State, update } from '../../core/plan/state.ts'
+import { parseState } from '../../core/plan/state-schema.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Clock } from '../../runtime/clock.ts'
+
+// The state of 50,000 nodes has about 20 MB. A larger file is something else, and the first write would replace it.
+const MAX_BYTES = 64 * 1024 * 1024
+
+/**
+ * Reads the state of an earlier run. Undefined if the file does not exist, or if its content is no state; the log has a warning then.
+ * Does not check the version and the node: `plan` discards a state that does not fit. Throws `state_unreadable`.
+ */
+export async function readState(file: string, log: Log): Promise<State | undefined> {
+  const text = await readText(file)
+  if (text === undefined) return undefined
+  const state = parseState(parseJson(text))
+  if (state === undefined)
+    log.warn(
+      { type: 'state_discarded', file },
+      '[state] expected the state of an earlier run, got something else: starting anew',
+    )
+  return state
+}
+
+/**
+ * Adjusts a saved state for a start at `now`: the answers in it get older by the time in which no agent ran. Without this, each
+ * restart would extend `stale`, the time for which the last answer of a failing source counts. No other time limit changes.
+ */
+export function ageState(
+  state: State,
+  { now, topologies }: { now: number; topologies: Readonly<Record<string, { intervalMs: number }>> },
+): State {
+  const aged = Object.entries(state.topologies).map(([name, topology]) => {
+    const intervalMs = ownEntry(topologies, name)?.intervalMs || NEVER_MS
+    // The plan itself counts up to one interval between two runs, as with a cron job.
+    const uncountedMs = Math.max(0, now - state.at - intervalMs)
+    const sources = Object.entries(topology.sources).map(([id, source]) => [
+      id,
+      // After a clock that was ahead, `plan` would take the first answer of this run for one that it has counted.
+      ageSource(state.at > now ? update({ ...source }, { at: undefined }) : source, uncountedMs, state.self),
+    ])
+    return [name, { ...topology, sources: Object.fromEntries(sources) }]
+  })
+  return { ...state, topologies: Object.fromEntries(aged) }
+}
+
+/** Drops the dials that an agent had under way: none outlives it. A program that applies plans itself may still be dialling. */
+export function withoutDials(state: State): State {
+  const peers = Object.entries(state.peers).map(([node, { dialledAt: _over, ...peer }]) => [node, peer] as const)
+  return { ...state, peers: dictionary(peers) }
+}
+
+function ageSource(source: SourceState, ms: number, self: NodeName): SourceState {
+  const missing = Object.entries(source.missing).map(([node, each]) => {
+    return [node, { ...each, namedClock: each.namedClock - ms }] as const
+  })
+  // Remove the error: if the source still fails, this run should report that in its own log.
+  const { error: _reported, answeredClock, ...rest } = source
+  // This node has restarted, so do not keep the entry that it leaves. If it still leaves, the next answer of the source reports it.
+  const { [self]: _lastLife, ...leavingClocks } = source.leavingClocks
+  return {
+    ...rest,
+    leavingClocks,
+    missing: dictionary(missing),
+    ...(answeredClock !== undefined && { answeredClock: answeredClock - ms }),
+  }
+}
+
+/**
+ * Writes the state into a file with mode 0600. Replaces the file atomically, so a crash leaves the old or the new state. Throws
+ * `state_not_written`.
+ */
+export async function writeState(file: string, state: State): Promise<void> {
+  // Use the global `crypto`: an import of node:crypto costs each agent 1.5 MB of memory.
+  const temporary = `${file}.${crypto.randomUUID()}.tmp`
+  try {
+    await writeNew(temporary, `${JSON.stringify(state)}\n`)
+    await rename(temporary, file)
+  } catch (cause) {
+    await unlink(temporary).catch(() => undefined) // the file may not exist; the first error counts
+    const { code } = cause as NodeJS.ErrnoException
+    throw new RollcallError(
+      'state_not_written',
+      `[state] expected to write ${file}, got ${code}: is there room, and may this user write there?`,
+      { cause },
+    )
+  }
+}
+
+/** Writes the newest state to a file, at most once a second. */
+export interface StateWriter {
+  /** Writes this state soon, unless a later call replaces it. */
+  offer(state: State): void
+  /** Writes the last offered state now, if it is not written yet. */
+  flush(): Promise<void>
+}
+
+const PERIOD_MS = 1_000
+
+/** Creates the writer of one file. The first failed write is the event `state_not_written`, and the next successful one is `state_written`. */
+export function createStateWriter(
+  file: string,
+  { signal, clock, log }: { signal: AbortSignal; clock: Clock; log: Log },
+): StateWriter {
+  let offered: State | undefined
+  let writing: Promise<void> | undefined
+  let failing = false
+
+  async function write(): Promise<void> {
+    const state = offered
+    offered = undefined
+    if (state === undefined) return
+    try {
+      await writeState(file, state)
+      if (failing) log.info({ type: 'state_written', file }, 'the state can be written again')
+      failing = false
+    } catch (error) {
+      const { code, message } = describeError(error)
+      if (!failing) log.warn({ type: 'state_not_written', file, code }, message)
+      failing = true
+    }
+  }
+
+  async function writeOn(): Promise<void> {
+    while (offered !== undefined) {
+      await write()
+      await clock.sleep(PERIOD_MS, signal)
+    }
+    writing = undefined
+  }
+
+  return {
+    offer(state) {
+      offered = state
+      writing ??= writeOn()
+    },
+    async flush() {
+      await writing
+      await write()
+    },
+  }
+}
+
+async function readText(file: string): Promise<string | undefined> {
+  let got = 'a directory, a pipe or a device'
+  try {
+    // A pipe or a device may never end, and the first write would replace it.
+    const found = await stat(file)
+    if (found.isFile() && found.size <= MAX_BYTES) return await readFile(file, 'utf8')
+    if (found.isFile()) got = `${found.size} bytes, too many for a state`
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (code === 'ENOENT') return undefined
+    throw new RollcallError(
+      'state_unreadable',
+      `[state] expected to read ${file}, got ${code}: may this user read it?`,
+      { cause },
+    )
+  }
+  const message = `[state] expected a regular file or nothing at ${file}, got ${got}: choose another path`
+  throw new RollcallError('state_unreadable', message)
+}
+
+async function writeNew(file: string, text: string): Promise<void> {
+  const handle = await open(file, 'wx', 0o600)
+  try {
+    await handle.writeFile(text)
+    // Without `sync`, a crash after the rename may leave a file of zeros.
+    await handle.sync()
+  } finally {
+    await handle.close()
+  }
+}

@@ -1,0 +1,76 @@
+import { RollcallError } from '../../core/common/error.ts'
+import { backoffMs, type Clock, yieldToLoop } from '../../runtime/clock.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+
+/** What the supervision of a stream needs. */
+export interface SuperviseOptions<T> {
+  /** The name of the stream in messages. */
+  name: string
+  signal: AbortSignal
+  clock: Clock
+  /** A stream without an item for this long counts as dead and is opened again. Infinity if silence is normal. */
+  silenceMs: number
+  /** How much longer the stream may be silent after this item, in ms. @default 0 */
+  restMs?: (item: T) => number
+  /** Receives each item. The next item is read only after this has resolved, so that a fast stream has to wait. */
+  onItem: (item: T) => void | Promise<void>
+  /** Called with the cause each time the stream ends. */
+  onEnd: (error: unknown) => void
+}
+
+const BASE_MS = 1_000
+const MAX_MS = 30_000
+
+/** Reads a stream until `signal` aborts. If the stream throws, ends or falls silent, it is opened again after a wait, without limit. */
+export async function supervise<T>(
+  open: (signal: AbortSignal) => AsyncIterable<T>,
+  options: SuperviseOptions<T>,
+): Promise<void> {
+  const { signal, clock, onEnd } = options
+  let failures = 0
+  while (!signal.aborted) {
+    const openedAt = clock.now()
+    const error = await readToEnd(open, options)
+    if (signal.aborted) return
+    onEnd(error)
+    // Only a stream that lasted resets the count. A stream that gives one item and then fails each time should also wait longer.
+    failures = clock.now() - openedAt > MAX_MS ? 0 : failures + 1
+    await clock.sleep(backoffMs(failures, { baseMs: BASE_MS, maxMs: MAX_MS, clock }), signal)
+  }
+}
+
+async function readToEnd<T>(
+  open: (signal: AbortSignal) => AsyncIterable<T>,
+  { name, signal, clock, silenceMs, restMs = () => 0, onItem }: SuperviseOptions<T>,
+): Promise<unknown> {
+  const own = new AbortController()
+  const abort = () => own.abort()
+  signal.addEventListener('abort', abort, { once: true })
+  let iterator: AsyncIterator<T> | undefined
+  try {
+    const items = (iterator = open(own.signal)[Symbol.asyncIterator]())
+    const deadline = { signal, clock, expected: `[${name}] expected the next item` }
+    for (let ms = silenceMs; ; ) {
+      const item = await withDeadline(() => items.next(), { ...deadline, ms })
+      if (item.done) return new RollcallError('watch_ended', `[${name}] expected a stream without end, got its end`)
+      await onItem(item.value)
+      ms = silenceMs + restMs(item.value)
+      // An iterator that always has an item ready would otherwise block the event loop.
+      await yieldToLoop()
+    }
+  } catch (error) {
+    return error
+  } finally {
+    own.abort()
+    signal.removeEventListener('abort', abort)
+    void giveUp(iterator)
+  }
+}
+
+async function giveUp(iterator: AsyncIterator<unknown> | undefined): Promise<void> {
+  try {
+    await iterator?.return?.()
+  } catch {
+    // The stream is being closed anyway, so an error from closing it changes nothing.
+  }
+}

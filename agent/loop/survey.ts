@@ -1,0 +1,212 @@
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Log } from '../../runtime/log.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import type { AgentPlan } from './dialler.ts'
+import type { Distribution } from '../distributions/distribution.ts'
+import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
+
+/** The connections between all members, as the members themselves list them. */
+export interface MeshReport {
+  /** When the members were asked, in ms since the Unix epoch. */
+  readonly at: number
+  /** The node whose agent asked them. */
+  readonly by: NodeName
+  /** How many pairs of members are not connected, although they share a topology. */
+  readonly missingConnections: number
+  /** All members, sorted by name. */
+  readonly nodes: readonly NodeReport[]
+}
+
+/** The members that a node is not connected to, or why the node did not list its connections. */
+export type NodeReport = { readonly node: NodeName } & (
+  | { readonly missing: readonly NodeName[] }
+  | { readonly error: { readonly code: string; readonly message: string } }
+)
+
+/** What a survey needs from the agent. */
+export interface SurveyOptions {
+  distribution: Distribution
+  /** The topologies whose members are all connected to each other. */
+  topologies: readonly string[]
+  clock: Clock
+  signal: AbortSignal
+  log: Log
+  plan: () => AgentPlan | undefined
+  /** The nodes that this node is connected to. */
+  links: () => ReadonlySet<NodeName>
+}
+
+/** Asks the members for their connections, over the connections of this node. It makes none. */
+export interface Survey {
+  /**
+   * Gives a report that is at most a minute old, or 10 s if something is missing in it. With `fresh` it is new. Callers at the same time share
+   * one. Rejects with
+   * `survey_unsupported`, or if there is no plan yet or the node does not answer.
+   */
+  report(options?: { fresh?: boolean }): Promise<MeshReport>
+  /** The last report. Undefined if there is none. */
+  last(): MeshReport | undefined
+  /**
+   * The missing connections in the last report, for the metrics. 0 if another agent makes the reports: of all connected members, the one with
+   * the first name.
+   */
+  missingConnections(): number
+  /** Makes a report each minute, if this agent is the one that does. Resolves when the agent stops. */
+  run(): Promise<void>
+}
+
+// A report costs one call for each member, so one agent makes at most one a minute on its own.
+const MAX_AGE_MS = 60_000
+// Whoever looks at a fault wants to see when it is gone. A mesh that starts has many.
+const MAX_FAULT_AGE_MS = 10_000
+// A healthy node answers within milliseconds. A node that hangs must not delay the others for long.
+const ANSWER_TIMEOUT_MS = 3_000
+const TIMEOUT_MS = 10_000
+
+/** Creates the survey of one agent. It asks nobody before `report` or `run`. */
+export function createSurvey(options: SurveyOptions): Survey {
+  const { distribution, topologies, clock, signal, log, plan, links } = options
+  const { self, isController = false } = distribution
+  let last: MeshReport | undefined
+  let lastRoll = ''
+  let running: Promise<MeshReport> | undefined
+
+  function members(current: AgentPlan, linked: ReadonlySet<NodeName>): Set<NodeName>[] {
+    const meshes = membersOf(current, topologies, linked)
+    // A node that has left may still be listed.
+    const left = Object.keys(distribution.farewells?.() ?? {}).filter((node) => !linked.has(node))
+    for (const mesh of meshes) for (const node of isController ? [self, ...left] : left) mesh.delete(node)
+    return meshes
+  }
+
+  async function ask(own: AbortSignal): Promise<MeshReport> {
+    const current = plan()
+    if (distribution.linksOf === undefined) {
+      const message = '[agent] expected a distribution that can ask other nodes for their connections, got another'
+      throw new RollcallError('survey_unsupported', message)
+    }
+    if (topologies.length === 0) {
+      const message = '[agent] expected a topology with mesh full, where no connection may be missing, got none'
+      throw new RollcallError('survey_unsupported', message)
+    }
+    if (current === undefined) {
+      throw new RollcallError('no_plan_yet', '[agent] expected a plan, which has the members, got none yet')
+    }
+    const at = clock.now()
+    const linked = new Set(await distribution.list())
+    const meshes = members(current, linked)
+    const peers = [...new Set(meshes.flatMap((members) => [...members]))].filter((node) => node !== self)
+    const answers = await distribution.linksOf(peers, { timeoutMs: ANSWER_TIMEOUT_MS, signal: own })
+    const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, answers[index] ?? []]))
+    if (!isController) views.set(self, [...linked])
+    return { at, by: self, ...compare(meshes, views) }
+  }
+
+  /** The listed and the connected nodes of a controller. Its report costs no call, so it makes a new one when they change. */
+  function roll(): string {
+    const current = isController ? plan() : undefined
+    if (current === undefined) return ''
+    return JSON.stringify([links(), ...members(current, links())].map((nodes) => [...nodes].sort()))
+  }
+
+  async function renew(): Promise<MeshReport> {
+    const asked = roll()
+    const expected = '[agent] expected the members to list their connections'
+    try {
+      last = await withDeadline(ask, { ms: TIMEOUT_MS, signal, clock, expected })
+      lastRoll = asked
+      return last
+    } finally {
+      running = undefined
+    }
+  }
+
+  async function report({ fresh = false } = {}): Promise<MeshReport> {
+    const isFresh = last !== undefined && clock.now() - last.at < (isWhole(last) ? MAX_AGE_MS : MAX_FAULT_AGE_MS)
+    if (last !== undefined && isFresh && !fresh && lastRoll === roll()) return last
+    running ??= renew()
+    return await running
+  }
+
+  /** Whether this agent makes the reports. If every agent did, a mesh of 150 nodes would make 22,500 calls a minute. */
+  function isCollector(): boolean {
+    const current = plan()
+    if (current === undefined || distribution.linksOf === undefined || topologies.length === 0) return false
+    if (isController) return true
+    return members(current, links()).every((mesh) => [...mesh].every((node) => node >= self || !links().has(node)))
+  }
+
+  return {
+    report,
+    last: () => last,
+    missingConnections: () => (isCollector() ? (last?.missingConnections ?? 0) : 0),
+
+    async run() {
+      while (!signal.aborted) {
+        await clock.sleep(MAX_AGE_MS, signal)
+        if (signal.aborted || !isCollector()) continue
+        try {
+          await report()
+        } catch (error) {
+          log.debug(describeError(error), 'the connections between the members are not known')
+        }
+      }
+    },
+  }
+}
+
+/** Whether every member answered, and is connected to every other one that it should be connected to. */
+export function isWhole({ nodes, missingConnections }: MeshReport): boolean {
+  return missingConnections === 0 && nodes.every((row) => 'missing' in row)
+}
+
+/** The members of each topology that should be connected to each other. Leaving and removed nodes should not. */
+function membersOf(
+  { state, leave }: AgentPlan,
+  topologies: readonly string[],
+  linked: ReadonlySet<NodeName>,
+): Set<NodeName>[] {
+  const asked = Object.entries(state.topologies).flatMap(([name, each]) => (topologies.includes(name) ? each : []))
+  return asked.map((topology) => {
+    const members = new Set(leave ? [] : [state.self])
+    for (const { listed, missing } of Object.values(topology.sources)) {
+      for (const node of listed) members.add(node)
+      // The last answer may omit a node that runs: a DNS server can list only eight.
+      for (const node of Object.keys(missing)) if (linked.has(node)) members.add(node)
+    }
+    for (const { leavingClocks } of Object.values(topology.sources)) {
+      for (const node of Object.keys(leavingClocks)) members.delete(node)
+    }
+    for (const node of topology.removed) members.delete(node)
+    return members
+  })
+}
+
+/** Compares the connections that the members list with those that they should have. */
+function compare(
+  meshes: readonly ReadonlySet<NodeName>[],
+  views: ReadonlyMap<NodeName, PeerLinks>,
+): Pick<MeshReport, 'missingConnections' | 'nodes'> {
+  const missing = new Map<NodeName, Set<NodeName>>()
+  for (const members of meshes) {
+    for (const node of members) {
+      const view = views.get(node)
+      if (view === undefined || 'code' in view) continue
+      const seen = new Set(view)
+      const unseen = missing.get(node) ?? new Set()
+      for (const other of members) if (other !== node && !seen.has(other)) unseen.add(other)
+      missing.set(node, unseen)
+    }
+  }
+  const nodes = [...new Set(meshes.flatMap((members) => [...members]))].toSorted().map((node): NodeReport => {
+    const view = views.get(node) ?? []
+    return 'code' in view ? { node, error: view } : { node, missing: [...(missing.get(node) ?? [])].toSorted() }
+  })
+  // Both nodes of a pair may miss each other. Count the pair once.
+  const pairs = [...missing].map(
+    ([node, others]) => [...others].filter((other) => node < other || !missing.get(other)?.has(node)).length,
+  )
+  return { missingConnections: pairs.reduce((sum, count) => sum + count, 0), nodes }
+}

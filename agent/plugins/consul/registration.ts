@@ -1,0 +1,134 @@
+import type { ConsulOptions } from '../../../core/sources/consul.ts'
+import { CONSUL_TTL_MS, instanceId, registrationBody } from '../../../core/sources/consul-registration.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { refusal, send } from '../../../runtime/http/request.ts'
+import { createLeaseKeeper, type LeaseClient, type LeaseKeeper } from '../function/lease.ts'
+import type { SourceContext } from '../../../sources/source.ts'
+
+// The answers are empty.
+const MAX_BYTES = 64 * 1024
+// How long others can see that the node leaves, before it is gone. Blocking queries answer at once, and a source has 2 s to leave.
+const FAREWELL_MS = 1_000
+// The id for single looks, for instance by cron. With a random id each look would count as a new start of the node.
+const ONCE = 'once'
+
+const ADVICE: Readonly<Record<number, string>> = {
+  403: 'check token, and that it may write the service (service:write)',
+}
+
+/** Gives the keeper of this node's registration; undefined if the node must not be registered. `isStart`: this is a new start of the node. */
+export type ConsulLease = (
+  options: ConsulOptions,
+  context: SourceContext,
+  start?: { readonly isStart?: boolean },
+) => LeaseKeeper | undefined
+
+/** Registers a node as an instance of a service, with the Consul agent at `url`. */
+export function createConsulLease(clock: Clock): ConsulLease {
+  let lease: LeaseKeeper | undefined
+  let id: string | undefined
+  return (options, context, { isStart = false } = {}) => {
+    const { self, source, log, address = () => undefined } = context
+    if (!options.register || self === undefined || context.listenOnly) return undefined
+    if (isStart) id ??= crypto.randomUUID()
+    lease ??= createLeaseKeeper({
+      client: createLeaseClient(options, { ...context, clock }),
+      source,
+      self,
+      address,
+      log,
+      clock: { ...clock, now: context.now },
+      ttlMs: undefined,
+      meta: undefined,
+      id: () => id ?? ONCE,
+    })
+    return lease
+  }
+}
+
+/** Makes the calls of the Consul agent: https://developer.hashicorp.com/consul/api-docs/agent/service */
+function createLeaseClient(
+  { url, token, timeout, service, tags }: ConsulOptions,
+  context: Pick<SourceContext, 'fetch' | 'now'> & { readonly clock: Clock },
+): LeaseClient {
+  const { clock } = context
+
+  /** Returns false if Consul does not know the instance. */
+  async function put(path: string, signal: AbortSignal, body?: object): Promise<boolean> {
+    const answer = await send(
+      {
+        part: 'consul',
+        target: `${url}/v1/agent${path}`,
+        method: 'PUT',
+        ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
+        ...(body !== undefined && { body: JSON.stringify(body) }),
+        timeoutMs: timeout,
+        maxBytes: MAX_BYTES,
+        clock,
+      },
+      { ...context, signal },
+    )
+    if (answer.status === 404 && body === undefined) return false
+    if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
+    return true
+  }
+
+  /** Sets or ends maintenance mode, in which others see the node as leaving. */
+  const setLeaving = (instance: string, isLeaving: boolean, signal: AbortSignal) =>
+    put(`/service/maintenance/${instance}?enable=${isLeaving}&reason=leaving`, signal)
+  let registered: { readonly id: string; readonly body: object } | undefined
+
+  return {
+    async register({ node, id, address }, { signal }) {
+      const instance = encodeURIComponent(instanceId({ service, node }))
+      const body = registrationBody({ service, tags, node, id, address })
+      // A Consul agent that has restarted may have forgotten the instance, so each renewal registers it again.
+      await put('/service/register', signal, body)
+      // The last start may have been killed while it left. Consul keeps its maintenance mode, also for a new registration.
+      if (registered?.id !== id && id !== ONCE) await setLeaving(instance, false, signal)
+      registered = { id, body }
+      await put(`/check/pass/${instance}`, signal)
+      return { ttlMs: CONSUL_TTL_MS }
+    },
+
+    async leave({ node }, { signal }) {
+      const instance = encodeURIComponent(instanceId({ service, node }))
+      // Others must not take the node for one that is only missing, and dial it again.
+      if (!(await setLeaving(instance, true, signal))) {
+        if (registered === undefined) return
+        // Behind a load balancer, other Consul agents still have the instance. All of them see what this one says.
+        await put('/service/register', signal, registered.body)
+        await setLeaving(instance, true, signal)
+      }
+      await clock.sleep(FAREWELL_MS, signal)
+      await put(`/service/deregister/${instance}`, signal)
+    },
+  }
+}
+
+/**
+ * Begins a transaction that would register an instance of the service. Its index is that of no instance, so it changes nothing. Rejects with
+ * `http_403` if the token may not write the service. https://developer.hashicorp.com/consul/api-docs/txn
+ */
+export async function tryRegistration(
+  { url, token, timeout, service }: ConsulOptions,
+  context: SourceContext,
+  clock: Clock,
+): Promise<void> {
+  const Service = { Verb: 'cas', Node: 'rollcall', Service: { ID: 'rollcall', Service: service, ModifyIndex: 1 } }
+  const answer = await send(
+    {
+      part: 'consul',
+      target: `${url}/v1/txn`,
+      method: 'PUT',
+      ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
+      body: JSON.stringify([{ Service }]),
+      timeoutMs: timeout,
+      maxBytes: MAX_BYTES,
+      clock,
+    },
+    context,
+  )
+  const isDenied = answer.status === 403 || answer.text.includes('Permission denied')
+  if (isDenied) throw refusal({ ...answer, status: 403 }, { advice: ADVICE, detail: 'Permission denied' })
+}

@@ -1,0 +1,239 @@
+import { describeError, RollcallError } from '../../../core/common/error.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import {
+  type ConsulOptions,
+  consulOptionsSchema,
+  type HealthQuestion,
+  healthPath,
+  readHealth,
+  readIndex,
+} from '../../../core/sources/consul.ts'
+import { ownFamily } from '../../../core/sources/family.ts'
+import { type ParsedAnswer, outcomeOf, together } from '../../../core/sources/outcome.ts'
+import { basenameFor } from '../../../sources/shared/basename.ts'
+import { type HttpAnswer, jsonOf, refusal, send } from '../../../runtime/http/request.ts'
+import type { Source, SourceContext } from '../../../sources/source.ts'
+import { type Clock, jitter, systemClock } from '../../../runtime/clock.ts'
+import { createStream } from '../../../runtime/stream.ts'
+import { createLimit, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
+import { createConsulLease, tryRegistration } from './registration.ts'
+import { type LeaseKeeper, withTrial } from '../function/lease.ts'
+
+// 10,000 instances with their checks have some 15 MB.
+const MAX_BYTES = 32 * 1024 * 1024
+// The default interval of a topology, for a context without one.
+const INTERVAL_MS = 5_000
+// Consul reads a wait of 0 as 5 minutes.
+const MIN_WAIT_MS = 100
+// Consul waits at most 10 minutes, and fetch waits at most 5 minutes for the head of an answer.
+const MAX_WAIT_MS = 240_000
+// A server hears from its leader several times a second.
+const MAX_CONTACT_MS = 5_000
+// Consul makes each wait up to a 16th longer, so that not all clients call again at once.
+const SPREAD = 17 / 16
+
+const ADVICE: Readonly<Record<number, string>> = {
+  400: 'check filter',
+  403: 'check token, and that it may read the service and its nodes (service:read, node:read)',
+  429: 'Consul limits the request rate: raise interval',
+  500: 'check filter, that the cluster has a leader, and that the datacenter exists',
+}
+
+interface HealthAnswer extends ParsedAnswer {
+  /** How long the query took, in ms. */
+  readonly tookMs: number
+  /** Absent if the endpoint cannot wait for changes. */
+  readonly index: number | undefined
+}
+
+type Part = ParsedAnswer | RollcallError
+
+/**
+ * Lists the instances of a service in Consul, through the health endpoint. `watch` waits for changes with a blocking query in each
+ * datacenter, and gives the list at least every interval. With `register` this node is registered with the Consul agent: `watch` renews
+ * that as long as it runs, `look` does it once. If one datacenter fails, the answer is `partial`. If all fail, it is `failed`, with
+ * `http_<status>`, `unreachable`, `timeout`, `bad_answer` or `acl_filtered`.
+ */
+export function createConsulSource(clock: Clock = systemClock): Source<ConsulOptions> {
+  const leaseOf = createConsulLease(clock)
+  return {
+    options: consulOptionsSchema,
+    async look(options, context) {
+      await leaseOf(options, context)?.announce(context.signal)
+      const at = context.now()
+      const asked = datacentersOf(options).map((datacenter) =>
+        attempt(ask({ datacenter }, { options, context, clock })),
+      )
+      const found = { source: context.source, at, ...outcomeOf(together(await Promise.all(asked))) }
+      if (!context.listenOnly || context.self === undefined || !options.register) return found
+      return await withTrial(found, () => tryRegistration(options, context, clock))
+    },
+    watch: (options, context) => follow({ options, context, clock }, leaseOf(options, context, { isStart: true })),
+    async leave(options, context) {
+      await leaseOf(options, context)?.leave(context.signal)
+    },
+  }
+}
+
+interface HealthRequest {
+  options: ConsulOptions
+  context: SourceContext
+  clock: Clock
+}
+
+async function* follow(
+  { options, context, clock }: HealthRequest,
+  lease: LeaseKeeper | undefined,
+): AsyncGenerator<Observation> {
+  const done = new AbortController()
+  const signal = AbortSignal.any([context.signal, done.signal])
+  const datacenters = datacentersOf(options)
+  const latest = new Map<string | undefined, Part>()
+  let [isNews, at] = [false, 0]
+  const { wake, read } = createStream(next, signal)
+
+  /** Makes the next observation; undefined if there is nothing new. The list is complete only after every datacenter has answered. */
+  function next(): Observation | undefined {
+    if (!isNews || latest.size < datacenters.length) return undefined
+    isNews = false
+    // The other datacenters wait for changes, so their last answers still hold. Each observation needs a later time than the last.
+    at = Math.max(context.now(), at + 1)
+    return { source: context.source, at, ...outcomeNow([...latest.values()]) }
+  }
+
+  await lease?.announce(signal)
+  const renewing = lease?.keep(signal)
+  const streams = datacenters.map(async (datacenter) => {
+    try {
+      for await (const part of answersOf(datacenter, { options, clock, context: { ...context, signal } })) {
+        latest.set(datacenter, part)
+        isNews = true
+        wake()
+      }
+    } catch (error) {
+      // An error of Consul is an answer, so this is a bug in rollcall: it must be seen.
+      if (!signal.aborted) done.abort(error)
+    }
+  })
+
+  try {
+    yield* read()
+    if (done.signal.aborted) throw done.signal.reason
+  } finally {
+    done.abort()
+    await Promise.all([...streams, renewing])
+  }
+}
+
+/** Gives each answer of one datacenter. It follows the rules of https://developer.hashicorp.com/consul/api-docs/features/blocking */
+async function* answersOf(datacenter: string | undefined, request: HealthRequest): AsyncGenerator<Part> {
+  const { clock, context } = request
+  const { signal, intervalMs = INTERVAL_MS } = context
+  const limit = createLimit(intervalMs, clock)
+  let index: number | undefined
+  let failures = 0
+  while (!signal.aborted) {
+    const waitMs = Math.max(MIN_WAIT_MS, Math.min(Math.floor(jitter(intervalMs, clock) / SPREAD), MAX_WAIT_MS))
+    const since = index === undefined ? undefined : { index, waitMs }
+    const answer = await attempt(ask({ datacenter, since }, request))
+    if (signal.aborted) return
+    yield answer
+    if (answer instanceof RollcallError) {
+      // After a failure another server may answer, with other indexes.
+      index = undefined
+      await clock.sleep(failureWaitMs(answer, { failures: failures++, intervalMs, clock }), signal)
+      continue
+    }
+    failures = 0
+    const wentBack = since !== undefined && answer.index !== undefined && answer.index < since.index
+    index = wentBack ? undefined : answer.index
+    if (answer.index === undefined) await clock.sleep(jitter(intervalMs, clock), signal)
+    else if (since !== undefined && answer.tookMs < waitMs) await limit(signal)
+  }
+}
+
+async function ask(
+  { datacenter, since }: HealthQuestion,
+  { options, context, clock }: HealthRequest,
+): Promise<HealthAnswer> {
+  const basename = basenameFor(options.basename, context, 'consul')
+  const { url, token, timeout } = options
+  const answer = await send(
+    {
+      part: 'consul',
+      target: `${url}${healthPath(options, { datacenter, since })}`,
+      // Shown without the index, which changes, so that the same failure has the same message.
+      shown: `${url}${healthPath(options, { datacenter })}`,
+      ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
+      timeoutMs: timeout + Math.ceil((since?.waitMs ?? 0) * SPREAD),
+      maxBytes: MAX_BYTES,
+      clock,
+    },
+    context,
+  )
+  if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
+  const { members, warnings } = readHealth(jsonOf(answer), {
+    basename,
+    health: options.health,
+    family: ownFamily(context.self),
+  })
+  const where = datacenter === undefined ? '' : ` in datacenter ${datacenter}`
+  const stale = staleness(answer)
+  const hidden = hiddenBy(answer, { isAnonymous: token === undefined, isEmpty: members.length === 0 })
+  if (hidden !== undefined && members.length === 0) throw new RollcallError('acl_filtered', hidden)
+  return {
+    members,
+    warnings: [...warnings, ...[hidden, stale].filter((each) => each !== undefined)],
+    nobody: [{ reason: `no ${options.health === 'any' ? '' : 'passing '}instance of ${options.service}${where}` }],
+    tookMs: answer.receivedAt - answer.sentAt,
+    index: readIndex(answer.headers.get('x-consul-index')),
+  }
+}
+
+/**
+ * Why instances may be missing. If the token may not read some instances, Consul leaves them out without an error, and a header says
+ * so. Without a token only the header with the default policy gives a hint.
+ */
+function hiddenBy(
+  { target, headers }: HttpAnswer,
+  { isAnonymous, isEmpty }: { isAnonymous: boolean; isEmpty: boolean },
+): string | undefined {
+  const isFiltered = headers.get('x-consul-results-filtered-by-acls') === 'true'
+  const isDenied = isAnonymous && isEmpty && headers.get('x-consul-default-acl-policy') === 'deny'
+  if (!isFiltered && !isDenied) return undefined
+  return `[consul] expected all instances from ${target}, got a list that ACLs have filtered: ${ADVICE[403]}`
+}
+
+/**
+ * Why the list may be out of date. A server that has lost its leader answers with what it knew, if `discovery_max_stale` or a proxy allows
+ * that. https://developer.hashicorp.com/consul/api-docs/features/consistency
+ */
+function staleness({ target, headers }: HttpAnswer): string | undefined {
+  // The answers of a stream always say that there is no leader.
+  const isStreamed = headers.get('x-consul-query-backend') === 'streaming'
+  const hasLeader = isStreamed || headers.get('x-consul-knownleader') !== 'false'
+  if (hasLeader && !(Number(headers.get('x-consul-lastcontact')) > MAX_CONTACT_MS)) return undefined
+  return `[consul] expected a server with a leader at ${target}, got a list that may be out of date`
+}
+
+/** The datacenters to query; undefined stands for that of the Consul agent. */
+function datacentersOf({ datacenters }: ConsulOptions): (string | undefined)[] {
+  return datacenters === undefined ? [undefined] : [...new Set(datacenters)]
+}
+
+async function attempt<T>(work: Promise<T>): Promise<T | RollcallError> {
+  try {
+    return await work
+  } catch (error) {
+    if (error instanceof RollcallError) return error
+    throw error
+  }
+}
+
+function outcomeNow(parts: readonly Part[]) {
+  try {
+    return outcomeOf(together(parts))
+  } catch (error) {
+    return { outcome: 'failed' as const, error: describeError(error) }
+  }
+}

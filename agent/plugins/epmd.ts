@@ -1,0 +1,102 @@
+import { readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { RollcallError } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import { canonicalHost, hostOf } from '../../core/model/node-name.ts'
+import { type EpmdSourceOptions, epmdOptionsSchema, nodesAt, readHosts } from '../../core/sources/epmd.ts'
+import { type ParsedAnswer, outcomeOf, together } from '../../core/sources/outcome.ts'
+import { decodeText } from '../../runtime/decode.ts'
+import type { Source, SourceContext } from '../../sources/source.ts'
+import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
+
+/** What the source takes from its process. A test may replace it. */
+export interface EpmdSeams {
+  /**
+   * ERL_EPMD_PORT, HOME, ROOTDIR and ERL_ROOTDIR mean the same as for `erl`.
+   * @default process.env
+   */
+  env?: Readonly<Record<string, string | undefined>>
+  /**
+   * The first folder in which a relative hosts file is looked for.
+   * @default process.cwd()
+   */
+  directory?: string
+}
+
+/**
+ * Lists the nodes that are registered in the epmd of each host. A node that is not registered, such as an agent's hidden connection,
+ * is not found. If a host does not answer, the answer of the others is `partial`. Throws the error of the first host, such as
+ * `epmd_unreachable`, if no host answers; also `hosts_file_missing`, `hosts_file_empty` and `hosts_file_malformed`.
+ */
+export function createEpmdSource({
+  env = process.env,
+  directory = process.cwd(),
+}: EpmdSeams = {}): Source<EpmdSourceOptions> {
+  return {
+    options: epmdOptionsSchema,
+    async look(options, context) {
+      const at = context.now()
+      const hosts = await hostsOf(options, { env, directory })
+      const port = options.port ?? epmdPortIn(env)
+      const parts = await Promise.all(hosts.map((host) => ask(host, { ...options, port }, context)))
+      return { source: context.source, at, ...outcomeOf(together(parts)) }
+    },
+  }
+}
+
+async function ask(
+  host: string,
+  { port, match, timeout }: EpmdSourceOptions & { port: number },
+  { self, source, signal }: SourceContext,
+): Promise<ParsedAnswer | RollcallError> {
+  // Other nodes cannot reach this machine as localhost. Its nodes have the same host in their names as this node.
+  const known = host === 'localhost' ? self && hostOf(self) : host
+  if (known === undefined) {
+    const message = `[epmd] expected hosts on source ${source} other than localhost, got none: set hosts`
+    throw new RollcallError('config', message)
+  }
+  try {
+    const names = await registeredNames({ host, port, signal, timeoutMs: Math.ceil(timeout) })
+    const registered = names.map((each) => each.name)
+    const wanted = [match].flat().join(' or ')
+    const there = registered.length === 0 ? 'no node' : `${listNames(registered)}, and none matches ${wanted}`
+    return { ...nodesAt(known, registered, match), nobody: [{ reason: `the epmd of ${host} has ${there}` }] }
+  } catch (error) {
+    signal.throwIfAborted()
+    if (error instanceof RollcallError) return error
+    throw error
+  }
+}
+
+/** The hosts to query, each once, in a form to connect to. */
+async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: Required<EpmdSeams>): Promise<string[]> {
+  const given = hosts ?? (hostsFile === undefined ? ['localhost'] : [])
+  const read = hostsFile === undefined ? [] : await readHostsFile(hostsFile, seams)
+  const all = [...new Set([...[given].flat(), ...read].map(canonicalHost))]
+  if (all.length > 0) return all
+  throw new RollcallError(
+    'hosts_file_empty',
+    `[epmd] expected a host in ${hostsFile}, got none: add a line 'box.internal'.`,
+  )
+}
+
+/** Looks for a relative path in the same order as OTP. A file that exists but cannot be read is an error, and ends the search. */
+async function readHostsFile(file: string, { env, directory }: Required<EpmdSeams>): Promise<string[]> {
+  const folders = [directory, env.HOME, env.ROOTDIR ?? env.ERL_ROOTDIR].filter((folder) => folder !== undefined)
+  const places = [...new Set(folders.map((folder) => resolve(folder, file)))]
+  for (const place of places) {
+    const content = await readIfThere(place)
+    if (content !== undefined) return readHosts(content, place)
+  }
+  throw new RollcallError('hosts_file_missing', `[epmd] expected a file ${places.join(' or ')}, got none`)
+}
+
+async function readIfThere(place: string): Promise<string | undefined> {
+  try {
+    return decodeText(await readFile(place))
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    throw new RollcallError('hosts_file_missing', `[epmd] expected to read ${place}, got ${code}`, { cause })
+  }
+}

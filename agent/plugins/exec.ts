@@ -1,0 +1,68 @@
+import { type ExecOptions, execOptionsSchema } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { up } from '../../core/model/member.ts'
+import { readEntries } from '../../core/sources/entries.ts'
+import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
+import { readList, readName } from '../../core/model/parse-name.ts'
+import type { Source } from '../../sources/source.ts'
+import { runProgram } from '../../runtime/run-program.ts'
+
+/**
+ * Runs a program and reads the nodes that it prints: one name a line, a list of Elixir or Erlang, or JSON. The JSON is a list of names or
+ * members, or an object with such a list under `members`. Exit code 0 without output means that there is no node. Any other exit code is a failure. An
+ * entry without a node name is left out, and the answer is then `partial`.
+ */
+export const execSource: Source<ExecOptions> = {
+  options: execOptionsSchema,
+  async look({ command, timeout }, { source, signal, now }) {
+    const at = now()
+    const text = await runProgram(command, { part: 'exec', signal, timeoutMs: timeout })
+    return { source, at, ...parseOutput(text) }
+  },
+}
+
+/** Reads the output of a program. Throws `bad_output` if the JSON is malformed or no entry is a node. */
+export function parseOutput(text: string): Outcome {
+  const trimmed = text.trim()
+  const entries = /^[[{]/.test(trimmed)
+    ? jsonEntries(trimmed)
+    : trimmed
+        .split('\n')
+        .map((line) => line.trim())
+        .filter(Boolean)
+  const { members, warning } = readEntries(entries.map(asMember))
+  if (warning === undefined)
+    return outcomeOf({ members, warnings: [], nobody: [{ reason: 'the program prints no node' }] })
+  if (members.length === 0) throw badOutput(`node names, a line each, or JSON, got others: ${warning}`)
+  return { outcome: 'partial', members, reason: warning }
+}
+
+function jsonEntries(text: string): unknown[] {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(text)
+  } catch (cause) {
+    // Elixir and Erlang print a list of atoms.
+    if (/^\[[^[\]{};]*\]$/.test(text)) return readList(text)
+    throw badOutput(`valid JSON, as the output starts with [ or {, got ${(cause as Error).message}`, cause)
+  }
+  const entries = Array.isArray(parsed) ? parsed : (parsed as { members?: unknown }).members
+  if (!Array.isArray(entries)) throw badOutput('JSON with a list, or with one under members, got none')
+  return entries
+}
+
+/** Writes an entry as rollcall does, as far as it can be understood. Many programs print null for a field that is absent. */
+function asMember(entry: unknown): unknown {
+  const name = readName(entry)
+  if (name !== undefined) return up(name)
+  if (typeof entry !== 'object' || entry === null || Array.isArray(entry)) return entry
+  const fields = Object.entries(entry).filter(([, value]) => value !== null)
+  return {
+    status: 'up',
+    ...Object.fromEntries(fields.map(([key, value]) => [key, key === 'node' ? (readName(value) ?? value) : value])),
+  }
+}
+
+function badOutput(expected: string, cause?: unknown): RollcallError {
+  return new RollcallError('bad_output', `[exec] expected ${expected}`, { cause })
+}

@@ -1,0 +1,182 @@
+import { describeError } from '../../../core/common/error.ts'
+import type { Member, Observation } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Listing, Registered, Registration } from '../../../clients/typescript/client.ts'
+import type { Log } from '../../../runtime/log.ts'
+import { backoffMs, type Clock } from '../../../runtime/clock.ts'
+
+/** The lease that a node holds with a function, under one id. */
+export interface LeaseKeeper {
+  /** Registers or renews. Gives the members if they are wanted and the function sends them. A failure is logged and gives undefined. */
+  announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Listing | undefined>
+  /** Renews until `signal`. Resolves when no call is under way. */
+  keep(signal: AbortSignal): Promise<void>
+  /** Checks in a listing whether another start of the node holds the lease now. */
+  checkHolder(listing: Listing): void
+  /** Ends the lease, and does not renew it again. Rejects with the function's error. */
+  leave(signal: AbortSignal): Promise<void>
+}
+
+/** The calls that a lease needs. */
+export interface LeaseClient {
+  register(
+    registration: Registration,
+    options: { signal: AbortSignal; members: boolean },
+  ): Promise<Pick<Registered, 'ttlMs' | 'listing'>>
+  leave(lease: Pick<Registration, 'node' | 'id'>, options: { signal: AbortSignal }): Promise<unknown>
+}
+
+/** Which node to register, and through which client. */
+export interface LeaseKeeperOptions {
+  client: LeaseClient
+  source: string
+  self: NodeName
+  address: () => Member['address']
+  /** The wanted length of the lease. The function may grant less. */
+  ttlMs: number | undefined
+  meta: Readonly<Record<string, string>> | undefined
+  clock: Clock
+  log: Log
+  /** Gives the id of this start, the same at each call. */
+  id: () => string
+}
+
+// The default of a registry. It is used until the registry has granted a lease.
+const TTL_MS = 30_000
+// If an answer grants less, renewals would follow each other without a pause.
+const MIN_TTL_MS = 1_000
+// When to renew, in parts of the lease since the start of the last call. An earlier renewal has no effect, because the registry writes
+// nothing while more than two thirds are left. Nodes often start together, so their first renewals are spread over a longer time.
+const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
+// The first retry after a failure comes within half of the usual time: within 5 s with a lease of 30 s. After an outage all nodes retry.
+const RETRY_PART = 2
+
+/** Adds to the observation of a person who looks whether the node could register. `attempt` tries that, and leaves nothing behind. */
+export async function withTrial(observation: Observation, attempt: () => Promise<void>): Promise<Observation> {
+  try {
+    await attempt()
+    return observation
+  } catch (thrown) {
+    const { source, at, members = [] } = observation
+    return { source, at, outcome: 'failed', members, error: describeError(thrown) }
+  }
+}
+
+/** Makes the keeper of a node's lease. It sends nothing before the first call. */
+export function createLeaseKeeper({
+  client,
+  source,
+  self,
+  address,
+  ttlMs,
+  meta,
+  clock,
+  log,
+  id,
+}: LeaseKeeperOptions): LeaseKeeper {
+  let grantedMs = ttlMs ?? TTL_MS
+  let [failures, nextAt] = [0, 0]
+  let latest = LATEST_AT_FIRST
+  let registeredAt: number | undefined
+  // Two reasons not to renew: this node has left, or another start of it holds the lease.
+  let [hasLeft, isReplaced] = [false, false]
+  let failing: string | undefined
+  let hasWarned = false
+  let underWay: Promise<unknown> = Promise.resolve()
+  const isOver = (signal: AbortSignal) => signal.aborted || hasLeft
+
+  async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
+    if (isOver(signal) || isReplaced) return undefined
+    const at = address()
+    const own = { ...(at && { address: at }), ...(meta && { meta }) }
+    const startedAt = clock.now()
+    try {
+      const registered = await client.register(
+        { node: self, id: id(), ...(ttlMs !== undefined && { ttlMs }), ...own },
+        { signal, members: wanted },
+      )
+      latest = registeredAt === undefined ? LATEST_AT_FIRST : LATEST
+      noteGrant(registered.ttlMs)
+      nextAt = startedAt + (EARLIEST + (latest - EARLIEST) * clock.random()) * grantedMs
+      return registered.listing
+    } catch (error) {
+      if (signal.aborted) return undefined
+      noteFailure(error)
+      return undefined
+    }
+  }
+
+  function noteGrant(granted: number): void {
+    grantedMs = Math.max(MIN_TTL_MS, granted)
+    registeredAt ??= clock.now()
+    // An answer from before another start took the lease is out of date.
+    if (failing !== undefined && !isReplaced) {
+      log.info({ type: 'registration_recovered', source }, 'this node is registered again')
+      failing = undefined
+    }
+    failures = 0
+    if (ttlMs === undefined || granted >= ttlMs || hasWarned) return
+    hasWarned = true
+    log.warn(
+      { type: 'lease_shortened', source, ttlMs: granted },
+      `the registry grants a shorter lease than ${ttlMs} ms: raise its ttl`,
+    )
+  }
+
+  function noteFailure(error: unknown): void {
+    const { code, message, retryAfterMs = 0 } = describeError(error)
+    const thirdMs = grantedMs / 3
+    const pauseMs = backoffMs(failures, { baseMs: thirdMs / RETRY_PART, maxMs: thirdMs, clock })
+    failures++
+    nextAt = clock.now() + Math.min(retryAfterMs, thirdMs) + pauseMs
+    if (code === 'left') hasLeft = true
+    // Log a failure once, not at each renewal.
+    if (failing !== code)
+      log.warn({ type: 'registration_failed', source, code }, `this node could not be registered: ${message}`)
+    failing = code
+  }
+
+  /** Makes one call at a time, so that `leave` can wait for the last one. */
+  async function announce(signal: AbortSignal, { members = false } = {}): Promise<Listing | undefined> {
+    const renewing = underWay.then(() => renew(signal, members))
+    underWay = renewing
+    return await renewing
+  }
+
+  return {
+    announce,
+
+    async keep(signal) {
+      while (!isOver(signal)) {
+        const latestMs = latest * grantedMs
+        // A clock that was set back must not delay the renewal. While another start holds the lease, nothing is sent.
+        await clock.sleep(isReplaced ? latestMs : Math.min(nextAt - clock.now(), latestMs), signal)
+        if (!signal.aborted) await announce(signal)
+      }
+      await underWay
+    },
+
+    checkHolder({ members, asked }) {
+      // A listing from before the registration may show an earlier start of this node.
+      if (registeredAt === undefined || asked.earliest < registeredAt) return
+      const listed = members.find(({ node }) => node === self)
+      const isOther = listed?.id !== undefined && listed.id !== id()
+      if (isOther && !isReplaced) {
+        const advice = 'stop one of the two, or give it another name'
+        log.warn(
+          { type: 'registration_failed', source, code: 'replaced' },
+          `another start of ${self} has registered, so this one does not: ${advice}`,
+        )
+        failing = 'replaced'
+      }
+      isReplaced = isOther
+    },
+
+    async leave(signal) {
+      hasLeft = true
+      // Wait for a registration that is under way. If it arrived after the leave as the first one, it would bring the node back.
+      await underWay
+      await client.leave({ node: self, id: id() }, { signal })
+    },
+  }
+}

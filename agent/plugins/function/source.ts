@@ -1,0 +1,288 @@
+import { type FunctionOptions, functionOptionsSchema } from '../../../core/config/config.ts'
+import { describeError } from '../../../core/common/error.ts'
+import { factOf } from '../../../core/common/excerpt.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { type Asked, type Client, createClient, type Listing } from '../../../clients/typescript/client.ts'
+import type { Source, SourceContext } from '../../../sources/source.ts'
+import { type Clock, jitter, spread, systemClock } from '../../../runtime/clock.ts'
+import { readTokenFile } from '../../../runtime/value-file.ts'
+import { createLeaseKeeper, type LeaseKeeper, withTrial } from './lease.ts'
+import { createLimit, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
+
+// The default interval of a topology, for a context without one.
+const INTERVAL_MS = 5_000
+// Load balancers close a connection that is idle for a minute, and a function waits at most 30 s.
+const WAIT_MS = 25_000
+// If an answer without news comes before this part of the wait, the function did not wait for a change.
+const WAITED = 0.9
+// Twice the default of `confirm`, the longest time for which the answers must omit a node.
+const HURRY_MS = 600_000
+// The id for single looks, for instance by cron. With a random id each look would count as a new start of the node.
+const ONCE = 'once'
+
+/** What a test may replace: the clock, and the random id of each start. */
+export interface FunctionSeams {
+  clock?: Clock
+  newId?: () => string
+}
+
+/**
+ * Reads the members of a topology from a deployed rollcall function. A stale answer of the function is `failed` here, with its
+ * members. With `watch` the function waits for a change before it answers. With `register` this node is registered there: `watch`
+ * renews the lease as long as it runs, `look` takes one lease. Throws the code of the function's problem, `http_<status>`,
+ * `unreachable`, `timeout` or `bad_answer`.
+ */
+export function createFunctionSource({
+  clock = systemClock,
+  newId = () => crypto.randomUUID(),
+}: FunctionSeams = {}): Source<FunctionOptions> {
+  const read = createReader()
+  let client: Client | undefined
+  let lease: LeaseKeeper | undefined
+  let id: string | undefined
+
+  function clientOf(
+    { url, topology = '', token, tokenFile, timeout }: FunctionOptions,
+    { fetch, now }: SourceContext,
+  ): Client {
+    // No retries, because the source is queried again anyway.
+    const rest = { fetch, clock: { ...clock, now }, timeoutMs: timeout, retries: 0 }
+    const reader = { part: 'function', advice: 'write only the token into tokenFile, and let this user read it' }
+    const readToken = tokenFile === undefined ? undefined : () => readTokenFile(tokenFile, reader)
+    client ??= createClient({ url, topology, token, readToken, ...rest })
+    return client
+  }
+
+  /** Gives the keeper of this node's lease; undefined if the node must not be registered. */
+  function leaseOf(options: FunctionOptions, context: SourceContext): LeaseKeeper | undefined {
+    const { self, source, log, address = () => undefined } = context
+    const { register } = options
+    if (!register || self === undefined || context.listenOnly) return undefined
+    const { ttl: ttlMs, meta } = register === true ? {} : register
+    const own = {
+      client: clientOf(options, context),
+      source,
+      self,
+      address,
+      log,
+      clock: { ...clock, now: context.now },
+    }
+    lease ??= createLeaseKeeper({ ...own, ttlMs, meta, id: () => id ?? ONCE })
+    return lease
+  }
+
+  return {
+    options: functionOptionsSchema,
+
+    async look(options, context) {
+      const { signal, source, self, listenOnly } = context
+      const registered = await leaseOf(options, context)?.announce(signal, { members: true })
+      const client = clientOf(options, context)
+      const observation = read(registered ?? (await client.members({ signal })), source)
+      // A person who looks wants to know what an agent will meet.
+      if (!listenOnly || self === undefined || !options.register) return observation
+      return await withTrial(observation, () => tryRegistration(client, self, signal))
+    },
+
+    watch(options, context) {
+      id ??= newId()
+      return follow({ client: clientOf(options, context), lease: leaseOf(options, context), context, clock, read })
+    },
+
+    async leave(options, context) {
+      await leaseOf(options, context)?.leave(context.signal)
+    },
+  }
+}
+
+/**
+ * Sends a registration without an id. The function refuses it last of all, after it has checked the token and the topology, so nothing is
+ * registered. Rejects with any other refusal.
+ */
+async function tryRegistration(client: Client, node: NodeName, signal: AbortSignal): Promise<void> {
+  try {
+    await client.register({ node, id: '' }, { signal })
+  } catch (error) {
+    if (describeError(error).code !== 'bad_body') throw error
+  }
+}
+
+interface FunctionWatch {
+  client: Client
+  lease: LeaseKeeper | undefined
+  context: SourceContext
+  clock: Clock
+  read: (listing: Listing, source: string) => Observation
+}
+
+async function* follow({ client, lease, context, clock, read }: FunctionWatch): AsyncGenerator<Observation> {
+  const { source, now, intervalMs = INTERVAL_MS } = context
+  const done = new AbortController()
+  const signal = AbortSignal.any([context.signal, done.signal])
+  if (signal.aborted) return
+  const limit = createLimit(intervalMs, clock)
+  const isHurried = createHurry(clock)
+  // The longest wait that the network allows. It shrinks when a proxy cuts a request.
+  let longestMs = WAIT_MS
+  let wasCut = false
+  let [answers, failures, revision] = [0, 0, '']
+  let first = await lease?.announce(signal, { members: true })
+  const renewing = lease?.keep(signal)
+
+  async function ask(waitMs: number): Promise<Listing> {
+    const startedAt = clock.now()
+    wasCut = false
+    try {
+      const listing = first ?? (await client.members({ waitMs, signal }))
+      first = undefined
+      return listing
+    } catch (error) {
+      const tookMs = clock.now() - startedAt
+      if (signal.aborted || tookMs < intervalMs || describeError(error).retryAfterMs) throw error
+      // A proxy may have cut the request, because it waits for less. A call without a wait shows whether the function works.
+      longestMs = Math.max(Math.min(intervalMs, WAIT_MS), tookMs / 2)
+      wasCut = true
+      // Or the function has stopped, and cut the requests of all its callers at the same moment.
+      await clock.sleep(spread(intervalMs, clock), signal)
+      return await client.members({ signal })
+    }
+  }
+
+  try {
+    while (!signal.aborted) {
+      const startedAt = clock.now()
+      // All agents may have started together. Their first wait brings them apart.
+      const vary = answers < 2 ? spread : jitter
+      const waitMs = Math.floor(vary(isHurried() ? Math.min(intervalMs, longestMs) : longestMs, clock))
+      let listing: Listing
+      try {
+        listing = await ask(waitMs)
+      } catch (thrown) {
+        if (signal.aborted) return
+        const error = describeError(thrown)
+        yield { source, at: now(), outcome: 'failed', error }
+        await clock.sleep(failureWaitMs(error, { failures: failures++, intervalMs, clock }), signal)
+        continue
+      }
+      if (signal.aborted) return
+      failures = 0
+      answers++
+      lease?.checkHolder(listing)
+      const observation = read(listing, source)
+      const isNews = listing.revision !== revision
+      revision = listing.revision
+      if (isNews) isHurried(observation)
+      yield observation
+      const tookMs = Math.max(0, clock.now() - startedAt)
+      if (isNews) await limit(signal)
+      else if (wasCut) continue
+      else if (listing.waits && tookMs >= WAITED * waitMs) longestMs = Math.min(WAIT_MS, 2 * longestMs)
+      else {
+        const restMs = vary(intervalMs, clock) - tookMs
+        // A function that stops ends the waits of all its callers at the same moment.
+        await clock.sleep(restMs > 0 ? restMs : spread(intervalMs, clock), signal)
+      }
+    }
+  } finally {
+    done.abort()
+    await renewing
+  }
+}
+
+/**
+ * Whether an answer is needed at each interval. This is so after a start, and after each answer that leaves out a known node. Each
+ * answer counts for at most one interval of the node's grace. With 25 s between answers and an interval of 5 s, a grace of one
+ * minute would take five.
+ */
+function createHurry(clock: Clock): (observation?: Observation) => boolean {
+  let names = new Set<NodeName>()
+  let until = clock.now() + HURRY_MS
+  return (observation) => {
+    if (observation !== undefined && observation.outcome !== 'failed') {
+      const { members, outcome } = observation
+      const listed = new Set(members.map(({ node }) => node))
+      const leftOut = [...names].filter((node) => !listed.has(node))
+      if (outcome === 'complete' && leftOut.length > 0) until = clock.now() + HURRY_MS
+      // Nodes that are leaving are skipped: nothing depends on how long they are left out.
+      const stay = members.flatMap(({ node, status }) => (status === 'up' ? [node] : []))
+      names = new Set(outcome === 'complete' ? stay : [...stay, ...leftOut])
+    }
+    return clock.now() < until
+  }
+}
+
+/** Makes an observation of each listing, with the time at which its sources were queried. Without a new query it is the same observation. */
+function createReader(): (listing: Listing, source: string) => Observation {
+  let last: Listing | undefined
+  let observation: Observation | undefined
+  return (listing, source) => {
+    const { asked, revision } = listing
+    if (listing.stale || listing.outcome === 'failed') {
+      // The failure is from now, even if the last answer is old.
+      observation = { source, at: asked.latest + listing.ageMs, ...staleOutcome(listing) }
+    } else if (last === undefined || observation === undefined || !overlap(last.asked, asked)) {
+      observation = { source, at: asked.earliest, ...outcomeOf(listing) }
+    } else if (revision !== last.revision || observation.outcome === 'failed') {
+      // The function has queried another of its sources again, so this is a new observation. The age is that of the oldest source.
+      observation = { source, at: observation.at + 1, ...outcomeOf(listing) }
+    } else {
+      // The function queried no source again. This is the same observation, and it counts once.
+      return observation
+    }
+    last = listing
+    return observation
+  }
+}
+
+function overlap(a: Asked, b: Asked): boolean {
+  return a.earliest <= b.latest && b.earliest <= a.latest
+}
+
+function outcomeOf(listing: Listing) {
+  const { members, warning, outcome } = listing
+  if (outcome === 'complete' && warning === undefined)
+    return { outcome, members, ...holdOf(listing), ...nobodyOf(listing) }
+  const reason = warning ?? (failuresOf(listing) || 'the function says that it is partial')
+  return { outcome: 'partial' as const, members, reason, ...holdOf(listing) }
+}
+
+/** Gives for how long the function's sources may repeat their answers, and the most members that its only source can list. */
+function holdOf({ sources }: Listing): { holdsMs?: number; most?: number } {
+  const holdsMs = Math.max(0, ...sources.map((source) => source.holdsMs ?? 0))
+  const [only, ...others] = sources
+  return {
+    ...(holdsMs > 0 && { holdsMs }),
+    ...(only?.most !== undefined && others.length === 0 && { most: only.most }),
+  }
+}
+
+/** Gives the reasons of the function's sources, if they list no node. */
+function nobodyOf({ members, sources }: Listing): { reason?: string; code?: string } {
+  const reasons = sources.flatMap(({ source, reason }) => (reason === undefined ? [] : `${reason} (source ${source})`))
+  if (members.length > 0) return {}
+  const code = sources.find((each) => each.code !== undefined)?.code
+  const reason = `the function says ${reasons.join('; ') || 'that there is no node'}`
+  return { reason, ...(code !== undefined && { code }) }
+}
+
+function staleOutcome(listing: Listing) {
+  const message = `[function] expected a fresh answer, got one of ${Math.round(listing.ageMs / 1_000)} s ago: ${failuresOf(listing)}`
+  return { outcome: 'failed' as const, members: listing.members, error: { code: 'stale', message } }
+}
+
+function failuresOf({ sources }: Listing): string {
+  const failing = sources.filter(({ outcome }) => outcome !== 'complete')
+  return failing
+    .map(
+      ({
+        source,
+        outcome,
+        error,
+        reason = error && [error.code, factOf(error.message)].filter(Boolean).join(', '),
+      }) => {
+        return `${source} is ${outcome}${reason === undefined ? '' : ` (${reason})`}`
+      },
+    )
+    .join(', ')
+}

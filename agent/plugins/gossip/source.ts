@@ -1,0 +1,209 @@
+import { RollcallError } from '../../../core/common/error.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import {
+  type Heartbeat,
+  createHeardNodes,
+  DEFAULT_GROUP,
+  type GossipOptions,
+  gossipOptionsSchema,
+  type Stamp,
+  stampAfter,
+} from '../../../core/sources/gossip.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Source, SourceContext } from '../../../sources/source.ts'
+import { type Clock, systemClock } from '../../../runtime/clock.ts'
+import { followHeartbeats, heardMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
+import { type ChannelOptions, MAX_UNHEARD, openChannel } from './channel.ts'
+import { createLibclusterWire } from './libcluster.ts'
+import { createRollcallWire, type DatagramRefusal, type Wire } from './wire.ts'
+
+// The most datagrams to read between two heartbeats: twice as many as 10,000 nodes send. One takes some 20 µs to decrypt, so a flood takes
+// at most 0.4 s of every 5 s.
+const MAX_DATAGRAMS = 20_000
+// The largest datagram to read. Real ones have at most some 600 bytes, and networks fragment larger ones than this.
+const MAX_BYTES = 1_400
+// How many times a node announces that it leaves. One datagram may be lost, but three are rarely lost together.
+const LEAVE_DATAGRAMS = 3
+const LEAVE_PAUSE_MS = 50
+const REASON = 'gossip lists the nodes that it hears, and a silent node may still run'
+
+const NOTES: Record<Exclude<DatagramRefusal, 'other_cluster'> | 'skewed' | 'unproven' | 'full' | 'flood', string> = {
+  plain: 'a node gossips without a secret: it is ignored; give it the secret',
+  sealed: 'a node gossips with a secret, or with other datagrams: it is ignored; give this one the secret',
+  other_secret: 'a node gossips with another secret: it is ignored; give all nodes the same',
+  other_wire: 'a node gossips with datagrams of the other wire: it is ignored; give all nodes the same wire',
+  other_version: 'a node gossips in another version of the datagram: it is ignored; run one version of rollcall',
+  undistributed: 'a node gossips as nonode@nohost: it is ignored; start it with a name (RELEASE_DISTRIBUTION=name)',
+  malformed:
+    'a datagram is not from gossip, or names no node: it is ignored; another program may use the port, or a node has an odd name',
+  skewed: 'the clock of a node is more than 5 minutes away from this one: it is ignored; keep both by NTP',
+  unproven:
+    'a datagram without a secret says that a node leaves: it is ignored, because any host can send it; set a secret',
+  full: 'too many nodes gossip: new ones are ignored; set a secret, or give other clusters another port',
+  flood: 'too many datagrams arrive: they are dropped until the next heartbeat; find the program that floods the port',
+}
+
+/** What a source keeps from one watch to the next. */
+interface Memory {
+  /** This node has announced that it leaves. From then on every heartbeat says `leaving`. */
+  isLeaving: boolean
+  stamp: Stamp | undefined
+  /** The kinds of problems that were logged. */
+  readonly logged: Set<string>
+}
+
+/** What a test may replace: the clock and the interfaces of the machine. */
+export interface GossipSeams {
+  clock?: Clock
+  interfaces?: ChannelOptions['interfaces']
+}
+
+interface Gossip extends GossipSeams {
+  options: GossipOptions
+  context: SourceContext
+  clock: Clock
+  memory: Memory
+}
+
+/**
+ * Lists the nodes that announce themselves on the local network, by UDP multicast or broadcast. This node announces itself too,
+ * unless the context has `listenOnly`. The source only listens, so it never gives `complete`. A network fault is `failed`, with
+ * `gossip_bind`, `gossip_interface`, `gossip_unsent` or `gossip_deaf`. The source recovers within a heartbeat after the network does.
+ */
+export function createGossipSource({ clock = systemClock, ...seams }: GossipSeams = {}): Source<GossipOptions> {
+  const memory: Memory = { isLeaving: false, stamp: undefined, logged: new Set() }
+  return {
+    options: gossipOptionsSchema,
+    // In this time every node sends at least one heartbeat, and it arrives.
+    listenMs: ({ heartbeat }) => 1.2 * heartbeat,
+    watch: (options, context) => follow({ ...seams, options, context, clock, memory }),
+    leave: (options, context) => sendLeave({ ...seams, options, context, clock, memory }),
+  }
+}
+
+function follow(gossip: Gossip): AsyncGenerator<Observation> {
+  const { options, context, clock } = gossip
+  const open = (onNews: () => void) => createListener(gossip, onNews)
+  return followHeartbeats({ context, clock, heartbeatMs: options.heartbeat, open, reason: () => REASON })
+}
+
+/** Collects the heartbeats of other nodes, and sends those of this node. */
+function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
+  const { options, context, memory } = gossip
+  const { self, now } = context
+  const isSender = self !== undefined && !context.listenOnly
+  const wire = wireOf(options)
+  const nodes = createHeardNodes({ heardMs: heardMsOf(options.heartbeat) })
+  const channel = openChannel({ ...gossip, receive })
+  let [allowance, allowedAt] = [MAX_DATAGRAMS, now()]
+  let unheard = 0
+  let wasHearing = true
+
+  function receive(datagram: Uint8Array, from: string): void {
+    unheard = 0
+    // While the agent plans, this node sends no heartbeat that would renew the allowance.
+    if (now() - allowedAt >= options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]
+    if (--allowance < 0) return warnOnce('flood', from)
+    try {
+      read(datagram, from)
+    } catch (err) {
+      // Nothing from outside may end the process.
+      warnOnce('malformed', from, { err })
+    }
+  }
+
+  function read(datagram: Uint8Array, from: string): void {
+    const heard = datagram.length > MAX_BYTES ? { refused: 'malformed' as const } : wire.decode(datagram)
+    if ('refused' in heard) return warnOnce(heard.refused, from)
+    const { heartbeat } = heard
+    const { node } = heartbeat
+    if (node === self) return channel.heard(from)
+    const what = nodes.note(heartbeat, now())
+    if (what === 'news') onNews()
+    if (what === 'full' || what === 'unproven') warnOnce(what, from, { node })
+    if (what === 'skewed') warnOnce(what, from, { node, aheadMs: aheadMs(heartbeat, now()) })
+  }
+
+  /** Logs each kind of problem once, because it comes again with every heartbeat. Another cluster on the network is no problem. */
+  function warnOnce(what: keyof typeof NOTES | 'other_cluster', from: string, fields: object = {}): void {
+    if (what === 'other_cluster' || memory.logged.has(what)) return
+    memory.logged.add(what)
+    context.log.warn({ type: 'gossip_ignored', source: context.source, code: what, from, ...fields }, NOTES[what])
+  }
+
+  async function send(node: NodeName): Promise<void> {
+    const datagram = wire.encode(nextHeartbeat(node, gossip))
+    if (datagram === undefined) return
+    const isDeaf = unheard >= MAX_UNHEARD
+    if (isDeaf) {
+      channel.close()
+      await channel.refresh()
+    }
+    // Count the datagram before sending it, because it comes back at once.
+    unheard++
+    await channel.send(datagram)
+    if (isDeaf) throw deaf(options)
+  }
+
+  return {
+    async sendHeartbeat() {
+      ;[allowance, allowedAt] = [MAX_DATAGRAMS, now()]
+      nodes.sweep(now())
+      wasHearing = unheard === 0
+      try {
+        await channel.refresh()
+        if (self !== undefined && isSender) await send(self)
+        return undefined
+      } catch (error) {
+        if (!(error instanceof RollcallError)) throw error
+        if (error.code !== 'gossip_deaf') unheard = 0
+        return error
+      }
+    },
+    isHearing: () => wasHearing && (isSender || nodes.members(now()).length > 0),
+    members: () => nodes.members(now()),
+    close: channel.close,
+  }
+}
+
+/** Announces that this node leaves. */
+async function sendLeave(gossip: Gossip): Promise<void> {
+  const { options, context, clock, memory } = gossip
+  const { self, signal } = context
+  memory.isLeaving = true
+  const wire = wireOf(options)
+  if (self === undefined || wire.encode(nextHeartbeat(self, gossip)) === undefined) return
+  const channel = openChannel({ ...gossip, receive: () => undefined })
+  signal.addEventListener('abort', channel.close, { once: true })
+  try {
+    await channel.refresh()
+    for (let count = 0; count < LEAVE_DATAGRAMS && !signal.aborted; count++) {
+      if (count > 0) await clock.sleep(LEAVE_PAUSE_MS, signal)
+      const datagram = wire.encode(nextHeartbeat(self, gossip))
+      if (datagram !== undefined) await channel.send(datagram)
+    }
+  } finally {
+    signal.removeEventListener('abort', channel.close)
+    channel.close()
+  }
+}
+
+function nextHeartbeat(node: NodeName, { memory, context }: Gossip): Required<Heartbeat> {
+  memory.stamp = stampAfter(memory.stamp, context.now())
+  return { node, status: memory.isLeaving ? 'leaving' : 'up', stamp: memory.stamp }
+}
+
+function wireOf(options: GossipOptions): Wire {
+  return options.wire === 'libcluster' ? createLibclusterWire(options) : createRollcallWire(options)
+}
+
+function aheadMs({ stamp }: Heartbeat, now: number): number {
+  return (stamp?.at ?? now) - now
+}
+
+function deaf({ port, group, broadcast }: GossipOptions): RollcallError {
+  const where = group ?? (broadcast ? 'its broadcast address' : DEFAULT_GROUP)
+  const advice = `does a firewall let UDP port ${port} in, is bind 0.0.0.0, and does the interface do ${broadcast ? 'broadcast' : 'multicast'}?`
+  const message = `[gossip] expected to hear at least its own datagrams on ${where}, got none of ${MAX_UNHEARD}: ${advice}`
+  return new RollcallError('gossip_deaf', message)
+}

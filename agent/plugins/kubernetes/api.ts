@@ -1,0 +1,179 @@
+import { RollcallError } from '../../../core/common/error.ts'
+import { excerpt, firstLine } from '../../../core/common/excerpt.ts'
+import {
+  type KubernetesOptions,
+  kubernetesKinds,
+  type ListPage,
+  readEvent,
+  readPage,
+  selectorsOf,
+  type WatchEvent,
+} from '../../../core/sources/kubernetes.ts'
+import { withoutSecrets } from '../../../core/schema/redact.ts'
+import type { SourceContext } from '../../../sources/source.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { type HttpAnswer, refusal, send } from '../../../runtime/http/request.ts'
+import { noAnswer } from '../../../runtime/http/failure.ts'
+import { type Connections, createConnections } from '../../../runtime/http/node-fetch.ts'
+import { parseBoundedJson, readLines, readStart } from './json.ts'
+import { findTarget, type InClusterConfig } from './in-cluster-config.ts'
+
+/** The two requests that a source makes, for one resource in one namespace. */
+export interface Api {
+  /** Gives one page of a list. Throws `http_<status>`, `unreachable`, `timeout`, `bad_answer`, or an error of {@link findTarget}. */
+  list(query: Query, signal: AbortSignal): Promise<ListPage>
+  /** Gives the events of a watch after the server has accepted it. Throws the same errors as `list`, and `watch_cut` if the connection breaks. */
+  watch(query: Query, signal: AbortSignal): Promise<AsyncIterable<WatchEvent>>
+  /** Closes its connections. */
+  close(): void
+}
+
+/** Which resource to read, and how to reach its server. */
+export interface ApiOptions {
+  readonly options: KubernetesOptions
+  readonly namespace: string
+  readonly context: SourceContext
+  readonly inCluster: InClusterConfig
+  readonly clock: Clock
+}
+
+type Query = Readonly<Record<string, string>>
+type Verb = 'list' | 'watch'
+
+// The same as in libcluster.
+const TIMEOUT_MS = 15_000
+// A page of 500 large pods is some 8 MB.
+const MAX_PAGE_BYTES = 32 * 1024 * 1024
+// An object in etcd has at most 1.5 MB. As JSON it may have twice as much.
+const MAX_LINE_BYTES = 4 * 1024 * 1024
+// Only the message of a refusal is used.
+const MAX_REFUSAL_BYTES = 64 * 1024
+
+/** Makes a client of the API server. It reads the token and the CA again for each request. */
+export function createApi({ options, namespace, context, inCluster, clock }: ApiOptions): Api {
+  const kind = kubernetesKinds[options.resource]
+  let connections: (Connections & { readonly ca: string | undefined }) | undefined
+
+  async function prepare(query: Query) {
+    const { url, token, ca } = await findTarget(options, inCluster)
+    const parameters = new URLSearchParams({ ...selectorsOf(options), ...query })
+    const target = `${url}${kind.path}/namespaces/${namespace}/${options.resource}?${parameters.toString()}`
+    const headers = {
+      'User-Agent': 'rollcall',
+      ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+    }
+    if (connections === undefined || connections.ca !== ca) {
+      connections?.close()
+      // The agent is in the network of the cluster, because it connects to the pods. So it needs no proxy.
+      connections = { ...createConnections(ca, {}), ca }
+    }
+    return { target, headers, fetch: connections.fetch }
+  }
+
+  function refused(answer: HttpAnswer, verb: Verb): RollcallError {
+    return refusal(answer, { advice: adviceFor(verb, options, namespace), detail: messageOf(answer.text) })
+  }
+
+  return {
+    async list(query, signal) {
+      const { target, headers, fetch } = await prepare(query)
+      const limits = { timeoutMs: TIMEOUT_MS, maxBytes: MAX_PAGE_BYTES, clock }
+      // The API server compresses answers above 128 KiB. A watch is not compressed: that would hold events back.
+      const asked = { part: 'kubernetes', target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
+      const answer = await reached(() => send(asked, { ...context, fetch, signal }), { target, signal })
+      if (answer.status !== 200) throw refused(answer, 'list')
+      if (!isJson(answer)) throw noJson(answer)
+      return readPage(parseBoundedJson(answer.text), kind)
+    },
+
+    async watch(query, signal) {
+      const { target, headers, fetch } = await prepare({ watch: 'true', allowWatchBookmarks: 'true', ...query })
+      const sentAt = context.now()
+      const given = { headers: { Accept: 'application/json', ...headers }, signal }
+      const response = await reached(() => fetch(target, given), { target, signal })
+      const { status, body } = response
+      const receivedAt = context.now()
+      const answer = { part: 'kubernetes', target, status, headers: response.headers, sentAt, receivedAt }
+      if (status === 200 && isJson(answer)) return eventsOf(body ?? empty())
+      // Read the body in any case, because an unread body keeps its connection open.
+      const text = await reached(() => readStart(body ?? empty(), MAX_REFUSAL_BYTES), { target, signal })
+      const told = withoutSecrets(text, [headers.Authorization ?? ''], '(token)')
+      throw status === 200 ? noJson(answer) : refused({ ...answer, text: told }, 'watch')
+    },
+
+    close: () => connections?.close(),
+  }
+}
+
+/** Runs `work`. If the connection fails, throws an error of {@link noAnswer} with advice for Kubernetes. */
+async function reached<T>(
+  work: () => Promise<T>,
+  { target, signal }: { target: string; signal: AbortSignal },
+): Promise<T> {
+  try {
+    return await work()
+  } catch (cause) {
+    if (signal.aborted || (cause instanceof RollcallError && cause.code !== 'unreachable')) throw cause
+    const advice = 'check server, and that it can be reached from here'
+    throw noAnswer(cause, { expected: `[kubernetes] expected an answer of ${target}`, advice })
+  }
+}
+
+async function* eventsOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<WatchEvent> {
+  try {
+    for await (const line of readLines(body, MAX_LINE_BYTES)) yield readEvent(parseBoundedJson(line))
+  } catch (cause) {
+    if (cause instanceof RollcallError) throw cause
+    const { code, message } = cause as NodeJS.ErrnoException
+    const got = `[kubernetes] expected the end of the watch, got ${code ?? message}`
+    throw new RollcallError('watch_cut', `${got}: what is between it and the API server?`, { cause })
+  }
+}
+
+async function* empty(): AsyncGenerator<Uint8Array> {}
+
+function isJson({ headers }: Pick<HttpAnswer, 'headers'>): boolean {
+  return headers.get('content-type')?.startsWith('application/json') === true
+}
+
+function noJson({ headers, target }: Pick<HttpAnswer, 'headers' | 'target'>): RollcallError {
+  const type = firstLine(headers.get('content-type') ?? 'no content type')
+  const message = `[kubernetes] expected JSON from ${target}, got ${type}: is it a Kubernetes API server?`
+  return new RollcallError('bad_answer', message)
+}
+
+/** Returns the message of a `Status` object; an empty text if the body is no such object. */
+function messageOf(text: string): string {
+  try {
+    const { message } = parseBoundedJson(text) as { message?: unknown }
+    return typeof message === 'string' ? excerpt(message, 200) : ''
+  } catch (error) {
+    if (error instanceof RollcallError || error instanceof TypeError) return ''
+    throw error
+  }
+}
+
+/** Says what the Role lacks, and where it is. */
+export function missingVerb(verb: Verb, { options, namespace }: Pick<ApiOptions, 'options' | 'namespace'>): string {
+  const { group } = kubernetesKinds[options.resource]
+  const what = `${options.resource}${group === '' ? '' : `.${group}`}`
+  return `the Role lacks the verb ${verb} on ${what} in namespace ${namespace}: see infra/kubernetes/rbac.yaml`
+}
+
+/** What to do about a refusal, by status. */
+function adviceFor(verb: Verb, options: KubernetesOptions, namespace: string): Readonly<Record<number, string>> {
+  const { path } = kubernetesKinds[options.resource]
+  const down = 'the API server has a fault; rollcall tries again'
+  return {
+    400: 'check selector',
+    401: 'the token is not accepted: check tokenFile, and that it is a token of this cluster',
+    403: missingVerb(verb, { options, namespace }),
+    404: `the server has no ${path}: check server; endpointslices need Kubernetes 1.21`,
+    410: 'the resource version is too old; rollcall lists again',
+    429: 'the API server limits requests; rollcall waits before the next: raise interval',
+    500: down,
+    502: down,
+    503: down,
+    504: down,
+  }
+}

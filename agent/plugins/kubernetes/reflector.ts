@@ -1,0 +1,133 @@
+import { RollcallError } from '../../../core/common/error.ts'
+import { excerpt } from '../../../core/common/excerpt.ts'
+import type { Naming } from '../../../core/sources/kubernetes-members.ts'
+import type { SourceContext } from '../../../sources/source.ts'
+import { type Clock, jitter } from '../../../runtime/clock.ts'
+import { withDeadline, withTimeout } from '../../../runtime/with-timeout.ts'
+import type { Api } from './api.ts'
+import { createObjectStore, type ObjectStore } from './object-store.ts'
+
+/** What is needed to list and watch one resource. */
+export interface Reflector {
+  readonly api: Api
+  readonly naming: Naming
+  readonly context: SourceContext
+  readonly clock: Clock
+}
+
+/**
+ * How far apart the proofs of a watch are, in ms. The API server sends a bookmark once a minute if anything in the cluster has changed. A
+ * quarter of a minute is for its jitter.
+ */
+export const PROOF_MS = 75_000
+
+// 100 slices have 10,000 endpoints. With 500, as in client-go, a list of 5,000 pods would take 40 MB more memory.
+const PAGE_SIZE = 100
+// A faulty server could send pages without end.
+const MAX_PAGES = 500
+// The shortest watch of client-go. A watch is not authorized again while it lasts, so a longer one would hide a lost permission for longer.
+const WATCH_MS = 300_000
+/** How long the API server may take to begin a watch, in ms. */
+export const HEAD_MS = 15_000
+// A watch that ends earlier and gave no event did not work.
+const SHORT_MS = 2_500
+
+/** Where a watch continues. */
+export interface Cursor {
+  /** Empty before the first list. */
+  resourceVersion: string
+  /** When the API server last showed that the objects are up to date, in ms since the Unix epoch. */
+  provenAt: number
+}
+
+/** A watch that keeps objects up to date. */
+export interface Watching {
+  readonly cursor: Cursor
+  readonly objects: ObjectStore
+  /** Called whenever the API server shows that the objects are up to date. */
+  readonly confirm: () => void
+  readonly signal: AbortSignal
+}
+
+/**
+ * Runs one watch to its end. Gives the reason if the next watch cannot continue from there; throws if the watch failed. Only events and
+ * bookmarks show that the objects are up to date. The API server accepts a watch from any version: it answers 200 and then says that the
+ * version is too old, or it says nothing because its data was restored from an older backup.
+ */
+export async function watchOnce({ api, context, clock }: Reflector, watching: Watching): Promise<string | undefined> {
+  const { cursor, objects, confirm, signal } = watching
+  const { now, log, source } = context
+  const seconds = Math.round(jitter(WATCH_MS, clock) / 1_000)
+  const openedAt = now()
+  let hasEvents = false
+  let failure: RollcallError | undefined
+
+  /** How long to wait for the next event, in ms. Never longer than two proofs take, even if the clock was set back. */
+  const patienceMs = () => Math.min(2 * PROOF_MS, cursor.provenAt + 2 * PROOF_MS - now())
+
+  async function read(own: AbortSignal): Promise<void> {
+    const query = { resourceVersion: cursor.resourceVersion, timeoutSeconds: String(seconds) }
+    const within = (ms: number, expected: string) => ({ ms, expected, signal: own, clock })
+    const head = within(HEAD_MS, '[kubernetes] expected the beginning of a watch')
+    const events = (await withDeadline(() => api.watch(query, own), head))[Symbol.asyncIterator]()
+    for (;;) {
+      const wait = within(patienceMs(), '[kubernetes] expected an event or a bookmark')
+      const { done, value: event } = await withDeadline(() => events.next(), wait)
+      if (done) return
+      if (event.type === 'error') {
+        const message = `[kubernetes] expected events, got an error ${event.status}: ${excerpt(event.message, 200)}`
+        throw new RollcallError(`http_${event.status}`, message)
+      }
+      if (event.type === 'set') objects.set(event.object)
+      if (event.type === 'deleted') objects.delete(event.name)
+      cursor.resourceVersion = event.resourceVersion
+      cursor.provenAt = now()
+      hasEvents = true
+      confirm()
+    }
+  }
+
+  try {
+    await withTimeout({ ms: Infinity, signal, clock }, read)
+  } catch (error) {
+    if (signal.aborted || !(error instanceof RollcallError)) throw error
+    failure = error
+  }
+  if (patienceMs() <= 0) return 'the watch has been silent for long: listing again'
+  // The API server keeps only the changes of the last minutes. This error comes as a status or as an event.
+  if (failure?.code === 'http_410') return 'the watch is too old to go on: listing again'
+  const hasWorked = hasEvents || now() - openedAt >= SHORT_MS
+  if (hasWorked && (failure === undefined || failure.code === 'watch_cut')) {
+    if (failure !== undefined) log.debug({ source, err: failure }, 'the watch was cut')
+    return undefined
+  }
+  if (failure !== undefined) throw failure
+  const message = `[kubernetes] expected a watch of ${seconds} s, got its end at once: what is between it and the API server?`
+  throw new RollcallError('watch_ended', message)
+}
+
+/** Reads the whole list, page by page. If the list expires between two pages, it is read once more, in one piece. */
+export async function list(
+  { api, naming, context }: Reflector,
+  signal: AbortSignal,
+): Promise<{ objects: ObjectStore; resourceVersion: string }> {
+  const first = naming.options.watch ? undefined : { resourceVersion: '0' }
+  for (let limit: string | undefined = String(PAGE_SIZE); ; limit = undefined) {
+    const objects = createObjectStore(naming)
+    let next = ''
+    try {
+      for (let pages = 0; pages < MAX_PAGES; pages++) {
+        const place = next === '' ? first : { continue: next }
+        const page = await api.list({ ...(limit !== undefined && { limit }), ...place }, signal)
+        for (const object of page.items) objects.set(object)
+        next = page.next
+        if (next === '') return { objects, resourceVersion: page.resourceVersion }
+      }
+      throw new RollcallError('bad_answer', `[kubernetes] expected at most ${MAX_PAGES} pages, got more`)
+    } catch (error) {
+      const isOld = error instanceof RollcallError && error.code === 'http_410'
+      if (!isOld || next === '' || limit === undefined) throw error
+      context.log.debug({ source: context.source }, 'the list grew too old between two pages')
+    }
+  }
+}

@@ -1,0 +1,205 @@
+import { describeError, RollcallError } from '../../../core/common/error.ts'
+import { joinMessages } from '../../../core/common/excerpt.ts'
+import type { Observation } from '../../../core/model/member.ts'
+import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
+import { ownFamily } from '../../../core/sources/family.ts'
+import { basenameFor } from '../../../sources/shared/basename.ts'
+import type { Source, SourceContext } from '../../../sources/source.ts'
+import { backoffMs, type Clock, jitter, systemClock } from '../../../runtime/clock.ts'
+import { withDeadline } from '../../../runtime/with-timeout.ts'
+import { createApi, missingVerb } from './api.ts'
+import { createLatestQueue, type LatestQueue } from './latest-queue.ts'
+import { type Cursor, HEAD_MS, list, PROOF_MS, type Reflector, watchOnce } from './reflector.ts'
+import { findNamespace, podConfig, type InClusterConfig } from './in-cluster-config.ts'
+
+const HIDDEN =
+  'endpoints do not show that a pod is terminating, so other nodes dial a node again after it has left: use resource: endpointslices'
+
+/** The event and the code for a watch that the Role does not allow. */
+const REFUSED = 'watch_refused'
+
+/** What a test may replace: the clock, and the environment and files of the pod. */
+export interface KubernetesSeams {
+  readonly clock?: Clock
+  readonly inCluster?: InClusterConfig
+}
+
+// The shortest time from the start of a watch to the start of the next.
+const PACE_MS = 1_000
+const BASE_MS = 1_000
+// While the API server refuses or does not answer. With it, a node is back in its mesh within 5 s of the end of an outage.
+const MAX_MS = 4_000
+// While the server gives the list, and only the watch fails.
+const MAX_LISTED_MS = 30_000
+
+/**
+ * Lists the nodes behind the EndpointSlices, Endpoints or Pods of one namespace. `look` lists them once. `watch` lists them and then
+ * follows the changes, which arrive at once. It repeats its list only when the API server shows that nothing was missed, about once a
+ * minute. With `watch: false` the answer comes from the API server's cache, which may be a little behind.
+ * The source makes its own connections, because the `fetch` of its context cannot be given a CA. A failure has one of the codes
+ * `http_<status>`, `unreachable`, `timeout`, `bad_answer`, `tls_untrusted`, `tls_expired`, `tls_wrong_host`, `ca_unreadable`, `token_unreadable`, `not_in_cluster`,
+ * `namespace_unknown`, `too_many`, `watch_cut` and `watch_ended`.
+ * https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes
+ */
+export function createKubernetesSource(seams: KubernetesSeams = {}): Source<KubernetesOptions> {
+  const { clock = systemClock, inCluster = podConfig } = seams
+  let hasWarned = false
+
+  async function open(options: KubernetesOptions, context: SourceContext): Promise<Reflector> {
+    if (options.resource === 'endpoints' && !hasWarned) {
+      hasWarned = true
+      context.log.warn({ type: 'leaving_hidden', source: context.source }, HIDDEN)
+    }
+    const basename = basenameFor(options.basename, context, 'kubernetes')
+    const namespace = await findNamespace(options, inCluster)
+    const naming = { options, basename, namespace, family: ownFamily(context.self) }
+    return { api: createApi({ options, namespace, context, inCluster, clock }), naming, context, clock }
+  }
+
+  return {
+    options: kubernetesOptionsSchema,
+    periodMs: 2 * PROOF_MS,
+
+    async look(options, context) {
+      const at = context.now()
+      const reflector = await open(options, context)
+      try {
+        const { objects, resourceVersion } = await list(reflector, context.signal)
+        const found = { source: context.source, at, ...objects.read() }
+        // A person who looks wants to know what an agent will meet.
+        const refusal = context.listenOnly && options.watch ? await tryWatch(reflector, resourceVersion) : undefined
+        if (refusal === undefined) return found
+        return { ...found, code: REFUSED, reason: joinMessages([...(found.reason ? [found.reason] : []), refusal]) }
+      } finally {
+        reflector.api.close()
+      }
+    },
+
+    async *watch(options, context) {
+      const ended = new AbortController()
+      const signal = AbortSignal.any([context.signal, ended.signal])
+      const queue = createLatestQueue<Observation>(signal)
+      const following = followFrom(() => open(options, { ...context, signal }), { queue, context, signal, clock })
+      // An error here is a bug in rollcall. End the stream, so that the error is seen.
+      following.catch(() => ended.abort())
+      try {
+        yield* queue.read()
+      } finally {
+        ended.abort()
+        await following
+      }
+    },
+  }
+}
+
+interface ReflectorWatch {
+  readonly queue: LatestQueue<Observation>
+  readonly context: SourceContext
+  readonly signal: AbortSignal
+  readonly clock: Clock
+}
+
+/**
+ * Whether the Role lacks the verb `watch`, which other libraries do not need. The list alone is enough, and is no failure: it is read at each
+ * interval.
+ */
+function isRefused(error: unknown): boolean {
+  return error instanceof RollcallError && error.code === 'http_403'
+}
+
+function refusalOf({ naming }: Reflector): string {
+  return `${missingVerb('watch', naming)}; rollcall lists at each interval instead`
+}
+
+/** Begins a watch and ends it. Says why the API server refuses it. Throws if it fails otherwise. */
+async function tryWatch(reflector: Reflector, resourceVersion: string): Promise<string | undefined> {
+  const { api, context, clock } = reflector
+  const limit = {
+    ms: HEAD_MS,
+    signal: context.signal,
+    clock,
+    expected: '[kubernetes] expected the beginning of a watch',
+  }
+  try {
+    await withDeadline((signal) => api.watch({ resourceVersion, timeoutSeconds: '1' }, signal), limit)
+    return undefined
+  } catch (error) {
+    if (isRefused(error)) return refusalOf(reflector)
+    throw error
+  }
+}
+
+/** Lists and watches until the signal. After a failure it gives a `failed` observation, waits and begins again. */
+async function followFrom(
+  open: () => Promise<Reflector>,
+  { queue, context, signal, clock }: ReflectorWatch,
+): Promise<void> {
+  const { source, now, log, intervalMs = MAX_LISTED_MS } = context
+  let isPolling = false
+  let at = -Infinity
+  // Two observations within one ms need different times.
+  const stamp = () => (at = Math.max(at + 1, now()))
+  let reflector: Reflector | undefined
+  const cursor: Cursor = { resourceVersion: '', provenAt: -Infinity }
+  let failures = 0
+  let hadListed: boolean | undefined
+  while (!signal.aborted) {
+    const startedAt = now()
+    let waitMs = 0
+    try {
+      reflector ??= await open()
+      const why = await listAndWatch(reflector, { cursor, queue, stamp, signal })
+      log.debug({ source }, why)
+    } catch (thrown) {
+      if (signal.aborted) break
+      if (!(thrown instanceof RollcallError)) throw thrown
+      if (reflector !== undefined && isRefused(thrown) && cursor.provenAt >= startedAt) {
+        if (!isPolling) log.warn({ type: REFUSED, source }, refusalOf(reflector))
+        isPolling = true
+        await clock.sleep(jitter(intervalMs, clock), signal)
+        continue
+      }
+      const error = describeError(thrown)
+      waitMs = error.retryAfterMs ?? 0
+      queue.fail({ source, at: stamp(), outcome: 'failed', error })
+    }
+    // A successful list does not end the backoff, because the watch after it may fail each time. But after an outage it starts anew.
+    const hasListed = cursor.provenAt >= startedAt
+    failures = hasListed !== hadListed || now() - startedAt > MAX_LISTED_MS ? 0 : failures + 1
+    hadListed = hasListed
+    const maxMs = hasListed ? MAX_LISTED_MS : MAX_MS
+    await clock.sleep(waitMs + backoffMs(failures, { baseMs: BASE_MS, maxMs, clock }), signal)
+  }
+  reflector?.api.close()
+}
+
+/** Lists, and watches from there. Gives the reason why a new list is needed; throws if a request fails. */
+async function listAndWatch(
+  reflector: Reflector,
+  { cursor, queue, stamp, signal }: Pick<ReflectorWatch, 'queue' | 'signal'> & { cursor: Cursor; stamp: () => number },
+): Promise<string> {
+  const { context, clock } = reflector
+  const { source, now } = context
+  const askedAt = stamp()
+  const { objects, resourceVersion } = await list(reflector, signal)
+  const heldVersion = cursor.resourceVersion
+  cursor.resourceVersion = resourceVersion
+  // An old replica, or a server that was restored from a backup. In the second case the next list is no older than this one, and counts.
+  if (isOlderVersion(resourceVersion, heldVersion)) {
+    const reason = `the API server has older data (${resourceVersion}) than before (${heldVersion}): listing again`
+    context.log.warn({ type: 'source_went_back', source }, reason)
+    return reason
+  }
+  cursor.provenAt = askedAt
+  const publish = (at: number) => queue.answer(() => ({ source, at, holdsMs: PROOF_MS, ...objects.read() }))
+  publish(askedAt)
+
+  const watching = { cursor, objects, confirm: () => publish(stamp()), signal }
+  for (;;) {
+    const openedAt = now()
+    const why = await watchOnce(reflector, watching)
+    if (why !== undefined) return why
+    await clock.sleep(jitter(PACE_MS, clock) - (now() - openedAt), signal)
+    signal.throwIfAborted()
+  }
+}

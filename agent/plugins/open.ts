@@ -1,0 +1,163 @@
+import type { SourceConfig, SourceKind } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { Observation } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import { isSourcePath } from '../../core/sources/custom.ts'
+import { portableSources } from '../../sources/portable.ts'
+import { transports } from '../../sources/shared/transports.ts'
+import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
+import type { Log } from '../../runtime/log.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { withTimeout } from '../../runtime/with-timeout.ts'
+import { createLook, type Look, poll, requireObservation } from '../../sources/shared/poll.ts'
+
+/** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own memory. */
+export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknown>>>> = {
+  ...portableSources,
+  function: async () => (await import('./function/source.ts')).createFunctionSource(),
+  exec: async () => (await import('./exec.ts')).execSource,
+  kubernetes: async () => (await import('./kubernetes/source.ts')).createKubernetesSource(),
+  epmd: async () => (await import('./epmd.ts')).createEpmdSource(),
+  rancher: async () => (await import('./rancher.ts')).rancherSource,
+  consul: async () => (await import('./consul/source.ts')).createConsulSource(),
+  gossip: async () => (await import('./gossip/source.ts')).createGossipSource(),
+  postgres: async () => (await import('../../sources/postgres/source.ts')).createPostgresSource(),
+}
+
+/** A configured source, ready to be queried. */
+export interface OpenSource {
+  readonly id: string
+  readonly topology: string
+  /** Queries the source once. A source that can only be listened to gives its last observation within `listenMs`. */
+  look: Look
+  /** Gives observations until `signal`. With an interval of 0 it gives none. */
+  watch(signal: AbortSignal): AsyncIterable<Observation>
+  /** A watch that is silent for longer counts as dead, in ms. */
+  readonly silenceMs: number
+  /** Tells others that this node leaves the mesh; absent if the source cannot do so. */
+  readonly leave?: (signal: AbortSignal) => Promise<void>
+  /** Loads the source anew, because the node that has left has started again: the source announces it as another start. */
+  readonly restart: () => Promise<void>
+}
+
+/** For which node and topology a source is opened, and how it is queried. */
+export interface OpenSourceOptions {
+  topology: string
+  /** The interval of polls, in ms; 0 means that the source is queried only by `look`. */
+  intervalMs: number
+  /** The name of this node; absent if there is none. */
+  self?: NodeName | undefined
+  /** Gives the address at which others dial this node, if its name is not enough. */
+  address?: SourceContext['address']
+  log: Log
+  /** @default systemClock */
+  clock?: Clock
+  /**
+   * How long a look listens to a source that can only be listened to, in ms. If it is set, the source does not announce this node.
+   * @default what the source sets
+   */
+  listenMs?: number | undefined
+  /**
+   * Loads the source.
+   * @default from {@link allSources}, or from the user's file
+   */
+  load?: (source: SourceConfig) => Promise<Source<unknown>>
+}
+
+// A source has its own timeouts, and their messages say more. This one is for a source that hangs in spite of them.
+const LOOK_TIMEOUT_MS = 30_000
+
+/** Loads a source and makes its context. Throws `config` if an agent cannot query this kind of source. */
+export async function openSource(config: SourceConfig, options: OpenSourceOptions): Promise<OpenSource> {
+  const { topology, intervalMs, self, address, log, clock = systemClock, load = loadSource, listenMs } = options
+  let source = await load(config)
+  let replaced = new AbortController()
+  const { now } = clock
+  const context = {
+    source: config.id,
+    ...(self !== undefined && { self }),
+    ...(address !== undefined && { address }),
+    // Only single queries (`rollcall look`, `rollcall plan`) set `listenMs`, and they must not announce this node.
+    ...(listenMs !== undefined && { listenOnly: true, silent: true }),
+    now,
+    ...(intervalMs > 0 && { intervalMs }),
+    log,
+    ...transports,
+    fetch: fetchFor(config.options, transports, `source ${config.id}`),
+  }
+  const given = config.kind === 'function' ? { topology, ...config.options } : config.options
+  const { timeout } = config.options
+  const timeoutMs = Math.max(LOOK_TIMEOUT_MS, 2 * (typeof timeout === 'number' ? timeout : 0), 2 * (listenMs ?? 0))
+  const lookOf = () => {
+    const asked = source.look ? source : { ...source, look: lookByListening(source, listenMs) }
+    return createLook(asked, { options: given, context, clock, timeoutMs })
+  }
+  let currentLook = lookOf()
+  const look: Look = (signal) => currentLook(signal)
+
+  async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
+    const { signal: over } = replaced
+    const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, over]) })
+    if (stream !== undefined) yield* checked(stream, config)
+    if (over.aborted && !signal.aborted) yield* follow(signal)
+  }
+
+  return {
+    id: config.id,
+    topology,
+    look,
+    watch(signal) {
+      // With `watch: false` a source that could watch is polled.
+      const isPolled = intervalMs === 0 || (config.options.watch === false && source.look !== undefined)
+      if (source.watch === undefined || isPolled) return poll(look, { intervalMs, signal, clock })
+      return follow(signal)
+    },
+    // A watch gives an observation in every period, and three may be missing. A poll waits up to 30 s and looks for `timeoutMs`.
+    silenceMs:
+      intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOK_TIMEOUT_MS + timeoutMs,
+    ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
+    async restart() {
+      source = await load(config)
+      currentLook = lookOf()
+      replaced.abort()
+      replaced = new AbortController()
+    },
+  }
+}
+
+async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
+  const { id, kind } = config
+  if (isSourcePath(kind)) return await (await import('./custom.ts')).loadCustomSource(config)
+  const load = ownEntry(allSources, kind)
+  if (load !== undefined) return await load()
+  const kinds = Object.keys(allSources).join(', ')
+  // Leases are held by a function, so a config with `registry` here means the source `function`.
+  const hint = kind === 'registry' ? ': an agent registers through source function, with register: true' : ''
+  throw new RollcallError(
+    'config',
+    `[config] source ${id}: expected a kind that an agent can query (${kinds}), got ${kind}${hint}`,
+  )
+}
+
+async function* checked(stream: AsyncIterable<unknown>, { id, options }: SourceConfig): AsyncGenerator<Observation> {
+  for await (const observation of stream) yield requireObservation(observation, id, options)
+}
+
+/** Makes a `look` for a source that can only be listened to. */
+function lookByListening(source: Source<unknown>, givenMs: number | undefined): NonNullable<Source<unknown>['look']> {
+  return async (options, context) => {
+    const listenMs = givenMs ?? source.listenMs?.(options)
+    return await withTimeout({ ms: listenMs ?? Infinity, signal: context.signal }, async (signal) => {
+      let heard: Observation | undefined
+      for await (const observation of source.watch?.(options, { ...context, signal }) ?? []) {
+        heard = observation
+        if (listenMs === undefined) break
+      }
+      if (heard !== undefined) return heard
+      const expected = `[${context.source}] expected to hear of a node`
+      if (signal.aborted) throw new RollcallError('nothing_heard', `${expected} within ${listenMs} ms, got nothing`)
+      throw new RollcallError('watch_ended', `${expected}, got the end of the stream`)
+    })
+  }
+}

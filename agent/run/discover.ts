@@ -1,0 +1,93 @@
+import { isLasting } from '../../core/model/dial-errors.ts'
+import { describeError } from '../../core/common/error.ts'
+import type { Observation } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Plan } from '../../core/plan/types.ts'
+import { type Clock } from '../../runtime/clock.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import type { OpenSource } from '../plugins/open.ts'
+import type { AgentResources } from './resources.ts'
+
+/** One failure of a round: a source did not answer, a dial failed, or the distribution could not be reached. */
+export interface AgentFailure {
+  topology?: string
+  source?: string
+  node?: NodeName
+  code: string
+  message: string
+}
+
+/** The result of one round: the connected nodes, and every failure. */
+export interface Discovery {
+  connected: NodeName[]
+  errors: AgentFailure[]
+}
+
+/** What a round needs from the agent. */
+export interface DiscoverOptions {
+  /** The longest time for the round. */
+  timeoutMs: number
+  clock: Clock
+  signal: AbortSignal
+  plan: () => Plan | undefined
+  /** Hands an observation to the next plan, and resolves after that plan. */
+  deliver: (source: OpenSource, observation: Observation) => Promise<void>
+  /** Resolves at the end of the next round of the loop. */
+  nextRound: () => Promise<void>
+}
+
+/**
+ * Queries every source once. Waits until the loop has planned with the answers and the first dial of every peer has ended.
+ * Stops earlier when the time is over, or when this node refuses the agent.
+ */
+export async function discover(
+  { sources, mesh, dialler }: AgentResources,
+  options: DiscoverOptions,
+): Promise<Discovery> {
+  const { timeoutMs: ms, clock, signal, plan, deliver, nextRound } = options
+  const errors: AgentFailure[] = []
+  const unanswered = new Set(sources)
+  const startedAt = clock.now()
+
+  async function ask(source: OpenSource, own: AbortSignal): Promise<void> {
+    const { topology, id } = source
+    const observation = await source.look(own)
+    if (own.aborted) return
+    unanswered.delete(source)
+    if (observation.outcome === 'failed') errors.push({ topology, source: id, ...observation.error })
+    await deliver(source, observation)
+  }
+
+  async function settle(own: AbortSignal): Promise<void> {
+    await Promise.all([nextRound(), ...sources.map((source) => ask(source, own))])
+    while (!own.aborted && (dialler.isCutting() || isDialling(plan()))) await nextRound()
+  }
+
+  function isDialling(plan: Plan | undefined): boolean {
+    if (plan === undefined) return true
+    const held = plan.hold.filter(({ node, reason }) => {
+      // A peer whose connection was lost waits a little before its first dial. The round waits for that dial too.
+      const isUntried = reason === 'backoff' && plan.state.peers[node]?.attempt === 0
+      return isUntried || reason === 'dialling' || reason === 'round_full'
+    })
+    // Count a peer as done after its first failure: with several dead peers, one of them is almost always being dialled again.
+    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.at ?? 0) >= startedAt
+    return [...plan.connect, ...held].some(({ node }) => !hasFailed(node))
+  }
+
+  async function refusal(own: AbortSignal): Promise<void> {
+    while (!own.aborted && !isLasting(mesh.trouble()?.code)) await nextRound()
+  }
+
+  try {
+    const round = (own: AbortSignal) => Promise.race([settle(own), refusal(own)])
+    await withDeadline(round, { ms, signal, clock, expected: '[agent] expected the round to end' })
+  } catch (thrown) {
+    const error = describeError(thrown)
+    errors.push(error, ...[...unanswered].map(({ topology, id }) => ({ topology, source: id, ...error })))
+  }
+  errors.push(...[...dialler.failures()].map(([node, { code, message }]) => ({ node, code, message })))
+  const trouble = mesh.trouble()
+  if (trouble !== undefined) errors.push(trouble)
+  return { connected: [...mesh.links()], errors }
+}

@@ -1,0 +1,70 @@
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
+import type { MeshFaults } from '../../status/mesh-faults.ts'
+
+// Above this, nodes with the same connections share a row.
+const MAX_ROWS = 50
+const MAX_GROUPS = 25
+
+/** Draws who is connected to whom, with a column for each member. */
+export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): Html {
+  const { missing, silent, alone, gaps } = faults
+  const names = [...missing.keys()]
+  const places = new Map(names.map((node, index) => [node, index]))
+  const isDense = names.length > MAX_ROWS
+  const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => places.get(node) ?? 0))
+  const kindOf = (node: NodeName) => (alone.has(node) ? 'alone' : `${unasked.has(node)}${cells(missing.get(node))}`)
+  const groups = isDense
+    ? [...Map.groupBy(names, kindOf).values()].toSorted((one, other) => other.length - one.length)
+    : names.map((node) => [node])
+  const label = labelsFor(names)
+
+  function drawRow([node = '', ...others]: readonly NodeName[]): Html {
+    const count = gaps.get(node) ?? 0
+    const text = silent.has(node) ? 'no answer' : alone.has(node) ? 'alone' : count > 0 && `${count} missing`
+    const paths = {
+      // Whether two nodes without a list are connected to each other is not known.
+      unknown: cells(unasked.has(node) ? unasked : []),
+      own: cells(isDense ? [] : [node]),
+      missing: cells(missing.get(node)),
+    }
+    const whole = `M0 0h${names.length}v1H0z`
+    return html`<li><i>${!isDense && (places.get(node) ?? 0) + 1}</i><span>${others.length > 0 ? `${others.length + 1} nodes` : label(node)}</span><svg viewBox="0 0 ${names.length} 1" preserveAspectRatio="none" aria-hidden="true"><path class="there" d="${whole}"/>${Object.entries(
+      paths,
+    ).map(
+      ([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`,
+    )}${!isDense && html`<path fill="url(#cell)" d="${whole}"/>`}</svg><b${text && html` class="bad"`}><small>${text}</small></b></li>`
+  }
+
+  const shown = isDense ? groups.slice(0, MAX_GROUPS) : groups
+  const more = names.length - shown.flat().length
+  // A drawing can use the pattern of another one in the page.
+  return html`<svg class="cells" aria-hidden="true"><pattern id="cell" width="1" height="1" patternUnits="userSpaceOnUse"><path d="M.88 0H1v1H.88z"/></pattern></svg>
+<ol class="matrix${isDense && ' dense'}">${shown.map(drawRow)}</ol>
+<p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">not known</span>`}</p>
+${more > 0 && html`<p class="soft">The search finds the ${describeCount(more, 'member')} without a row.</p>`}`
+}
+
+/** Draws the cells of these columns. Neighbours become one rectangle. */
+function pathOf(columns: readonly number[]): string {
+  const sorted = Uint32Array.from(columns).sort()
+  let [path, width] = ['', 0]
+  for (const [index, column] of sorted.entries()) {
+    width++
+    if (sorted[index + 1] === column + 1) continue
+    path += `M${column + 1} 0v1h-${width}V0z`
+    width = 0
+  }
+  return path
+}
+
+/** Makes short labels, which differ where the names do: without the basename and the domain that all names share. */
+function labelsFor(names: readonly string[]): (name: string) => string {
+  const shared = (part: RegExp) => {
+    const [first = '', ...others] = new Set(names.map((name) => part.exec(name)?.[0] ?? ''))
+    return others.length === 0 ? first.length : 0
+  }
+  const start = shared(/^.*@/)
+  const end = shared(/(?<=@[^.]+)\.[^@]*[a-z][^@]*$/i)
+  return (name) => name.slice(start, name.length - end)
+}

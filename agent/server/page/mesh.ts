@@ -1,0 +1,107 @@
+import { describeDuration } from '../../../core/schema/duration.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { type Html, html } from '../../../runtime/page/html.ts'
+import { faultsOf, type MeshFaults, summarizeMesh } from '../../status/mesh-faults.ts'
+import { isWhole, type MeshReport, type NodeReport } from '../../loop/survey.ts'
+import { drawMatrix } from './matrix.ts'
+
+// In a ring of more nodes, the lines can no longer be told apart.
+const MAX_RING = 12
+const MAX_FAULTY = 25
+const MAX_NAMES = 5
+// The size of the ring, in the units of its drawing. The circles of the nodes have room for a number.
+const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
+
+/** A report with all that the page makes of it. */
+export interface DrawnMesh {
+  readonly report: MeshReport
+  readonly faults: MeshFaults
+  readonly drawing: Html | undefined
+}
+
+// A netsplit of 2,000 nodes has a million missing connections, and each letter in the search asks for the page.
+const drawn = new WeakMap<MeshReport, DrawnMesh>()
+
+/** Draws the connections between all members: a ring of up to 12 nodes, or a matrix. Names what is missing. */
+export function drawMesh(report: MeshReport): DrawnMesh {
+  const known = drawn.get(report)
+  if (known !== undefined) return known
+  const { nodes } = report
+  const faults = faultsOf(report)
+  const draw = nodes.length <= MAX_RING ? drawRing : drawMany
+  const mesh = { report, faults, drawing: nodes.length === 0 ? undefined : draw(nodes, faults) }
+  drawn.set(report, mesh)
+  return mesh
+}
+
+/** Puts the drawing between a summary and its age. */
+export function describeDrawn(
+  { report, faults, drawing }: DrawnMesh,
+  { self, now }: { self: string; now: number },
+): Html {
+  const summary = summarizeMesh(report, faults)
+  if (drawing === undefined)
+    return html`<p class="wait">${summary}. <code>rollcall look</code> prints the answer of each source.</p>`
+  return html`<p class="${isWhole(report) ? 'ok' : 'bad'}">${summary}.</p>
+${drawing}
+<p class="soft">${report.by === self ? 'This agent' : report.by} asked the members ${describeDuration(now - report.at)} ago.</p>`
+}
+
+/** Says whom one node is connected to. */
+export function describeLinks(row: NodeReport, faults: MeshFaults): Html {
+  const missing = [...(faults.missing.get(row.node) ?? [])]
+  if (!faults.gaps.has(row.node) || 'error' in row) return describeRow(row, faults)
+  return html`<p>Connected to all members${missing.length > 0 && ` except ${nameSome(missing)}`}</p>`
+}
+
+function drawRing(nodes: readonly NodeReport[], faults: MeshFaults): Html {
+  const { missing } = faults
+  const places = nodes.map((_, index) => {
+    const angle = (2 * Math.PI * index) / nodes.length - Math.PI / 2
+    return [CENTRE + RADIUS * Math.cos(angle), CENTRE + RADIUS * Math.sin(angle)].map((value) => value.toFixed(1))
+  })
+  const lines = { there: '', unknown: '', missing: '' }
+  nodes.forEach((row, from) => {
+    for (const [to, other] of nodes.entries()) {
+      const isUnknown = 'error' in row && 'error' in other
+      const kind = missing.get(row.node)?.has(other.node) ? 'missing' : isUnknown ? 'unknown' : 'there'
+      if (to > from) lines[kind] += `M${places[from]?.join()}L${places[to]?.join()}`
+    }
+  })
+  const height = Math.max(...places.map(([, y]) => Number(y))) + CENTRE - RADIUS
+  // The list beside the drawing says the same in words.
+  return html`<div class="ring"><svg viewBox="0 0 ${2 * CENTRE} ${height}" aria-hidden="true">
+${Object.entries(lines).map(([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`)}
+${nodes.map((row, index) => {
+  const [x, y] = places[index] ?? []
+  return html`<g${'error' in row && html` class="silent"`}><circle cx="${x}" cy="${y}" r="${CIRCLE}"/><text x="${x}" y="${y}">${index + 1}</text></g>`
+})}</svg>
+<ol>${nodes.map((row, index) => html`<li><i>${index + 1}</i><div>${row.node}${describeRow(row, faults)}</div></li>`)}</ol></div>`
+}
+
+function describeRow(row: NodeReport, { silent, alone, missing, gaps }: MeshFaults): Html {
+  if (alone.has(row.node)) return html`<p class="bad">Connected to no other node</p>`
+  if (silent.has(row.node)) {
+    return html`<p class="bad">Does not answer${'error' in row && row.error.code !== 'not_connected' && `: ${row.error.message}`}</p>`
+  }
+  const names = [...(missing.get(row.node) ?? [])].filter((other) => gaps.has(other))
+  return html`${names.length > 0 && html`<p class="bad">Not connected to ${nameSome(names)}</p>`}`
+}
+
+function nameSome(names: readonly NodeName[]): string {
+  const more = names.length - MAX_NAMES
+  return `${names.toSorted().slice(0, MAX_NAMES).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+}
+
+function drawMany(nodes: readonly NodeReport[], faults: MeshFaults): Html {
+  const countOf = ({ node }: NodeReport) => faults.gaps.get(node) ?? nodes.length
+  const faulty = nodes.filter((row) => countOf(row) > 0).toSorted((one, other) => countOf(other) - countOf(one))
+  const rows = faulty.slice(0, MAX_FAULTY).map((row) => html`<li>${row.node}${describeRow(row, faults)}</li>`)
+  const more = faulty.length - MAX_FAULTY
+  return html`${drawMatrix(faults, new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : []))))}
+${
+  rows.length > 0 &&
+  html`<details data-key="faults"><summary>What is missing, by name</summary><ul class="rows">${rows}</ul>
+${more > 0 && html`<p class="soft">The search finds ${more} more.</p>`}</details>`
+}`
+}

@@ -1,0 +1,87 @@
+import { describeDuration } from '../../../core/schema/duration.ts'
+import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
+import { matcherOf } from '../../../runtime/page/search.ts'
+import { isApart, type PeerCondition, type PeerReport } from '../../status/peer-states.ts'
+import { describeLinks, type DrawnMesh } from './mesh.ts'
+
+// What needs a person comes first.
+const GROUPS: readonly (readonly [PeerCondition, kind: string, title: string])[] = [
+  ['refused', 'bad', 'Refused until the configuration changes'],
+  ['backoff', 'wait', 'Waiting for the next dial'],
+  ['dialling', 'wait', 'Being dialled'],
+  ['queued', 'wait', 'Waiting until other dials end'],
+  ['lost', 'wait', 'Lost, and not dialled again'],
+  ['leaving', 'wait', 'Not dialled, because one side leaves or stays out'],
+  ['connected', 'ok', 'Connected'],
+  ['not_chosen', 'soft', 'Reached over others, because the mesh is not full'],
+]
+const MAX_OPEN = 20
+const MAX_FOUND = 50
+
+/** Names the pairs that cannot connect to each other. Undefined if there is none. */
+export function listPairs(peers: readonly PeerReport[], now: number): Html | undefined {
+  const apart = peers.filter(isApart)
+  if (apart.length === 0) return undefined
+  return html`<section data-key="pairs"><h2>Pairs that cannot meet</h2>
+<ul class="rows">${apart.slice(0, MAX_OPEN).map((peer) => html`<li data-key="${peer.node}"><b class="bad">${peer.node}</b>${describeAbsence(peer, now)}<p>${peer.lastError?.message}</p></li>`)}</ul>
+${apart.length > MAX_OPEN && html`<p class="soft">${apart.length - MAX_OPEN} more: search for a name and <code>pair_apart</code>.</p>`}</section>`
+}
+
+/** Lists the peers whose name, state or last error has the words of `search`, each with its connections. */
+export function listFound(
+  peers: readonly PeerReport[],
+  { search, mesh, now }: { search: string; mesh: DrawnMesh | string; now: number },
+): Html {
+  const matches = matcherOf(search)
+  const found = peers.filter(({ node, state, lastError }) =>
+    matches([node, state, lastError?.code, lastError?.message]),
+  )
+  const linksOf = (node: string) => {
+    if (typeof mesh === 'string') return undefined
+    const row = mesh.report.nodes.find((each) => each.node === node)
+    return row && describeLinks(row, mesh.faults)
+  }
+  const rows = found.slice(0, MAX_FOUND).map((peer) => {
+    const { node, state, lastError } = peer
+    const [, kind, title] = GROUPS.find(([condition]) => condition === state) ?? []
+    return html`<li data-key="${node}"><b class="${kind}">${node}</b>${describeAbsence(peer, now) ?? html` <span class="soft">${title}</span>`}${linksOf(node)}${lastError && html`<p>${lastError.message}</p>`}</li>`
+  })
+  return html`<p class="soft" role="status">${found.length} of ${peers.length} found${found.length > MAX_FOUND && `. These are the first ${MAX_FOUND}`}.</p><ul class="rows">${rows}</ul>`
+}
+
+/** Lists the members other than this node by their state, with the error of the last dial. */
+export function listPeers(peers: readonly PeerReport[], now: number): Html {
+  if (peers.length === 0) return html`<p class="soft">No node to connect to is listed.</p>`
+  return html`${GROUPS.map(([condition, kind, title]) => {
+    const group = peers.filter(({ state }) => state === condition)
+    if (group.length === 0) return undefined
+    // The messages of one code differ only in names and addresses. Those of pairs have their own section.
+    const causes = Map.groupBy(group, (peer) => (isApart(peer) ? undefined : peer.lastError?.code))
+    const plain = causes.get(undefined) ?? []
+    causes.delete(undefined)
+    return html`<details data-key="${condition}"${(!['connected', 'not_chosen'].includes(condition) || group.length <= MAX_OPEN) && html` open`}>
+<summary class="${kind}">${title} <span class="count">${group.length}</span></summary>
+${plain.length > 0 && listNames(plain, now)}
+<ul class="rows">${[...causes.values()].map((peers) => describeFailure(peers, now))}</ul></details>`
+  })}`
+}
+
+/** Describes the last dial of the first of these peers, and names the others, which failed with the same code. */
+function describeFailure([first, ...others]: readonly PeerReport[], now: number): Html | undefined {
+  if (first?.lastError === undefined) return undefined
+  const { node, lastError, until } = first
+  const { attempt, at, message } = lastError
+  const next = until === undefined || until - now < 1_000 ? '' : `, the next in ${describeDuration(until - now)}`
+  return html`<li data-key="${lastError.code}"><b>${node}</b>${describeAbsence(first, now)}<p>${describeCount(attempt, 'failed dial')}, the last ${describeDuration(now - at)} ago${next}</p><p>${message}</p>
+${others.length > 0 && html`<p>The same error with ${describeCount(others.length, 'more peer')}:</p>${listNames(others, now)}`}</li>`
+}
+
+function listNames(peers: readonly PeerReport[], now: number): Html {
+  return html`<ul class="names">${peers.map((peer) => html`<li data-key="${peer.node}">${peer.node}${describeAbsence(peer, now)}</li>`)}</ul>`
+}
+
+/** Says since when the dials of a peer fail. */
+function describeAbsence({ lastError }: PeerReport, now: number): Html | undefined {
+  if (lastError === undefined) return undefined
+  return html` <time datetime="${new Date(lastError.since).toISOString()}">missing for ${describeDuration(now - lastError.since)}</time>`
+}

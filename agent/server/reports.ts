@@ -1,0 +1,62 @@
+import { describeError } from '../../core/common/error.ts'
+import { type AgentAnswer, json, problem } from './respond.ts'
+import type { RecentEvent } from '../loop/events.ts'
+import type { HealthView } from '../status/metrics.ts'
+import { statusOf } from '../status/status.ts'
+
+/** Answers a GET with a report of the agent. */
+export type AnswerReport = (query: URLSearchParams) => AgentAnswer | Promise<AgentAnswer>
+
+/**
+ * What both servers of an agent answer to a caller that may read everything:
+ * - /v1/status: the peers, the sources and the last events.
+ * - /v1/plan: the last plan, and the connections as `links`.
+ * - /v1/mesh: the connections of all members, at most a minute old. `fresh` asks the members now.
+ * - /v1/events: each event from now on as a line of JSON, until the caller closes the connection.
+ */
+export function reportsOf(view: HealthView): Readonly<Record<string, AnswerReport>> {
+  return {
+    '/v1/status': () => json(200, statusOf(view)),
+    '/v1/plan': () => planOf(view),
+    '/v1/mesh': (query) => meshOf(view, query.has('fresh')),
+    '/v1/events': () => ({ status: 200, type: 'application/x-ndjson', body: '', rest: linesOf(view.events.stream()) }),
+  }
+}
+
+function planOf(view: HealthView): AgentAnswer {
+  const plan = view.plan()
+  const error = view.trouble()
+  if (plan === undefined) {
+    const why = error?.message ?? 'the agent is still asking for the connections'
+    return problem(503, 'no_plan_yet', `expected a plan, got none yet: ${why}`, error && { error })
+  }
+  // The state is long, and only the next plan needs it.
+  const { state: _state, ...shown } = plan
+  return json(200, { ...(error && { error }), links: [...view.links()].sort(), ...shown })
+}
+
+async function meshOf(view: HealthView, fresh: boolean): Promise<AgentAnswer> {
+  try {
+    return json(200, await view.survey.report({ fresh }))
+  } catch (error) {
+    const { code, message } = describeError(error)
+    return problem(503, code, message.replace(/^\[agent] /, ''))
+  }
+}
+
+/** Not an async generator: that would end only after the next event. */
+function linesOf(events: AsyncIterableIterator<RecentEvent>): AsyncIterableIterator<string> {
+  return {
+    async next() {
+      const { value, done } = await events.next()
+      return done ? { value: undefined, done } : { value: `${JSON.stringify(value)}\n`, done: false }
+    },
+    async return() {
+      await events.return?.()
+      return { value: undefined, done: true }
+    },
+    [Symbol.asyncIterator]() {
+      return this
+    },
+  }
+}

@@ -1,0 +1,214 @@
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { AgentPlan } from '../loop/dialler.ts'
+import type { Events } from '../loop/events.ts'
+import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
+import { countPeers, peersOf } from './peer-states.ts'
+import type { Survey } from '../loop/survey.ts'
+import { VERSION } from '../../runtime/version.ts'
+
+/** The values that the metrics of an agent show. */
+export interface MetricsView {
+  /** The name of this node, or that of the controller. */
+  readonly self: NodeName
+  /** Whether this agent is no node, and connects all others to each other. @default false */
+  readonly isController?: boolean
+  /** The ids of the sources of each configured topology. */
+  readonly topologies: Readonly<Record<string, readonly string[]>>
+  plan(): AgentPlan | undefined
+  links(): ReadonlySet<NodeName>
+  /** Whether the distribution answered the last request for the list. */
+  isUp(): boolean
+  /** How many dials have failed since the start, by error code. */
+  dialFailures(): ReadonlyMap<string, number>
+  readonly survey: Pick<Survey, 'missingConnections'>
+  readonly events: Pick<Events, 'counts' | 'troubles' | 'recent' | 'stream'>
+}
+
+/** What a program needs that sends the metrics somewhere. */
+export interface ExportOptions {
+  readonly view: MetricsView
+  readonly signal: AbortSignal
+  readonly log: Log
+}
+
+/** What the HTTP endpoints show of an agent. */
+export interface HealthView extends MetricsView {
+  /** Why there is no plan, or why the last plan is out of date: the distribution does not answer, or planning fails. */
+  trouble(): { code: string; message: string } | undefined
+  /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
+  missing(): string[]
+  readonly survey: Survey
+  /** The current time in ms since the Unix epoch. */
+  now(): number
+}
+
+// A network that breaks takes all nodes away at once, and each has a series of its own.
+const MAX_OUTSIDE = 100
+
+type TopologyReport = AgentPlan['topologies'][string]
+
+const NO_HOLDS: Readonly<Record<HoldReason, number>> = {
+  dialling: 0,
+  backoff: 0,
+  round_full: 0,
+  grace: 0,
+  misses: 0,
+  source_failed: 0,
+  doubted: 0,
+  budget: 0,
+  limit: 0,
+  policy: 0,
+  leaving: 0,
+  disputed: 0,
+  not_chosen: 0,
+}
+
+// Alerts and dashboards of the first release ask for these names.
+const RELEASED_NAMES: Readonly<Record<string, string>> = {
+  rollcall_source_asked_timestamp_seconds: 'rollcall_source_asked_seconds',
+  rollcall_source_answered_timestamp_seconds: 'rollcall_source_answered_seconds',
+}
+
+/** The metrics of an agent in the text format of Prometheus, some of them also under an older name. */
+export function describeMetrics(view: MetricsView): string {
+  const metrics = metricsOf(view)
+  const released = metrics.flatMap((metric) => {
+    const name = RELEASED_NAMES[metric.name]
+    // Under these names an unknown time had no value. With 0, an alert on old answers would fire at every start.
+    const samples = metric.samples.filter(([, value]) => value > 0)
+    return name === undefined ? [] : { ...metric, name, help: `The older name of ${metric.name}.`, samples }
+  })
+  return renderMetrics([...metrics, ...released])
+}
+
+/**
+ * The metrics of an agent. Every gauge exists from the start, and is 0 while its value is unknown: an alert on a missing metric never fires.
+ */
+export function metricsOf(view: MetricsView): Metric[] {
+  const plan = view.plan()
+  const topologies = Object.entries(view.topologies)
+
+  function perTopology(value: (report: TopologyReport) => number): Sample[] {
+    return topologies.map(([topology]) => {
+      const report = plan?.topologies[topology]
+      return [{ topology }, report === undefined ? 0 : value(report)]
+    })
+  }
+  function perSource(value: (report: SourceReport) => number | undefined): Sample[] {
+    return topologies.flatMap(([topology, sources]) =>
+      sources.map((source): Sample => {
+        const report = plan?.topologies[topology]?.sources[source]
+        return [{ topology, source }, (report && value(report)) ?? 0]
+      }),
+    )
+  }
+
+  const holds = { ...NO_HOLDS }
+  for (const { reason } of plan?.hold ?? []) holds[reason]++
+  return [
+    gauge(
+      'build_info',
+      'Always 1. The labels are the version of rollcall and the name of the node, or of the controller.',
+      [[{ version: VERSION, node: view.self }, 1]],
+    ),
+    gauge('distribution_up', '1 if the distribution of the node answers, else 0.', [[{}, Number(view.isUp())]]),
+    gauge('links', 'Nodes that this node is connected to, members or not. At a controller, the nodes in the mesh.', [
+      [{}, view.links().size],
+    ]),
+    gauge(
+      'peers',
+      'Members other than this node, by state. At a controller, all members.',
+      by('state', Object.entries(countPeers(plan, view.links()))),
+    ),
+    gauge(
+      'mesh_missing_connections',
+      'Pairs of members that are not connected to each other. 0 except at one agent of the mesh, which asks the members once a minute.',
+      [[{}, view.survey.missingConnections()]],
+    ),
+    gauge(
+      'node_outside_timestamp_seconds',
+      `Since when a listed node is not connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
+      view.isController ? outside(plan, view.links()) : [],
+    ),
+    gauge(
+      'formed',
+      '1 if the topology is formed, else 0.',
+      perTopology(({ formed }) => Number(formed)),
+    ),
+    gauge(
+      'guard',
+      'Members that the guard keeps from being removed, because too many are absent at once.',
+      perTopology(({ guard }) => guard?.absent ?? 0),
+    ),
+    gauge(
+      'held',
+      'Nodes that are neither dialled nor disconnected now, by reason.',
+      by('reason', Object.entries(holds)),
+    ),
+    gauge(
+      'source_members',
+      'Members that are known from the source.',
+      perSource(({ members }) => members),
+    ),
+    gauge(
+      'source_up',
+      '1 if the source answered when it was asked last, else 0.',
+      perSource(({ outcome }) => Number(outcome !== undefined && outcome !== 'failed')),
+    ),
+    gauge(
+      'source_doubted',
+      '1 if no member is removed because the last answer of the source omits it, else 0.',
+      perSource(({ doubted }) => Number(doubted ?? false)),
+    ),
+    gauge(
+      'source_empty',
+      '1 if the last answer of the source lists no node, else 0. The code tells how the source says so.',
+      topologies.flatMap(([topology, sources]) => sources.map((source) => emptiness(topology, source, plan))),
+    ),
+    gauge(
+      'source_asked_timestamp_seconds',
+      'When the source was asked last, in Unix time. 0 if never.',
+      perSource(({ at }) => at && at / 1_000),
+    ),
+    gauge(
+      'source_answered_timestamp_seconds',
+      'When the source answered last, in Unix time. 0 if never.',
+      perSource(
+        ({ outcome, at, staleSince = outcome === 'failed' ? undefined : at }) => staleSince && staleSince / 1_000,
+      ),
+    ),
+    gauge('trouble', 'Troubles that last now, by the event that each began with.', by('type', view.events.troubles())),
+    counter('dial_failures_total', 'Dials that failed, by the code of the error.', by('code', view.dialFailures())),
+    counter('events_total', 'Events, by type.', by('type', view.events.counts())),
+  ]
+}
+
+/** The nodes that a controller could not connect. Those that are outside for longest come first. */
+function outside(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Sample[] {
+  const failed = peersOf(plan, links).flatMap(({ node, lastError }) =>
+    lastError === undefined ? [] : [{ node, ...lastError }],
+  )
+  const first = failed.toSorted((one, other) => one.since - other.since).slice(0, MAX_OUTSIDE)
+  return first.map(({ node, code, since }) => [{ node, code }, since / 1_000])
+}
+
+function emptiness(topology: string, source: string, plan: AgentPlan | undefined): Sample {
+  const { outcome, reason, code = 'nobody' } = plan?.topologies[topology]?.sources[source] ?? {}
+  // A complete answer has a reason only if it lists no node.
+  const isEmpty = outcome === 'complete' && reason !== undefined
+  return [{ topology, source, code: isEmpty ? code : '' }, Number(isEmpty)]
+}
+
+function gauge(name: string, help: string, samples: Sample[]): Metric {
+  return { name: `rollcall_${name}`, type: 'gauge', help, samples }
+}
+
+function counter(name: string, help: string, samples: Sample[]): Metric {
+  return { name: `rollcall_${name}`, type: 'counter', help, samples }
+}
+
+function by(label: string, counts: Iterable<readonly [string, number]>): Sample[] {
+  return [...counts].map(([text, count]) => [{ [label]: text }, count])
+}

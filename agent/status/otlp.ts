@@ -1,0 +1,82 @@
+import { OTLPMetricExporter } from '@opentelemetry/exporter-metrics-otlp-proto'
+import {
+  detectResources,
+  resourceAttributesEnvDetector,
+  resourceFromAttributes,
+  serviceNameEnvDetector,
+} from '@opentelemetry/resources'
+import { MeterProvider, PeriodicExportingMetricReader, type PushMetricExporter } from '@opentelemetry/sdk-metrics'
+import { describeError } from '../../core/common/error.ts'
+import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
+import { systemClock } from '../../runtime/clock.ts'
+import type { Log } from '../../runtime/log.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import { type ExportOptions, metricsOf } from './metrics.ts'
+import { VERSION } from '../../runtime/version.ts'
+
+const INTERVAL_MS = 60_000
+// A collector that does not answer must not keep the agent from stopping.
+const LAST_EXPORT_MS = 2_000
+
+/**
+ * Sends the metrics of an agent to an OpenTelemetry collector until `signal` aborts, and once more then. The standard variables say where and
+ * how often: https://opentelemetry.io/docs/specs/otel/protocol/exporter/. Logs when this begins to fail and when it works again.
+ */
+export async function exportMetrics({ view, signal, log }: ExportOptions): Promise<void> {
+  const resource = resourceFromAttributes({ 'service.name': 'rollcall', 'service.instance.id': view.self }).merge(
+    detectResources({ detectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }),
+  )
+  const exportIntervalMillis = Number(process.env['OTEL_METRIC_EXPORT_INTERVAL']) || INTERVAL_MS
+  const reader = new PeriodicExportingMetricReader({ exporter: createExporter(log), exportIntervalMillis })
+  const provider = new MeterProvider({ resource, readers: [reader] })
+  const meter = provider.getMeter('rollcall', VERSION)
+  const instruments = new Map(
+    metricsOf(view).map(({ name, type, help: description }) => [
+      name,
+      type === 'gauge'
+        ? meter.createObservableGauge(name, { description })
+        : meter.createObservableCounter(name, { description }),
+    ]),
+  )
+  meter.addBatchObservableCallback(
+    (result) => {
+      for (const { name, samples } of metricsOf(view)) {
+        const instrument = instruments.get(name)
+        if (instrument) for (const [labels, value] of samples) result.observe(instrument, value, labels)
+      }
+    },
+    [...instruments.values()],
+  )
+  log.info({}, 'sends its metrics over OTLP')
+  await systemClock.sleep(Infinity, signal)
+  const { signal: never } = new AbortController()
+  const expected = '[otlp] expected to send the last metrics'
+  await withDeadline(() => provider.shutdown(), { ms: LAST_EXPORT_MS, signal: never, expected }).catch((err: unknown) =>
+    log.debug({ err }, 'the last metrics were not sent'),
+  )
+}
+
+function createExporter(log: Log): PushMetricExporter {
+  const exporter = new OTLPMetricExporter()
+  let isFailing = false
+  return {
+    export(metrics, done) {
+      exporter.export(metrics, (result) => {
+        const { error } = result
+        if (error !== undefined && !isFailing) {
+          const advice = 'check OTEL_EXPORTER_OTLP_ENDPOINT, which needs the port for HTTP, usually 4318'
+          // A collector may repeat the headers.
+          const got = withoutSecrets(describeError(error).message, secretsOf(process.env))
+          log.warn({}, `[otlp] expected the collector to take the metrics, got ${got}: ${advice}`)
+        }
+        if (error === undefined && isFailing) log.info({}, 'the collector takes the metrics again')
+        isFailing = error !== undefined
+        done(result)
+      })
+    },
+    // From OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE. Some services take only `delta`.
+    selectAggregationTemporality: (type) => exporter.selectAggregationTemporality(type),
+    forceFlush: () => exporter.forceFlush(),
+    shutdown: () => exporter.shutdown(),
+  }
+}

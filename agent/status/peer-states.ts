@@ -1,0 +1,76 @@
+import { needsPerson } from '../../core/model/dial-errors.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { HoldReason } from '../../core/plan/types.ts'
+import { knownNodes } from '../../core/plan/state.ts'
+import type { AgentPlan, DialFailure } from '../loop/dialler.ts'
+
+/**
+ * The state of a member other than this node:
+ * - `connected`: it is connected.
+ * - `dialling`: a dial is under way.
+ * - `backoff`: the next dial waits, after a failed dial or a lost connection.
+ * - `refused`: the last dial was refused, and will be until a person changes the configuration.
+ * - `queued`: the dial waits, because enough others are under way.
+ * - `lost`: its connection was lost, and `policy.reconnect` is false.
+ * - `leaving`: it is not dialled, because it or this node leaves the mesh.
+ * - `not_chosen`: it is not dialled, because the mesh is not full and needs no connection to it.
+ */
+export type PeerCondition =
+  | 'connected'
+  | 'dialling'
+  | 'backoff'
+  | 'refused'
+  | 'queued'
+  | 'lost'
+  | 'leaving'
+  | 'not_chosen'
+
+// The other reasons to hold a node concern its removal.
+const HELD: Partial<Record<HoldReason, PeerCondition>> = {
+  dialling: 'dialling',
+  backoff: 'backoff',
+  round_full: 'queued',
+  policy: 'lost',
+  not_chosen: 'not_chosen',
+}
+
+/** One member other than this node, as this node sees it. */
+export interface PeerReport {
+  node: NodeName
+  state: PeerCondition
+  /** When the next dial is due, in ms since the Unix epoch. Absent if that is not known. */
+  until?: number
+  /** Why the last dial failed. Absent for a connected peer. */
+  lastError?: DialFailure
+}
+
+/** The members in the plan's state with their condition, sorted by name. Empty without a plan. */
+export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): PeerReport[] {
+  if (plan === undefined) return []
+  const states = new Map<NodeName, Omit<PeerReport, 'node'>>()
+  const dials = plan.connect.map((dial): AgentPlan['hold'][number] => ({ ...dial, reason: 'dialling' }))
+  for (const { node, reason, until, lastError } of [...dials, ...plan.hold]) {
+    const state = needsPerson(lastError?.code) ? 'refused' : HELD[reason]
+    if (state === undefined) continue
+    states.set(node, { state, ...(until !== undefined && { until }), ...(lastError && { lastError }) })
+  }
+  const { self, topologies } = plan.state
+  const known = new Set(knownNodes(...Object.values(topologies)))
+  known.delete(self)
+  return [...known].sort().map((node) => {
+    if (links.has(node)) return { node, state: 'connected' }
+    return { node, state: 'leaving', ...states.get(node) }
+  })
+}
+
+/** Whether a peer is one of two nodes that cannot connect to each other. Its last error names both. */
+export function isApart({ lastError }: PeerReport): boolean {
+  return lastError?.code === 'pair_apart'
+}
+
+/** Counts the members in the plan's state by their condition. A condition without members has the count 0. */
+export function countPeers(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Record<PeerCondition, number> {
+  const counts = { connected: 0, dialling: 0, backoff: 0, refused: 0, queued: 0, lost: 0, leaving: 0, not_chosen: 0 }
+  for (const { state } of peersOf(plan, links)) counts[state]++
+  return counts
+}

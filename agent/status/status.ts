@@ -1,0 +1,45 @@
+import type { PlanTopologyReport } from '../../core/plan/types.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { RecentEvent } from '../loop/events.ts'
+import type { HealthView } from './metrics.ts'
+import { peersOf, type PeerReport } from './peer-states.ts'
+import { VERSION } from '../../runtime/version.ts'
+
+/** What an agent knows about itself, for `rollcall status` and for programs. All times are in ms since the Unix epoch. */
+export interface AgentStatus {
+  /** The time of this status, on the clock of the agent. */
+  at: number
+  version: string
+  /** The name of this node, or that of the controller. */
+  self: NodeName
+  /** This agent is no node. It connects all peers to each other, and a connected peer is connected to all others. */
+  controller?: true
+  /** Why the node or the mesh is not ready, one sentence for each cause. Empty when the node is ready. */
+  missing: string[]
+  /** Why there is no plan, or why the last plan is out of date. */
+  error?: { code: string; message: string }
+  /** The agent changes no connection until `rollcall resume`. */
+  paused?: true
+  /** Empty before the first plan. */
+  topologies: Record<string, PlanTopologyReport>
+  peers: PeerReport[]
+  /** The last events, the newest first. */
+  events: readonly RecentEvent[]
+}
+
+/** Collects the status of an agent. */
+export function statusOf(view: HealthView): AgentStatus {
+  const [plan, error] = [view.plan(), view.trouble()]
+  return {
+    at: view.now(),
+    version: VERSION,
+    self: view.self,
+    ...(view.isController && { controller: true }),
+    missing: view.missing(),
+    ...(error && { error }),
+    ...(plan?.paused && { paused: true }),
+    topologies: plan?.topologies ?? {},
+    peers: peersOf(plan, view.links()),
+    events: view.events.recent(),
+  }
+}

@@ -1,0 +1,47 @@
+import { durationMistake, parseDuration } from '../../core/schema/duration.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { Member, Observation } from '../../core/model/member.ts'
+import { readSources } from '../../agent/config/read.ts'
+import { findSelf, ownNode } from '../../agent/config/node-name.ts'
+import { ask } from '../shared/query-sources.ts'
+import { type CommonOptions, chooseTopology, open } from '../shared/load-config.ts'
+import { printJson, printLines } from '../shared/print.ts'
+
+/**
+ * Queries each source of a topology once and prints the observations. Returns 1 if a source failed, and 3 if all sources answered and
+ * none lists a node.
+ */
+export async function look(given: CommonOptions & { for: string }, topology?: string): Promise<number> {
+  const listenMs = parseDuration(given.for)
+  if (listenMs === undefined) throw new RollcallError('usage', `[look] --for: ${durationMistake(given.for)}`)
+  const { config, log } = await open(given, readSources)
+  const [name, asked] = chooseTopology(config, topology)
+  const observations = await ask(asked, {
+    topology: name,
+    self: ownNode(config, findSelf(config, process.env)),
+    log,
+    listenMs,
+  })
+  if (given.json) printJson({ topology: name, observations })
+  else printLines(observations.length === 0 ? [`${name} has no sources`] : observations.flatMap(describeObservation))
+  if (observations.some(({ outcome }) => outcome === 'failed')) return 1
+  return observations.length > 0 && observations.every(({ members }) => members?.length === 0) ? 3 : 0
+}
+
+function describeObservation(observation: Observation): string[] {
+  return [describeOutcome(observation), ...(observation.members ?? []).map(describeMember)]
+}
+
+/** Describes an observation in one line: `dns  complete, 3 members`. */
+export function describeOutcome(observation: Observation): string {
+  const count = observation.members?.length ?? 0
+  const head = `${observation.source}  ${observation.outcome}`
+  if (observation.outcome === 'failed') return `${head}, ${observation.error.code}: ${observation.error.message}`
+  const members = `${count} ${count === 1 ? 'member' : 'members'}`
+  return observation.reason === undefined ? `${head}, ${members}` : `${head}, ${members}: ${observation.reason}`
+}
+
+function describeMember({ node, status, address }: Member): string {
+  const at = address === undefined ? '' : `  at ${address.host} port ${address.port}`
+  return `  ${node}${at}${status === 'leaving' ? '  leaving' : ''}`
+}

@@ -1,0 +1,35 @@
+import { dirname } from 'node:path'
+import { RollcallError } from '../../core/common/error.ts'
+import { serve as listen } from '../../functions/node.ts'
+import type { Log, LogLevel } from '../../runtime/log.ts'
+import { type CommonOptions, open } from '../shared/load-config.ts'
+import { untilSignal } from '../shared/signal.ts'
+
+/** Serves the function until SIGINT or SIGTERM. Prints requests to try. */
+export async function serve(given: CommonOptions & { port: string; host: string }): Promise<number> {
+  const port = Number(given.port)
+  if (!/^\d+$/.test(given.port) || port > 65_535) {
+    throw new RollcallError('usage', `[serve] expected --port from 0 to 65535, got ${JSON.stringify(given.port)}`)
+  }
+  const { config, log: own } = await open(given)
+  const log = process.stderr.isTTY ? own : asOnOtherHosts(own)
+  const served = await listen({ config, log, port, host: given.host, folder: dirname(given.config) })
+  process.stdout.write(invitation(served.url, Object.keys(config.topologies), Array.isArray(config.auth)))
+  await untilSignal(log)
+  await served.close()
+  return 0
+}
+
+/** Adds the fields that the lines of every host have. `level` and `msg` stay as they are, because filters of users read them. */
+function asOnOtherHosts(log: Log): Log {
+  const at = (severity: LogLevel) => (fields: object, message: string) =>
+    log[severity]({ severity, message, ...fields }, message)
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}
+
+function invitation(url: string, topologies: readonly string[], wantsToken: boolean): string {
+  const curl = wantsToken ? 'curl -H "Authorization: Bearer $ROLLCALL_TOKEN"' : 'curl'
+  const members = topologies.slice(0, 3).map((topology) => `/v1/topologies/${encodeURIComponent(topology)}/members`)
+  const lines = ['/v1/topologies', ...members].map((path) => `  ${curl} ${url}${path}\n`)
+  return `rollcall listens on ${url}. Try:\n${lines.join('')}`
+}

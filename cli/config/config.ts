@@ -1,0 +1,133 @@
+import { stringify } from 'yaml'
+import { awsSources } from '../../core/sources/aws-sources.ts'
+import { type Config, configSchema, isController, parseConfig } from '../../core/config/config.ts'
+import { type ConfigPath, configError, isSecret } from '../../core/schema/errors.ts'
+import { servedSources } from '../../core/config/served.ts'
+import { interpolate } from '../../core/config/text/interpolation.ts'
+import { nameOfServer } from '../../core/sources/dns.ts'
+import { isSecretOption } from '../../core/schema/redact.ts'
+import { parseTyped } from '../../core/config/text/coerce.ts'
+import type { JsonSchema } from './schema-rules.ts'
+import { readWritten, withCookie } from '../../agent/config/read.ts'
+import { findSelf } from '../../agent/config/node-name.ts'
+import type { CommonOptions } from '../shared/load-config.ts'
+import { printJson, printLines } from '../shared/print.ts'
+import { configJsonSchema } from './schema.ts'
+
+const HIDDEN = '(hidden)'
+const FUNCTION_SOURCES = Object.keys({ ...servedSources, ...awsSources })
+
+// These parts of a config have defaults even if the file has no such part.
+const PARTS = ['policy', 'agent', 'log']
+
+type Mapping = Record<string, unknown>
+
+/**
+ * Prints the config as rollcall understands it: with the variables replaced, every default filled in and the secrets hidden. With `json`, it
+ * prints what a function takes as ROLLCALL_CONFIG.
+ */
+export async function config({ config: file, json }: CommonOptions): Promise<number> {
+  const raw = await readWritten(file)
+  if (json) printJson(configForFunction(raw, file))
+  else
+    printLines(
+      stringify(understoodConfig(raw, { file, env: withCookie(process.env) }), { lineWidth: 0 })
+        .trimEnd()
+        .split('\n'),
+    )
+  return 0
+}
+
+/** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` for a mistake. */
+export function understoodConfig(
+  raw: unknown,
+  origin: { file: string; env: Readonly<Record<string, string | undefined>> },
+): unknown {
+  const config = parseConfig(raw, origin)
+  const node = findSelf(config, origin.env)
+  const given = interpolate(raw, origin) as Mapping
+  // Gives the values of variables their types.
+  parseTyped(configSchema, given, raw)
+  const { $schema: _editors, ...shown } = given
+  const whole = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as Mapping
+  return hideSecrets(isController(config) ? ofController(whole, config) : whole, [])
+}
+
+/** The config without the rules that have no meaning for a controller, and with the dial timeout that it uses. */
+function ofController(whole: Mapping, config: Config): Mapping {
+  const topologies = Object.entries(whole['topologies'] as Record<string, { policy: Mapping }>).map(([name, each]) => {
+    const { dialsPerRound: _all, readiness: _live, ...policy } = each.policy
+    const ms = config.topologies[name]?.policy.dialTimeout ?? 0
+    return [name, { ...each, policy: { ...policy, dialTimeout: `${ms / 1_000}s` } }]
+  })
+  return { ...whole, topologies: Object.fromEntries(topologies) }
+}
+
+/** Fills in the defaults of the JSON Schema, which are written as in the config. */
+function withDefaults(value: unknown, schema: JsonSchema | boolean | undefined): unknown {
+  if (typeof schema !== 'object' || typeof value !== 'object' || value === null) return value
+  const { properties = {}, patternProperties = {}, additionalProperties, items } = schema
+  if (Array.isArray(value)) return value.map((entry) => withDefaults(entry, items as JsonSchema))
+  const [others = additionalProperties] = Object.values(patternProperties)
+  const defaults = Object.entries(properties).flatMap(([key, each]) => {
+    const { default: preset = PARTS.includes(key) ? {} : undefined } = each as JsonSchema
+    return preset === undefined || key in value ? [] : [[key, preset]]
+  })
+  const entries = [...Object.entries(value), ...defaults] as [string, unknown][]
+  return Object.fromEntries(
+    entries.map(([key, each]) => [key, withDefaults(each, (properties[key] ?? others) as JsonSchema | undefined)]),
+  )
+}
+
+function hideSecrets(value: unknown, path: ConfigPath): unknown {
+  if (typeof value !== 'object' || value === null) {
+    if (isSecretOption(path)) return HIDDEN
+    // The query of this address may have a token.
+    return path.at(-2) === 'dns' && path.at(-1) === 'server' ? nameOfServer(String(value)) : value
+  }
+  if (Array.isArray(value)) return value.map((entry, index) => hideSecrets(entry, [...path, index]))
+  return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, hideSecrets(entry, [...path, key])]))
+}
+
+/**
+ * The part of a config file that a function reads, with each `${NAME}` as written. Throws `config` for a secret that is written out, because
+ * this text goes into the settings of a cloud, and for a source that no function can query.
+ */
+export function configForFunction(raw: unknown, file: string): Mapping {
+  const { topologies, auth, cors, log } = (typeof raw === 'object' && raw !== null ? raw : {}) as Mapping
+  if (typeof topologies !== 'object' || topologies === null) {
+    throw configError(file, ['topologies'], 'expected a mapping of topologies, got none')
+  }
+  for (const [topology, { sources = [] }] of Object.entries(topologies) as [string, { sources?: unknown[] }][]) {
+    for (const [index, source] of sources.entries()) {
+      const [kind = 'none'] = typeof source === 'object' && source !== null ? Object.keys(source) : []
+      if (FUNCTION_SOURCES.includes(kind)) continue
+      const expected = `expected a source that a function can query (${FUNCTION_SOURCES.join(', ')}), got ${kind}`
+      const advice = 'give the function a config file of its own'
+      throw configError(file, ['topologies', topology, 'sources', index], `${expected}: ${advice}`)
+    }
+  }
+  const served = {
+    topologies,
+    ...(auth !== undefined && { auth }),
+    ...(cors !== undefined && { cors }),
+    ...(log !== undefined && { log }),
+  }
+  requireReferences(served, [], file)
+  return served
+}
+
+function requireReferences(value: unknown, path: ConfigPath, file: string): void {
+  if (typeof value === 'object' && value !== null) {
+    const entries = Array.isArray(value) ? [...value.entries()] : Object.entries(value)
+    for (const [key, entry] of entries) requireReferences(entry, [...path, key], file)
+    return
+  }
+  // Most headers may be read by everybody: the name says whether one is a secret.
+  const isSecretHere = path.at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
+  // A default inside the reference would be a written secret too. A header has a word before it: Bearer ${TOKEN}.
+  if (!isSecretHere || /^([\w-]+[ =])?\$\{\w+(:-)?\}$/.test(String(value))) return
+  const sentence =
+    'expected a variable like ${NAME}, got a secret that is written out: it would be readable in the settings of the function'
+  throw configError(file, path, sentence)
+}

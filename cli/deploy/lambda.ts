@@ -1,0 +1,139 @@
+import { awsSources } from '../../core/sources/aws-sources.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { parseServedConfig, type ServedConfig, servedSources } from '../../core/config/served.ts'
+import { isSourcePath } from '../../core/sources/custom.ts'
+import { portableSources } from '../../sources/portable.ts'
+import { transports } from '../../sources/shared/transports.ts'
+import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
+import { parseYaml } from '../../agent/config/yaml.ts'
+import { mappingOf, type RawConfig, requireServable, servedPart, variablesOf } from './served.ts'
+
+/** The value of a registry's `table` for the table that the stack makes and names. */
+export const OWN_TABLE = '${ROLLCALL_TABLE}'
+
+/** The parts of a rollcall.yaml that the stack needs. */
+export interface Deployment {
+  /** The value of `ROLLCALL_CONFIG`: the config for a function, as JSON. Each `${NAME}` stays as it is in the file. */
+  readonly config: string
+  /** The variables in the config, without those that Lambda or the stack sets. */
+  readonly variables: readonly string[]
+  readonly sources: readonly DeployedSource[]
+  /** The DynamoDB tables of the registries, without duplicates. */
+  readonly tables: readonly string[]
+  /** The longest `timeout` of a source, in ms; 0 if no source has one. */
+  readonly longestAskMs: number
+  /** Whether callers need no token (`auth: none`). */
+  readonly isOpen: boolean
+}
+
+/** One source, as it is in the file. */
+export interface DeployedSource {
+  readonly kind: string
+  readonly options: Readonly<Record<string, unknown>>
+}
+
+/** The origin of a config: its file and its variables. */
+export interface DeploymentOrigin {
+  /** The file's name, for messages. */
+  readonly file: string
+  /** The values for each `${NAME}` while the config is checked. The deployment contains none of them. */
+  readonly env: Readonly<Record<string, string | undefined>>
+}
+
+type RawSource = 'none' | Record<string, Readonly<Record<string, unknown>> | null>
+
+// Lambda allows 4 KB for all environment variables, names included. The stack needs the rest for its own variables.
+// https://docs.aws.amazon.com/lambda/latest/dg/gettingstarted-limits.html
+const MAX_BYTES = 3_600
+/** Lambda or the stack sets these variables. */
+const OWN_VARIABLE = /^(AWS_|LAMBDA_|ROLLCALL_TABLE$)/
+// These variables may be unset on the machine that deploys, so the check uses these values.
+const STAND_INS = { AWS_REGION: 'us-east-1', ROLLCALL_TABLE: 'rollcall' }
+// These need a program, multicast, or a function that keeps leases.
+const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
+
+/**
+ * Reads a rollcall.yaml (or JSON) for Lambda. It leaves out the parts that only an agent reads, for example the cookie. Throws `config` if
+ * the function would refuse the config, if the config has no `auth`, or if it is too large for Lambda.
+ */
+export function readDeployment(text: string, { file, env }: DeploymentOrigin): Deployment {
+  const raw = servedPart(mappingOf(parseYaml(text, file), file))
+  const parsed = parseServedConfig(raw, { file, env: { ...STAND_INS, ...env } }, { ...servedSources, ...awsSources })
+  const deployment = deploymentOf(raw, parsed, file)
+  requireServable(parsed, { file, store: 'dynamodb', loaders: portableSources, transports })
+  return deployment
+}
+
+/**
+ * Reads the rollcall.yaml of a controller that Lambda calls on a schedule. Throws `config` if the handler would refuse it, if it needs files beside
+ * the bundle, or if its cookie is written out.
+ */
+export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
+  const { agent: _agent, auth: _auth, ...raw } = mappingOf(parseYaml(text, file), file)
+  const { cookie, tls } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
+  const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
+  const parsed = parseScheduledConfig(raw, { file, env: { ...STAND_INS, ...env, ...anyCookie } })
+  if (variable === undefined) {
+    throw refused(file, 'cookie: "${RELEASE_COOKIE}"', 'one that is written out: it would be readable in the template')
+  }
+  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/controller.md'
+  if (tls !== undefined) throw refused(file, 'no tls', `it: ${advice}`)
+  for (const { kind, options } of sourcesOf(raw)) {
+    if (NOT_SCHEDULED.has(kind)) throw refused(file, 'a source that a controller can query from Lambda', kind)
+    if (isSourcePath(kind) || Object.keys(options).some((option) => option.endsWith('File'))) {
+      throw refused(file, 'a source that reads no file', `${kind}: ${advice}`)
+    }
+  }
+  return deploymentOf(raw, parsed, file)
+}
+
+function deploymentOf(raw: RawConfig, parsed: ServedConfig, file: string): Deployment {
+  const config = JSON.stringify(raw)
+  const bytes = Buffer.byteLength(config)
+  if (bytes > MAX_BYTES) {
+    throw refused(file, `at most ${MAX_BYTES} bytes as JSON (the limit of Lambda)`, `${bytes}`)
+  }
+  const asked = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
+  const sources = sourcesOf(raw)
+  return {
+    config,
+    variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),
+    sources,
+    tables: tablesOf(sources, file),
+    longestAskMs: Math.max(0, ...asked.map(({ options: { timeout } }) => (typeof timeout === 'number' ? timeout : 0))),
+    isOpen: parsed.auth === 'none',
+  }
+}
+
+// The sources keep each `${NAME}` from the file. Their options go into the policies of the template, which must not contain the values.
+function sourcesOf({ topologies }: RawConfig): DeployedSource[] {
+  return Object.values(topologies as Record<string, { sources: readonly RawSource[] }>)
+    .flatMap(({ sources }) => sources)
+    .flatMap((source) => (source === 'none' ? [] : Object.entries(source)))
+    .map(([kind, options]) => ({ kind, options: options ?? {} }))
+}
+
+function tablesOf(sources: readonly DeployedSource[], file: string): string[] {
+  const tables = sources.flatMap(({ kind, options: { store, table, region, endpoint } }) => {
+    if (kind !== 'registry') return []
+    if (store !== 'dynamodb') {
+      throw refused(
+        file,
+        `store: dynamodb and table: "${OWN_TABLE}" of a registry on Lambda`,
+        `store: ${typeof store === 'string' ? store : 'memory'}`,
+      )
+    }
+    // The stack makes the table in the function's own region.
+    if (region !== undefined || endpoint !== undefined)
+      throw refused(file, 'a registry without region and endpoint', 'one')
+    const name = String(table)
+    if (name !== OWN_TABLE && name.includes('${')) throw refused(file, `the name of a table, or ${OWN_TABLE}`, name)
+    return [name]
+  })
+  return [...new Set(tables)]
+}
+
+function refused(file: string, expected: string, got: string): RollcallError {
+  return new RollcallError('config', `[config] ${file}: expected ${expected}, got ${got}`)
+}

@@ -1,0 +1,55 @@
+import type { Config } from '../../core/config/config.ts'
+import { describeError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { AgentStatus } from '../../agent/status/status.ts'
+
+/** The result of one check. `warning`: it works, but a person should know. `error`: it does not work. */
+export interface CheckResult {
+  readonly status: 'ok' | 'warning' | 'error'
+  /** The code of the error, for programs. */
+  readonly code?: string
+  /** One sentence: what was found and, unless it is `ok`, the next step. */
+  readonly message: string
+}
+
+/** What the checks of one node share. */
+export interface CheckContext {
+  readonly config: Config & { readonly node: NodeName }
+  /** The path of the config file. */
+  readonly file: string
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly log: Log
+  /** What the running agent reports. Absent if none answers. */
+  readonly running?: AgentStatus | undefined
+}
+
+/** Makes the result of a check that found nothing wrong. */
+export function passed(message: string): CheckResult {
+  return { status: 'ok', message }
+}
+
+/** Makes the result of a check that found something a person should know. */
+export function warned(message: string, code?: string): CheckResult {
+  return { status: 'warning', message: withoutPart(message), ...(code !== undefined && { code }) }
+}
+
+/** Makes the result for an error. `about` is what was checked, if the message does not say that. */
+export function failed(error: unknown, about?: string): CheckResult {
+  const { code, message } = describeError(error)
+  return { status: 'error', code, message: `${about === undefined ? '' : `${about}: `}${withoutPart(message)}` }
+}
+
+/** Runs a check. An error that it throws is its result. */
+export async function attempt(check: () => Promise<CheckResult | readonly CheckResult[]>): Promise<CheckResult[]> {
+  try {
+    return [await check()].flat()
+  } catch (error) {
+    return [failed(error)]
+  }
+}
+
+/** The group of a check says what the `[part]` of a message says. */
+function withoutPart(message: string): string {
+  return message.replace(/^\[[^\s\]]+\] /, '')
+}

@@ -1,0 +1,86 @@
+import type { BeamConfig } from '../../core/config/config.ts'
+import type { Plan } from '../../core/plan/types.ts'
+import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { isKnown } from '../../core/plan/state.ts'
+import type { LocalNode } from '../../beam/channel.ts'
+import { dial } from '../../beam/dial.ts'
+import { isLongName } from '../../beam/name-kind.ts'
+import { epmdOf, otherKind } from '../../agent/distributions/erlang/diagnosis.ts'
+import { forEachNode } from './concurrency.ts'
+import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { createDoctorNode, STEP_MS } from './node.ts'
+
+/**
+ * Checks each member that an agent would dial, and closes each connection at once. Members that are connected need no dial. `links` are the
+ * connections of the own node, if it could be asked.
+ */
+export async function checkPeers(
+  { connect, state }: Pick<Plan, 'connect' | 'state'>,
+  { links, ...context }: CheckContext & { links: readonly NodeName[] | undefined },
+): Promise<CheckResult[]> {
+  const { config } = context
+  const connected = (links ?? []).filter((node) => isKnown(state, node))
+  const standing = connected.map((node) => passed(`${node} is connected`))
+  if (connect.length === 0 && connected.length === 0) return [passed('there is no other node to check')]
+  const { distribution } = config
+  if (distribution === undefined) return standing
+  if ('exec' in distribution) {
+    const advice = 'rollcall doctor cannot try that program, because it would connect the node: see rollcall status'
+    return [...standing, ...connect.map(({ node }) => warned(`${node} is not connected: ${advice}`, 'not_connected'))]
+  }
+  const { beam } = distribution
+  const local = createDoctorNode(config.node)
+  const results = await forEachNode(
+    connect,
+    (peer) => checkPeer(peer, { ...context, beam, local, isAsked: links !== undefined }),
+    ({ node }) =>
+      warned(`${node} was not checked, because too many nodes do not answer: see rollcall status`, 'timeout'),
+  )
+  return [...standing, ...results]
+}
+
+/** The result for a node that refuses the name of the check. It may allow that of `self`. */
+export function allowsSome(node: NodeName, self: NodeName): CheckResult {
+  return warned(`${node} lets only some names connect: check that net_kernel:allow/1 there has ${self}`, 'not_allowed')
+}
+
+interface PeerContext extends CheckContext {
+  readonly beam: BeamConfig
+  readonly local: LocalNode
+  /** Whether the own node could be asked for its connections. */
+  readonly isAsked: boolean
+}
+
+async function checkPeer(
+  { node, address }: Plan['connect'][number],
+  { config, env, running, beam, local, isAsked }: PeerContext,
+): Promise<CheckResult> {
+  const { cookie, tls } = beam
+  const { node: self } = config
+  if (isLongName(node) !== isLongName(self)) return failed(otherKind(self, node), node)
+  const { state, lastError } = running?.peers.find((peer) => peer.node === node) ?? {}
+  // The agent has asked the other side too, so it knows more than a dial from here would show.
+  if (lastError?.code === 'pair_apart') return failed(new RollcallError(lastError.code, lastError.message), node)
+  // The own node finds a peer by its name alone. Only a member uses the address of a source.
+  const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}
+  const epmd = { port: epmdOf(beam, env).port }
+  try {
+    const options = { self: local, cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS }
+    const connection = await dial(node, options)
+    connection.close()
+  } catch (error) {
+    const { code } = describeError(error)
+    if (code !== 'not_allowed') return failed(error, node)
+    return allowsSome(node, self)
+  }
+  const reached = `${node} answers and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
+  if (!isAsked) return passed(reached)
+  if (lastError !== undefined) {
+    const { code, message } = lastError
+    return failed(new AnyCodeError(code, message), `${reached}, but ${self} cannot connect to it`)
+  }
+  const next = state === 'leaving' ? 'one of the two leaves the mesh or stays out of it' : 'the agent dials it soon'
+  const why = running === undefined ? 'no agent runs that connects them: start rollcall agent' : next
+  return warned(`${reached}, but is not connected to ${self}: ${why}`, 'not_connected')
+}

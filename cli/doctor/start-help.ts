@@ -1,0 +1,86 @@
+import { isIP } from 'node:net'
+import type { BeamConfig } from '../../core/config/config.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import { basenameOf, hostOf, isLoopback, type NodeName } from '../../core/model/node-name.ts'
+import { EPMD_PORT } from '../../beam/epmd/client.ts'
+import { isLongName } from '../../beam/name-kind.ts'
+import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
+
+/** How to start a node so that the others can connect to it. */
+export interface StartHelp {
+  /** The nodes that need it. */
+  readonly nodes: readonly NodeName[]
+  /** What the environment of the first of these nodes needs. A release reads all of it, and `iex` and `erl` read the names with ERL. */
+  readonly variables: Readonly<Record<string, string>>
+  /** The lines for rel/env.sh.eex, which names the node of a release on each machine. */
+  readonly envFile: readonly string[]
+  readonly iex: string
+  readonly erl: string
+}
+
+// The cookie is a secret, so the help never shows it.
+const COOKIE = '"$RELEASE_COOKIE"'
+
+/** What the help depends on. */
+export interface StartOptions {
+  readonly beam: BeamConfig
+  readonly env: Readonly<Record<string, string | undefined>>
+  /** Whether the nodes of this mesh have long names. */
+  readonly isLong: boolean
+}
+
+/** Says how to start these nodes, with the first one as the example. Undefined without a node. */
+export function helpToStart(nodes: readonly NodeName[], { beam, env, isLong }: StartOptions): StartHelp | undefined {
+  const [listed] = nodes
+  if (listed === undefined) return undefined
+  const kind = isLong ? 'name' : 'sname'
+  const host = isLongName(listed) === isLong ? hostOf(listed) : isLong ? 'ADDRESS' : 'HOST'
+  const node = `${basenameOf(listed)}@${host}`
+  const { port } = epmdOf(beam, env)
+  const protocol = `${host.includes(':') ? 'inet6' : 'inet'}_${beam.tls === undefined ? 'tcp' : 'tls'}`
+  const flags = [
+    protocol !== 'inet_tcp' && `-proto_dist ${protocol}`,
+    beam.tls !== undefined && '-ssl_dist_optfile /etc/mesh/ssl.conf',
+  ].filter((flag) => flag !== false)
+  return {
+    nodes,
+    variables: {
+      RELEASE_DISTRIBUTION: kind,
+      RELEASE_NODE: node,
+      RELEASE_COOKIE: '<distribution.beam.cookie>',
+      ...(port !== EPMD_PORT && { ERL_EPMD_PORT: String(port) }),
+      ...(flags.length > 0 && { ERL_FLAGS: flags.join(' ') }),
+    },
+    envFile: [
+      `export RELEASE_DISTRIBUTION=${kind}`,
+      `export RELEASE_NODE="${basenameOf(node)}@${ownHost(host, isLong)}"`,
+    ],
+    iex: `iex --${kind} ${node} --cookie ${COOKIE} -S mix`,
+    erl: `erl -${kind} ${node} -setcookie ${COOKIE}`,
+  }
+}
+
+/** What a shell replaces with the host of its machine, written as in the names of the others. */
+function ownHost(host: string, isLong: boolean): string {
+  if (isLoopback(host)) return host
+  if (isIP(host) !== 0 || host === 'ADDRESS') return '$(hostname -i)'
+  return isLong ? '$(hostname -f)' : '$(hostname -s)'
+}
+
+/** Describes the help for a person, a line each. */
+export function describeStart({ nodes, variables, envFile, iex, erl }: StartHelp): string[] {
+  const [first = '', ...others] = nodes
+  const more = others.length === 0 ? '' : `, and in the same way ${listNames(others)}`
+  const indent = (lines: readonly string[]) => lines.map((line) => `    ${line}`)
+  return [
+    `How to start ${first} so that others can connect to it${more}`,
+    '  in the environment of a release:',
+    ...indent(
+      Object.entries(variables).map(([name, value]) => `${name}=${value.includes(' ') ? `"${value}"` : value}`),
+    ),
+    '  or for all machines, in rel/env.sh.eex (mix release.init makes it):',
+    ...indent(envFile),
+    '  in a shell:',
+    ...indent([iex, erl]),
+  ]
+}

@@ -1,0 +1,99 @@
+import type { BeamConfig } from '../../core/config/config.ts'
+import { describeError } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import { basenameOf, hostOf, isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { matches } from '../../core/common/glob.ts'
+import { askNameAt } from '../../beam/dial.ts'
+import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
+import { withCookie } from '../../agent/config/read.ts'
+import { createDoctorNode, STEP_MS } from '../doctor/node.ts'
+import { viewNodes } from '../doctor/node-views.ts'
+import { requireSelf } from '../../agent/config/node-name.ts'
+import { configText } from './config-text.ts'
+import { CONFIG, type FirstFiles } from './first-files.ts'
+
+const HOST = 'localhost'
+const NEEDS_COOKIE = 'Their cookie is not that of this user. Write it into RELEASE_COOKIE.'
+
+/** A config for the nodes that run on this machine: those with the same host and the same cookie. */
+export async function localFiles(
+  env: NodeJS.ProcessEnv,
+): Promise<FirstFiles & { readonly nodes: readonly NodeName[] }> {
+  const beam: BeamConfig = { mode: 'controller', cookie: withCookie(env)['RELEASE_COOKIE'] ?? '' }
+  const self = requireSelf({ distribution: { beam } }, { file: CONFIG, env })
+  const registered = await findNodes(self, env)
+  const running = registered.flatMap(({ node }) => node ?? [])
+  const host = mostFrequent(running.map(hostOf)) ?? '127.0.0.1'
+  const alike = running.filter((node) => hostOf(node) === host)
+  const views = await viewNodes(
+    alike.map((node) => ({ node })),
+    { beam, self, env },
+  )
+  const isRefused = (node: NodeName) => {
+    const view = views.get(node)
+    return view !== undefined && 'error' in view && describeError(view.error).code === 'cookie_rejected'
+  }
+  const accepting = alike.filter((node) => !isRefused(node))
+  const nodes = accepting.length > 0 ? accepting : alike
+  const others = registered.filter(({ node }) => node === undefined || !nodes.includes(node))
+  const needsCookie = accepting.length === 0 && alike.length > 0
+  return {
+    nodes,
+    files: { [CONFIG]: configText({ ...sourceOf(host, nodes, others), from: 'the nodes that run on this machine' }) },
+    notes: [...describe(nodes, others), ...(needsCookie ? [NEEDS_COOKIE] : [])],
+    next: [...(needsCookie ? ['export RELEASE_COOKIE=...'] : []), 'rollcall agent'],
+  }
+}
+
+/** Says what runs here, and what of it stays outside. */
+function describe(nodes: readonly NodeName[], others: readonly EpmdEntry[]): string[] {
+  const left = listNames(others.map(({ name, node }) => node ?? name))
+  if (nodes.length > 0) {
+    const found = `On this machine run ${listNames(nodes)}.`
+    return others.length === 0 ? [found] : [found, `Left out, because they have another host or cookie: ${left}.`]
+  }
+  if (others.length === 0) return ['No node with a name runs on this machine. To start one: erl -name a@127.0.0.1']
+  return [`These nodes do not say their whole names, maybe because they use TLS: ${left}. Write their host into hosts.`]
+}
+
+function sourceOf(host: string, nodes: readonly NodeName[], others: readonly EpmdEntry[]) {
+  // A controller asks no epmd for the nodes of localhost, because that is another machine for each of them.
+  if (host === 'localhost') return { kind: 'static', options: { nodes } }
+  const match = nodes.length > 0 && others.length > 0 ? patternsFor(nodes, others) : undefined
+  return { kind: 'epmd', options: { hosts: [host], match } }
+}
+
+function mostFrequent(texts: readonly string[]): string | undefined {
+  const count = (wanted: string) => texts.filter((text) => text === wanted).length
+  return [...new Set(texts)].toSorted((one, other) => count(other) - count(one))[0]
+}
+
+/** Patterns for the names of `nodes` and of others like them: `app*` for app1 and app2. If `others` would fit too, the names themselves. */
+function patternsFor(nodes: readonly NodeName[], others: readonly EpmdEntry[]): string[] {
+  const names = nodes.map(basenameOf)
+  const patterns = [...new Set(names.map((name) => name.replace(/\d+$/, '*')))]
+  return others.some(({ name }) => patterns.some((pattern) => matches(pattern, name))) ? names : patterns
+}
+
+/** A node that epmd knows by the part of its name before the `@`. Undefined if it does not say its whole name. */
+interface EpmdEntry {
+  readonly name: string
+  readonly node: NodeName | undefined
+}
+
+/** Asks the epmd of this machine for its nodes, and each of these for its whole name. */
+async function findNodes(self: NodeName, env: NodeJS.ProcessEnv): Promise<EpmdEntry[]> {
+  const epmd = { host: HOST, port: epmdPortIn(env), timeoutMs: STEP_MS }
+  const registered = await registeredNames(epmd).catch((error: unknown) => {
+    if (describeError(error).code === 'epmd_unreachable') return []
+    throw error
+  })
+  const options = { self: createDoctorNode(self), stepTimeoutMs: STEP_MS }
+  const sorted = registered.toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  return await Promise.all(
+    sorted.map(async ({ name, port }) => {
+      const node = await askNameAt({ host: HOST, port }, options).catch(() => undefined)
+      return { name, node: isNodeName(node) ? node : undefined }
+    }),
+  )
+}

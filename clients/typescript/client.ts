@@ -1,0 +1,368 @@
+import * as z from 'zod/mini'
+import { RollcallError } from '../../core/common/error.ts'
+import { excerpt, factOf, firstLine } from '../../core/common/excerpt.ts'
+import { parseJson } from '../../core/common/json.ts'
+import { type Member, mergeMembers } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { livingOf } from '../../core/sources/newest-incarnation.ts'
+import {
+  listedMemberSchema,
+  type MembersDocument,
+  membersDocumentSchema,
+  planDocumentSchema,
+  problemSchema,
+  registeredDocumentSchema,
+} from '../../core/api/documents.ts'
+import { backoffMs, type Clock, spread, systemClock } from '../../runtime/clock.ts'
+import { type HttpAnswer, jsonOf, refusal, send } from '../../runtime/http/request.ts'
+
+/** Which function to call, for which topology, and how. */
+export interface ClientOptions {
+  /** The address of the function, without the path of a call. */
+  readonly url: string
+  readonly topology: string
+  /** @default no token: the function must have `auth: none` */
+  readonly token?: string | undefined
+  /** Gives the token for each request, in place of `token`. */
+  readonly readToken?: (() => Promise<string>) | undefined
+  /** Whether `members` asks for `since` and `ends`. They are those of the last change of the list. @default false */
+  readonly times?: boolean | undefined
+  /**
+   * How long an answer may take, in ms, in addition to `waitMs`.
+   * @default 5000
+   */
+  readonly timeoutMs?: number | undefined
+  /**
+   * How many times a failed call is tried again, if the failure may pass.
+   * @default 2
+   */
+  readonly retries?: number | undefined
+  /** @default the global `fetch` */
+  readonly fetch?: typeof fetch | undefined
+  /** @default systemClock */
+  readonly clock?: Clock | undefined
+}
+
+/** The options of every call. */
+export interface RequestOptions {
+  /** Aborts the call, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The options of `members`. */
+export interface MembersOptions extends RequestOptions {
+  /**
+   * How long the function may wait for a change, in ms, at most 30 s. Some hosts cannot wait and answer at once.
+   * @default 0
+   */
+  readonly waitMs?: number | undefined
+}
+
+/** The options of `register`. */
+export interface RegisterOptions extends RequestOptions {
+  /**
+   * Whether the answer should include the members.
+   * @default false
+   */
+  readonly members?: boolean | undefined
+}
+
+/** When the sources behind an answer were queried, by the caller's clock. It is a range, because the time on the network is unknown. */
+export interface Asked {
+  readonly earliest: number
+  readonly latest: number
+}
+
+/** The members of a topology. The ages are those at the time of the answer. */
+export interface Listing extends Omit<MembersDocument, 'members'> {
+  readonly members: Member[]
+  /** Set if an entry could not be read, so there may be more members. */
+  readonly warning?: string
+  /** @deprecated It is `warning`. */
+  readonly flaw?: string
+  readonly asked: Asked
+  /** False if the host cannot wait for changes, and answers at once. */
+  readonly waits: boolean
+}
+
+/** What a node registers about itself. */
+export interface Registration {
+  readonly node: NodeName
+  /** Random for each start of the node, 1 to 255 printable ASCII characters. */
+  readonly id: string
+  /** The wanted length of the lease, in ms. The registry may grant less. @default what the registry grants */
+  readonly ttlMs?: number | undefined
+  readonly status?: Member['status'] | undefined
+  /** Where others dial the node, if its name is not enough. */
+  readonly address?: Member['address'] | undefined
+  readonly meta?: Readonly<Record<string, string>> | undefined
+}
+
+/** The answer to a registration. */
+export interface Registered {
+  /** The length of the lease, in ms. Renew it soon after a third of that time. */
+  readonly ttlMs: number
+  readonly revision: string
+  /** The members, if the call asked for them. */
+  readonly listing?: Listing
+}
+
+/** The answer of `plan`. */
+export type PlanDocument = z.infer<typeof planDocumentSchema>
+
+/** What a node tells the function to get a plan. */
+export interface PlanCall {
+  readonly self: NodeName
+  readonly connected: readonly NodeName[]
+  /** The dials that ended since the last plan. `code` is the error code of a failed one. */
+  readonly ended?: readonly { node: NodeName; ok: boolean; code?: string | undefined }[] | undefined
+  /** The state of the last plan. Without it, the plan disconnects no node. */
+  readonly state?: PlanDocument['state'] | undefined
+}
+
+/** Calls a deployed function, for one topology. */
+export interface Client {
+  /** Gives the members. If nothing has changed, the function sends no list, and the client gives the last one with its new age. */
+  members(options?: MembersOptions): Promise<Listing>
+  /** Gives the nodes that `self` should connect to and disconnect from. Without the `state` of the last plan, it disconnects no node. */
+  plan(request: PlanCall, options?: RequestOptions): Promise<PlanDocument>
+  /** Registers a node, or renews its lease. Rejects with `left` if this id has left before. */
+  register(registration: Registration, options?: RegisterOptions): Promise<Registered>
+  /** Reports that a node leaves. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
+  leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
+}
+
+interface ApiRequest {
+  readonly method?: string
+  readonly path: string
+  /** Messages do not show it, because it differs from call to call. */
+  readonly query?: string
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string
+  readonly waitMs?: number
+}
+
+/** The last listing, and its ETag. */
+interface Known {
+  readonly etag: string
+  readonly listing: Listing
+}
+
+const TIMEOUT_MS = 5_000
+const RETRIES = 2
+// Retries are for a lost packet or an instance that is starting. Both pass within a second.
+const BACKOFF = { baseMs: 500, maxMs: 5_000 }
+// If the function asks for a longer wait, the caller gets the error and decides.
+const MAX_RETRY_AFTER_MS = 10_000
+const MAX_WAIT_MS = 30_000
+// 10,000 members with addresses and meta are below 4 MB, and a plan carries the state of as many.
+const MAX_BYTES = 8 * 1024 * 1024
+// Failures that may pass. Each of the four calls may be repeated, because the result is the same.
+const PASSING = new Set(['unreachable', 'timeout'])
+const PASSING_STATUS = new Set([429, 500, 502, 503, 504])
+// The code `internal` means a bug in this process. That of the function must not look like one.
+const CODE = /^(?!internal$)[a-z][a-z0-9_]{0,63}$/
+
+// A problem of a function has one or two sentences.
+const MAX_DETAIL = 400
+
+const ADVICE: Readonly<Record<number, string>> = {
+  400: 'the text says what the function refuses',
+  401: 'check token: rollcall token prints a new one, and its sha256 for auth there',
+  403: 'the token is known there but may not do this: see topologies, verbs and nodes of auth there',
+  404: 'check url, and that the function has this topology',
+  409: 'the text says what the conflict is',
+  413: 'send less: the function limits what it reads',
+  429: 'the function limits requests: raise interval',
+  500: "see the function's log",
+  503: "see the function's log for the source that fails",
+}
+const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
+  no_registry: 'give the topology a registry there, or leave out register here',
+  left: 'this start of the node has left: start it again to get a new id',
+  replaced:
+    'another start of the node holds the lease: if its agent runs, set agent.listen, and rollcall leave asks that agent',
+  registry_full: 'raise maxMembers of the topology there',
+}
+
+/**
+ * Makes a client of a deployed function, for one topology, on any runtime with `fetch`. Its calls reject with the stable code of the
+ * function's problem, or with `http_<status>`, `unreachable`, `timeout` or `bad_answer`. After a failure that may pass, it tries again, and
+ * waits as long as the function asks. If that is more than 10 s, the call rejects, and the error has `retryAfterMs`.
+ */
+export function createClient(options: ClientOptions): Client {
+  const { topology, readToken, clock = systemClock, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
+  const base = `${options.url.replace(/\/+$/, '')}/v1/topologies/${encodeURIComponent(topology)}`
+  const membersPath = `${base}/members`
+  // A browser's fetch fails if it is called as a method of another object.
+  const own: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
+  let known: Known | undefined
+
+  async function call(
+    request: ApiRequest,
+    { signal = new AbortController().signal }: RequestOptions,
+  ): Promise<HttpAnswer> {
+    for (let failures = 0; ; failures++) {
+      const outcome = await attempt(request, signal)
+      if (!('error' in outcome)) return outcome.answer
+      const { error, passes } = outcome
+      const { retryAfterMs = 0 } = error
+      if (!passes || failures >= retries || retryAfterMs > MAX_RETRY_AFTER_MS) throw error
+      // The function asks all callers to wait equally long. Without the random part, up to as long again, they would all come back together.
+      const randomMs = Math.max(backoffMs(failures, { ...BACKOFF, clock }), spread(retryAfterMs, clock))
+      await clock.sleep(retryAfterMs + randomMs, signal)
+      signal.throwIfAborted()
+    }
+  }
+
+  async function attempt(
+    { path, query = '', waitMs = 0, headers, ...request }: ApiRequest,
+    signal: AbortSignal,
+  ): Promise<{ answer: HttpAnswer } | { error: RollcallError; passes: boolean }> {
+    try {
+      const token = readToken ? await readToken() : options.token
+      const authorization = token !== undefined && { Authorization: `Bearer ${token}` }
+      const answer = await send(
+        {
+          ...request,
+          part: 'function',
+          target: `${path}${query}`,
+          shown: path,
+          headers: { ...authorization, ...headers },
+          timeoutMs: timeoutMs + waitMs,
+          maxBytes: MAX_BYTES,
+          clock,
+        },
+        { fetch: own, signal, now: clock.now },
+      )
+      const isAnswer = answer.status === 200 || (answer.status === 304 && headers?.['If-None-Match'] !== undefined)
+      return isAnswer ? { answer } : { error: refused(answer), passes: PASSING_STATUS.has(answer.status) }
+    } catch (error) {
+      signal.throwIfAborted()
+      if (!(error instanceof RollcallError)) throw error
+      return { error, passes: PASSING.has(error.code) }
+    }
+  }
+
+  function read(answer: HttpAnswer, heldMs = 0): Listing {
+    const document = parseDocument(answer)
+    const listing = { ...document, asked: askedWhen(answer, { ageMs: document.ageMs, heldMs }), waits: waitsOf(answer) }
+    known = { etag: answer.headers.get('etag') ?? `W/"${document.revision}"`, listing }
+    return listing
+  }
+
+  return {
+    async members({ waitMs: wanted = 0, ...rest } = {}) {
+      const before = known
+      const waitMs = before === undefined ? 0 : Math.max(0, Math.min(Math.floor(wanted), MAX_WAIT_MS))
+      const query = [waitMs > 0 && `wait=${waitMs}ms`, options.times && 'times=true'].filter(Boolean).join('&')
+      const answer = await call(
+        {
+          path: membersPath,
+          query: query && `?${query}`,
+          waitMs,
+          headers: before === undefined ? {} : { 'If-None-Match': before.etag },
+        },
+        rest,
+      )
+      // If the function waited to the end, its answer is from the end of the wait.
+      const tookMs = answer.receivedAt - answer.sentAt
+      const heldMs = tookMs >= waitMs ? waitMs : 0
+      if (before === undefined || answer.status !== 304) return read(answer, heldMs)
+      const listing = aged(before.listing, answer, heldMs)
+      // Another call may have received a newer listing meanwhile.
+      if (known === before) known = { etag: before.etag, listing }
+      return listing
+    },
+
+    async plan(request, rest = {}) {
+      const answer = await call({ method: 'POST', path: `${base}/plan`, body: JSON.stringify(request) }, rest)
+      return parsed(answer, planDocumentSchema)
+    },
+
+    async register({ node, ...registration }, { members: wanted = false, ...rest } = {}) {
+      const path = `${membersPath}/${encodeURIComponent(node)}`
+      const headers = wanted ? { Prefer: 'return=representation' } : {}
+      const answer = await call({ method: 'PUT', path, headers, body: JSON.stringify(registration) }, rest)
+      const { ttlMs, revision } = parsed(answer, registeredDocumentSchema)
+      // An older function ignores the preference.
+      const hasMembers = wanted && answer.headers.get('preference-applied') === 'return=representation'
+      return { ttlMs, revision, ...(hasMembers && { listing: read(answer) }) }
+    },
+
+    async leave({ node, id }, rest = {}) {
+      const path = `${membersPath}/${encodeURIComponent(node)}`
+      const query = `?id=${encodeURIComponent(id)}`
+      return parsed(await call({ method: 'DELETE', path, query }, rest), registeredDocumentSchema)
+    },
+  }
+}
+
+function refused(answer: HttpAnswer): RollcallError {
+  const { data } = problemSchema.safeParse(parseJson(answer.text))
+  if (data === undefined) return refusal(answer, { advice: ADVICE })
+  const code = CODE.test(data.code) ? data.code : undefined
+  const own = code !== undefined && Object.hasOwn(ADVICE_BY_CODE, code) ? ADVICE_BY_CODE[code] : undefined
+  const advice = own === undefined ? ADVICE : { ...ADVICE, [answer.status]: own }
+  return refusal(answer, {
+    advice,
+    code,
+    detail: `${firstLine(data.code)} (${factOf(firstLine(data.detail, MAX_DETAIL))})`,
+  })
+}
+
+/** Gives the known listing with its new age, after an answer without a body. */
+function aged(listing: Listing, answer: HttpAnswer, heldMs: number): Listing {
+  const elapsedMs = Math.max(0, answer.receivedAt - listing.asked.latest)
+  const asked = askedWhen(answer, { ageMs: elapsedMs, heldMs })
+  const ageMs = Math.max(0, answer.receivedAt - asked.latest)
+  // The answer has only the age of the oldest source. No source is older than that, or has aged by more than the elapsed time.
+  const sinceMs = Math.max(0, elapsedMs - listing.ageMs)
+  const sources = listing.sources.map((source) => ({ ...source, ageMs: Math.min(source.ageMs + sinceMs, ageMs) }))
+  return { ...listing, sources, ageMs, asked, waits: waitsOf(answer) }
+}
+
+/** Finds when the sources were queried: the local time minus the age of the answer. A cache on the way adds its time in `Age`, in whole seconds. */
+function askedWhen(
+  { headers, sentAt, receivedAt }: HttpAnswer,
+  { ageMs: documentAgeMs, heldMs }: { ageMs: number; heldMs: number },
+): Asked {
+  const ageMs = headers.has('rollcall-age-ms') ? Number(headers.get('rollcall-age-ms')) : documentAgeMs
+  const cachedMs = Number(headers.get('age') ?? 0) * 1_000
+  const known = Math.max(0, Number.isFinite(ageMs) ? ageMs : documentAgeMs)
+  if (!(cachedMs > known)) return { earliest: sentAt + heldMs - known, latest: receivedAt - known }
+  return { earliest: sentAt + heldMs - cachedMs - 1_000, latest: receivedAt - cachedMs }
+}
+
+function waitsOf({ headers }: HttpAnswer): boolean {
+  return headers.get('rollcall-wait') !== 'no'
+}
+
+// Each member is parsed alone. If a later version writes one of them in another way, the others can still be read.
+const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
+
+// `readEntries` would drop `since` and `ends`, and its advice for those who write a list would add 1 kB to the compressed client.
+function parseDocument(answer: HttpAnswer) {
+  const { members: entries, ...document } = parsed(answer, documentSchema)
+  const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
+  const members = mergeMembers([livingOf(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
+  const first = results.findIndex(({ success }) => !success)
+  if (first === -1) return { ...document, members }
+  if (members.length === 0) throw notADocument(answer, 'members')
+  const count = results.filter(({ success }) => !success).length
+  const { node = entries[first] } = (entries[first] ?? {}) as { node?: unknown }
+  const field = firstLine(results[first]?.error?.issues[0]?.path.join('.') || 'form')
+  const warning = `${count} of ${entries.length} entries are no members, the first is entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
+  return { ...document, members, warning, flaw: warning }
+}
+
+function parsed<Parsed>(answer: HttpAnswer, schema: z.ZodMiniType<Parsed>): Parsed {
+  const { data, error } = schema.safeParse(jsonOf(answer))
+  if (error === undefined) return data
+  throw notADocument(answer, error.issues[0]?.path.join('.') || 'its root')
+}
+
+function notADocument({ target }: HttpAnswer, where: string): RollcallError {
+  const expected = `[function] expected an answer of a rollcall function from ${target}`
+  return new RollcallError('bad_answer', `${expected}, got something else at ${where}: check url`)
+}

@@ -1,0 +1,5 @@
+// The package entry `rollcall/client`: calls a deployed function, on any runtime with `fetch`.
+export { AnyCodeError as RollcallError, type ErrorCode } from '../../core/common/error.ts'
+export type { Member } from '../../core/model/member.ts'
+export type { Clock } from '../../runtime/clock.ts'
+export * from './client.ts'

@@ -1,0 +1,35 @@
+import { hash64 } from '../common/hash.ts'
+import type { Member } from '../model/member.ts'
+
+type Outcomes = readonly { source: string; outcome: string; code?: string | undefined }[]
+
+/**
+ * Returns a revision for a list of members: equal for equal members, source outcomes and codes, whatever the time, the order or the host.
+ */
+export function revisionOf(members: readonly Member[], sources: Outcomes): string {
+  return revisionWith(digestOf(members), sources)
+}
+
+/** Returns the revision for members with this digest: see {@link digestOf}. */
+export function revisionWith(digest: bigint, sources: Outcomes): string {
+  const outcomes = sources.map(({ source, outcome, code = '' }) => `${outcome} ${source} ${code}`)
+  return hash64(`${digest} ${JSON.stringify(outcomes.sort())}`)
+}
+
+/**
+ * Returns the sum of the members' hashes. If one member changes, the new sum is known without the others: 10,000 nodes that register one
+ * after another would otherwise cost 10,000 hashes each.
+ */
+export function digestOf(members: readonly Member[]): bigint {
+  return members.reduce((sum, member) => sum + BigInt(`0x${hash64(canonical(member))}`), 0n)
+}
+
+function canonical({ node, status, id, address, meta }: Member): string {
+  return JSON.stringify([
+    node,
+    status,
+    id,
+    address && [address.host, address.port],
+    meta && Object.entries(meta).toSorted(([a], [b]) => (a < b ? -1 : 1)),
+  ])
+}

@@ -1,5 +1,0 @@
-import { cloudmapOptionsSchema } from './sources/cloudmap.ts'
-import { ec2OptionsSchema } from './sources/ec2.ts'
-
-/** The AWS sources. Edge hosts leave them out, because the AWS clients are too large there. */
-export const awsSources = { ec2: ec2OptionsSchema, cloudmap: cloudmapOptionsSchema }

@@ -1,0 +1,263 @@
+import * as z from 'zod/mini'
+import { awsSources } from '../sources/aws-sources.ts'
+import { configError, unknownName } from '../schema/errors.ts'
+import { controlledTopology, requireControlled } from './controller.ts'
+import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
+import { durationFrom, timeoutSchema } from '../schema/duration.ts'
+import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
+import { locatedError } from './text/error-position.ts'
+import { quoteName } from '../common/excerpt.ts'
+import { memberSchema, portNumber } from '../model/member-schema.ts'
+import {
+  hasOneKey,
+  type ServedConfig,
+  servedShape,
+  servedSources,
+  type SourceConfig,
+  topologyConfigs,
+  validate,
+} from './served.ts'
+import { name, node, text } from '../schema/fields.ts'
+import { baseUrl, caFile, withTls } from '../sources/base-url.ts'
+import { consulOptionsSchema } from '../sources/consul.ts'
+import { gossipOptionsSchema } from '../sources/gossip.ts'
+import { epmdOptionsSchema } from '../sources/epmd.ts'
+import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
+import { postgresOptionsSchema } from '../sources/postgres.ts'
+import { isSourcePath, customSourceSchema } from '../sources/custom.ts'
+import { rancherOptionsSchema } from '../sources/rancher.ts'
+import { requireUsable } from './text/placeholders.ts'
+
+export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './served.ts'
+
+/** The whole config after parsing: durations in ms, defaults filled in, each source with its id. */
+export interface Config extends ServedConfig {
+  node?: string | undefined
+  distribution?: DistributionConfig | undefined
+  agent: {
+    listen?: string | undefined
+    token?: string | undefined
+    control?: string | undefined
+    state?: string | undefined
+    leaveOnExit: boolean
+  }
+}
+
+/** Options of the `beam` distribution after parsing. */
+export type BeamConfig = z.infer<typeof beamSchema>
+/** Options of the `exec` distribution after parsing: the programs that connect, disconnect and list. */
+export type ExecDistributionConfig = z.infer<typeof execDistributionSchema>
+/** How the agent connects its node to others. */
+export type DistributionConfig = { beam: BeamConfig } | { exec: ExecDistributionConfig }
+/** Options of the `function` source after parsing; `timeout` in ms. */
+export type FunctionOptions = z.infer<typeof functionOptionsSchema>
+/** Options of the `exec` source after parsing; `timeout` in ms. */
+export type ExecOptions = z.infer<typeof execOptionsSchema>
+
+const command = z.array(text).check(z.minLength(1, { error: 'expected a program and its arguments' }))
+const mfa = z.array(text).check(z.minLength(2, { error: 'expected [module, function, ...args]' }))
+
+// A function reads at most 4 KB of a registration. The other fields take up to 1 KB.
+const MAX_META_CHARACTERS = 3_000
+const registrationSchema = z.strictObject({
+  ttl: z.optional(durationFrom('1s')),
+  meta: z.optional(
+    z.record(z.string(), z.string(), { error: 'expected a mapping of names to texts' }).check(
+      z.refine((meta) => memberSchema.shape.meta.safeParse(meta).success, {
+        error: 'expected names of at most 255 characters, and texts of at most 1024',
+      }),
+      z.refine((meta) => JSON.stringify(meta).length <= MAX_META_CHARACTERS, {
+        error: `expected at most ${MAX_META_CHARACTERS} characters in all`,
+      }),
+    ),
+  ),
+})
+
+/** The schema of the `function` source's options. */
+export const functionOptionsSchema = z
+  .strictObject({
+    name,
+    url: baseUrl,
+    caFile,
+    topology: z.optional(text),
+    token: z.optional(text),
+    tokenFile: z.optional(text),
+    register: z._default(
+      z.union([z.boolean(), registrationSchema], { error: 'expected true, false or { ttl, meta }' }),
+      false,
+    ),
+    timeout: z._default(timeoutSchema, 5_000),
+  })
+  .check(
+    withTls('url'),
+    z.refine(({ token, tokenFile }) => token === undefined || tokenFile === undefined, {
+      error: 'expected either token or tokenFile',
+    }),
+  )
+/** The schema of the `exec` source's options. */
+export const execOptionsSchema = z.strictObject({ name, command, timeout: z._default(timeoutSchema, 10_000) })
+
+const beamSchema = z
+  .strictObject({
+    mode: z._default(z.enum(['sidecar', 'member', 'controller']), 'sidecar'),
+    cookie: text,
+    name: z.optional(node),
+    epmd: z.optional(z.strictObject({ host: z.optional(text), port: z.optional(portNumber) })),
+    port: z.optional(portNumber),
+    listen: z.optional(text),
+    hidden: z.optional(z.boolean()),
+    allow: z.optional(z.array(text).check(z.minLength(1))),
+    tls: z.optional(z.strictObject({ cert: z.optional(text), key: z.optional(text), ca: text })),
+    connect: z.optional(mfa),
+    disconnect: z.optional(mfa),
+    list: z.optional(mfa),
+  })
+  .check(
+    z.refine(({ mode, listen, hidden, allow }) => mode === 'member' || (listen ?? hidden ?? allow) === undefined, {
+      error: 'expected no listen, hidden or allow without mode member: they belong to a node of its own',
+    }),
+    z.refine(
+      ({ mode, name, connect, disconnect, list }) =>
+        mode === 'sidecar' || (name ?? connect ?? disconnect ?? list) === undefined,
+      {
+        error:
+          'expected no name, connect, disconnect or list without mode sidecar: the name is under node at the top, and the connections are those of Erlang',
+      },
+    ),
+    z.refine(({ mode, epmd }) => mode !== 'controller' || epmd?.host === undefined, {
+      path: ['epmd', 'host'],
+      error: 'expected none in mode controller, because it asks the epmd of each node',
+    }),
+    z.refine(
+      ({ mode, tls }) => mode !== 'member' || tls === undefined || (tls.cert !== undefined && tls.key !== undefined),
+      {
+        error: 'expected cert and key beside ca in the tls of a member: peers that dial it verify them',
+      },
+    ),
+  )
+
+const execDistributionSchema = z.strictObject({ connect: command, disconnect: command, list: command })
+const distributionSchema = z.pipe(
+  z
+    .strictObject({ beam: z.optional(beamSchema), exec: z.optional(execDistributionSchema) })
+    .check(z.refine(hasOneKey, { error: 'expected either beam or exec' })),
+  z.transform((value) => value as DistributionConfig),
+)
+
+const listen = z.string().check(
+  z.regex(/^(\[[0-9a-fA-F:.]+\]|[^\s:]+):\d{1,5}$/, { error: 'expected host:port like 127.0.0.1:8788' }),
+  z.refine((address) => Number(/\d+$/.exec(address)) <= 65_535, { error: 'expected a port of at most 65535' }),
+)
+
+const allSources = {
+  ...servedSources,
+  ...awsSources,
+  function: functionOptionsSchema,
+  exec: execOptionsSchema,
+  kubernetes: kubernetesOptionsSchema,
+  epmd: epmdOptionsSchema,
+  rancher: rancherOptionsSchema,
+  consul: consulOptionsSchema,
+  gossip: gossipOptionsSchema,
+  postgres: postgresOptionsSchema,
+}
+/** The kinds of source that every host can query. The others need access to the machine or the network of a node. */
+export type PortableKind = Exclude<keyof typeof servedSources | keyof typeof awsSources, 'registry' | 'none'>
+/** The kinds of source that an agent can query. */
+export type SourceKind = Exclude<keyof typeof allSources, 'registry' | 'none'>
+const { $schema, topologies, auth, cors, log } = servedShape(allSources, unknownSource, customSourceSchema)
+
+/** The schema of `rollcall.yaml`, printed by `rollcall schema`. Later versions only add keys. */
+export const configSchema = z.strictObject({
+  $schema,
+  node: z.optional(node),
+  distribution: z.optional(distributionSchema),
+  topologies,
+  agent: z._default(
+    z.strictObject({
+      listen: z.optional(listen),
+      token: z.optional(text.check(z.regex(/^[!-~]{16,}$/, { error: 'expected at least 16 printable characters' }))),
+      control: z.optional(text),
+      state: z.optional(text),
+      leaveOnExit: z._default(z.boolean(), false),
+    }),
+    { leaveOnExit: false },
+  ),
+  auth,
+  cors,
+  log,
+})
+
+/**
+ * Validates the content of the config `file`, with `${NAME}` replaced from `env`. Throws `config` with the file, the path in it and what
+ * was expected.
+ */
+export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
+  try {
+    return understand(raw, origin)
+  } catch (error) {
+    throw locatedError(error, raw, origin)
+  }
+}
+
+function understand(raw: unknown, origin: ConfigOrigin): Config {
+  requireUsable(interpolate(raw, origin), origin.file)
+  const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
+  requireShortControl(rest.agent, origin.file)
+  const configs = topologyConfigs(topologies, origin.file, allSources)
+  for (const [topology, { sources }] of Object.entries(configs)) {
+    const path = ['topologies', topology, 'sources']
+    const entries = topologies[topology]?.sources ?? []
+    for (const source of sources) {
+      const index = entries.findIndex((entry) => entry !== 'none' && isEntryOf(source, entry))
+      if (isController(rest)) requireControlled(source, [...path, index, source.kind], origin.file)
+      if (isSourcePath(source.kind)) source.where = { file: origin.file, path: [...path, index, source.kind], raw }
+    }
+  }
+  if (isController(rest)) {
+    const [, second] = Object.keys(configs)
+    if (second !== undefined) {
+      const sentence = 'expected one topology for a controller, because all its nodes become one mesh, got a second'
+      throw configError(origin.file, ['topologies', second], `${sentence}: run a controller for each mesh`)
+    }
+    if (rest.agent.leaveOnExit) {
+      const sentence = 'expected false in mode controller, because that agent is no node that could leave, got true'
+      throw configError(origin.file, ['agent', 'leaveOnExit'], sentence)
+    }
+    const controlled = Object.entries(configs).map(([topology, each]) => {
+      return [topology, controlledTopology(each, ['topologies', topology], origin.file)]
+    })
+    return { ...rest, topologies: Object.fromEntries(controlled) }
+  }
+  const allow = rest.distribution && 'beam' in rest.distribution ? rest.distribution.beam.allow : undefined
+  if (allow === undefined) return { ...rest, topologies: configs }
+  const narrowed = Object.entries(configs).map(([topology, each]) => [topology, { ...each, allow }])
+  return { ...rest, topologies: Object.fromEntries(narrowed) }
+}
+
+/** Whether the agent connects all nodes to each other, and is none of them. */
+export function isController({ distribution }: Pick<Config, 'distribution'>): boolean {
+  return distribution !== undefined && 'beam' in distribution && distribution.beam.mode === 'controller'
+}
+
+function requireShortControl(agent: Config['agent'], file: string): void {
+  const path = controlPathOf(agent)
+  // In a URI each byte beyond ASCII is three characters, like %C3.
+  const bytes = path === undefined ? 0 : encodeURI(path.replaceAll('%', '_')).replaceAll(/%../g, '_').length
+  if (bytes <= MAX_CONTROL_BYTES) return
+  const [key, what] = agent.control === undefined ? ['state', 'control.sock beside it'] : ['control', 'a socket']
+  const expected = `expected a path that leaves ${what} at most ${MAX_CONTROL_BYTES} bytes, got ${bytes}`
+  throw configError(file, ['agent', key], `${expected}: set agent.control to a shorter path`)
+}
+
+function isEntryOf({ id, kind }: SourceConfig, entry: Record<string, unknown>): boolean {
+  const { name = kind } = (entry[kind] ?? {}) as { name?: string }
+  return Object.hasOwn(entry, kind) && name === id
+}
+
+/** Writes the error for an unknown source. It also says how to configure a source that is a file. */
+function unknownSource(word: string, name: string, known: readonly string[]): string {
+  if (isSourcePath(name)) return 'expected one path, and under it its options: a mapping whose name is text'
+  if (!isSourcePath(`./${name}`)) return unknownName(word, name, known)
+  return `unknown source ${quoteName(name)}, did you mean ./${name}?`
+}

@@ -1,0 +1,254 @@
+import * as z from 'zod/mini'
+import { type ConfigPath, configError, describeGot, explainIssues, knownKeys, unknownName } from '../schema/errors.ts'
+import { type Dialable, isHostEntry } from '../model/allowlist.ts'
+import { intervalSchema } from '../schema/duration.ts'
+import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
+import { parseTyped } from './text/coerce.ts'
+import { memberSchema, portNumber } from '../model/member-schema.ts'
+import type { MeshShape } from '../model/mesh-shape.ts'
+import { defaultPolicy, type Policy } from '../model/policy.ts'
+import { policySchema } from './policy-schema.ts'
+import { name, node, text } from '../schema/fields.ts'
+import { dnsOptionsSchema } from '../sources/dns.ts'
+import { httpOptionsSchema } from '../sources/http.ts'
+import { registryOptionsSchema } from '../sources/registry.ts'
+import { isInCalendar, UNTIL } from './token-expiry.ts'
+
+/** The log levels, from the most output to none. */
+export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
+
+/** The part of the config that a function uses, after parsing: durations in ms, defaults filled in, each source with its id. */
+export interface ServedConfig {
+  topologies: Record<string, TopologyConfig>
+  /** Who may call the function. Absent: hosts refuse all calls, or serve the loopback only. */
+  auth?: 'none' | AuthEntry[] | undefined
+  /** The origins of the pages that may call the function from a browser. */
+  cors?: string[] | undefined
+  log: { level: (typeof LOG_LEVELS)[number] }
+}
+
+/** One topology of the config after parsing. */
+export interface TopologyConfig extends Dialable {
+  /** How often each source is queried, in ms. 0: never by itself, only on demand. */
+  intervalMs: number
+  sources: SourceConfig[]
+  policy: Policy
+  /** Which members a node connects to. @default 'full' */
+  mesh?: MeshShape | undefined
+}
+
+/** One configured source. `options` are validated against the schema of its kind. */
+export interface SourceConfig {
+  id: string
+  kind: string
+  options: Record<string, unknown>
+  /** Whether the kind has the option `basename`: the source lists addresses, and makes node names of them. */
+  takesBasename?: boolean
+  /**
+   * Where the config lists the source. Only set for a source that is a file of the user: its path is relative to the config, and it
+   * validates its own options. `raw` is the config as written, with `${NAME}`.
+   */
+  where?: { readonly file: string; readonly path: ConfigPath; readonly raw?: unknown }
+}
+
+/** One caller in `auth`: the hash of its token and what it may do. */
+export type AuthEntry = z.infer<typeof authEntrySchema>
+/** Options of the `static` source after parsing. */
+export type StaticOptions = z.infer<typeof staticOptionsSchema>
+
+const member = z.strictObject({
+  ...memberSchema.shape,
+  node,
+  status: z._default(memberSchema.shape.status, 'up'),
+  address: z.optional(z.strictObject({ host: text, port: portNumber })),
+})
+
+/** The schema of the `static` source's options. */
+export const staticOptionsSchema = z.strictObject({ name, nodes: z.array(z.union([node, member])) })
+const noneOptionsSchema = z.nullable(z.strictObject({ name }))
+
+/** The sources that every host can query. */
+export const servedSources = {
+  static: staticOptionsSchema,
+  dns: dnsOptionsSchema,
+  http: httpOptionsSchema,
+  registry: registryOptionsSchema,
+  none: noneOptionsSchema,
+}
+
+const hostEntry = z.string().check(
+  z.refine(isHostEntry, {
+    error: 'expected an address, a block like 10.0.0.0/8, or a name like *.internal',
+  }),
+)
+
+const wrongHash = { error: 'expected 64 hexadecimal digits: rollcall token prints them' }
+const guessable = { error: 'expected the hash of a random token, got one that is easy to guess: run rollcall token' }
+/** The first 8 digits of the hashes of test, token, secret, changeme and similar words. test/functions/http/auth.test.ts lists them all. */
+export const GUESSABLE =
+  'e3b0c4429f86d0813c469e9d2bb80d535e884898057ba03d8c6976e54574069650d858e02a97516c37a8eec1d7e83e28d4f0bc5a8c70b25c04f8996d84983c60' +
+  '4813494def260e9a03ac67425994471a8d969eefef797c8115e2b0d365e84be31c8bfe8f2cf24dba2c26b46bba7816bf6ca13d52e2186dbdecd71870ef92b778'
+
+const wrongDate = { error: 'expected a day like 2027-03-31, or a time with its zone like 2027-03-31T18:00Z' }
+const untilSchema = z.string(wrongDate).check(z.regex(UNTIL, wrongDate), z.refine(isInCalendar, wrongDate))
+
+// A browser sends its origin in small letters, without a slash at the end and without the usual port.
+const originSchema = z.string().check(
+  z.regex(/^[A-Za-z][\w+.-]*:\/\/[\w.:[\]-]+\/?$/, {
+    error: 'expected an origin like https://admin.example.com, without a path',
+  }),
+  z.overwrite((origin) => origin.toLowerCase().replace(/((?<=^https:.*):443|(?<=^http:.*):80)?\/?$/, '')),
+)
+
+const authEntrySchema = z.strictObject({
+  name: text,
+  sha256: z.string().check(
+    z.toLowerCase(),
+    z.regex(/^[0-9a-f]{64}$/, wrongHash),
+    z.refine((hash) => !GUESSABLE.includes(hash.slice(0, 8)), guessable),
+  ),
+  topologies: z._default(z.union([z.array(text), z.literal('*')]), '*'),
+  verbs: z._default(z.array(z.enum(['read', 'plan', 'register'])), ['read', 'plan']),
+  nodes: z._default(text, '*'),
+  maxNodes: z.optional(z.int().check(z.minimum(1))),
+  until: z.optional(untilSchema),
+})
+
+const pattern = z.union([text, z.record(text, text)], {
+  error: 'expected a name like api-*@*, or names and texts of meta like { role: api }',
+})
+const manyPatterns = z.array(pattern).check(z.minLength(1))
+const shapes = { error: 'expected full, { to: … } or { degree: … }' }
+const meshSchema = z.union(
+  [
+    z.literal('full'),
+    z.strictObject({
+      to: z.pipe(
+        z.union([pattern, manyPatterns]),
+        z.transform((to) => [to].flat()),
+      ),
+    }),
+    z.strictObject({ degree: z.int().check(z.minimum(4), z.multipleOf(2)) }),
+  ],
+  shapes,
+)
+
+const someTopology = 'expected at least one topology: a name, and under it its sources'
+const oneKind = { error: 'expected exactly one kind of source in an entry of the list' }
+
+/**
+ * Makes the schemas of the config keys that functions and agents share, for the given kinds of source. `others` are schemas for entries of
+ * another form. `unknown` writes the error for an unknown kind.
+ */
+export function servedShape(
+  sources: Readonly<Record<string, z.ZodMiniType>>,
+  unknown = unknownName,
+  ...others: z.ZodMiniType<Record<string, unknown>>[]
+) {
+  const sourceEntrySchema = z.partial(
+    z.strictObject(sources, {
+      error: (issue) =>
+        issue.code === 'unrecognized_keys'
+          ? unknown('source', issue.keys[0] ?? '', Object.keys(sources))
+          : 'expected a kind of source and its options',
+    }),
+  )
+  const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others])
+  const topologySchema = z.strictObject({
+    interval: z._default(intervalSchema, 5_000),
+    sources: z.array(sourceSchema),
+    hosts: z.optional(z.array(hostEntry).check(z.minLength(1))),
+    policy: z._default(policySchema, { ...defaultPolicy }),
+    mesh: z.optional(meshSchema),
+  })
+  return {
+    $schema: z.optional(z.string()),
+    topologies: z
+      .record(text, topologySchema, {
+        error: ({ code }) => (code === 'invalid_key' ? 'expected a name for the topology' : someTopology),
+      })
+      .check(z.refine((topologies) => Object.keys(topologies).length > 0, someTopology)),
+    auth: z.optional(z.union([z.literal('none'), z.array(authEntrySchema)])),
+    cors: z.optional(z.array(originSchema)),
+    log: z._default(z.strictObject({ level: z._default(z.enum(LOG_LEVELS), 'info') }), { level: 'info' }),
+  }
+}
+
+// One config file may serve agents and functions. A function does not check the keys that only agents read.
+const unread = z.optional(z.unknown())
+
+/**
+ * Validates the part of a config that a function uses, for a host that can query `sources`. Throws `config`, like `parseConfig`, which also
+ * reads the keys for agents.
+ */
+export function parseServedConfig(
+  raw: unknown,
+  origin: ConfigOrigin,
+  sources: Readonly<Record<string, z.ZodMiniType>> = servedSources,
+): ServedConfig {
+  const schema = z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
+  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema })
+  return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
+}
+
+/** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the path in it and what was expected. */
+export function validate<Parsed>(
+  raw: unknown,
+  { file, env, schema }: ConfigOrigin & { schema: z.ZodMiniType<Parsed> },
+): Parsed {
+  if (typeof raw !== 'object' || raw === null || Array.isArray(raw)) {
+    throw configError(file, [], `expected a mapping with the key topologies, ${describeGot(raw, [])}`)
+  }
+  const parsed = parseTyped(schema, interpolate(raw, { file, env }), raw)
+  if (parsed.success) return parsed.data
+  throw explainIssues(file, parsed.error.issues, raw)
+}
+
+/** Gives each source its id. `schemas` has the options of each kind. Throws `config` if two sources of one topology have the same name. */
+export function topologyConfigs(
+  topologies: z.infer<ReturnType<typeof servedShape>['topologies']>,
+  file: string,
+  schemas: Readonly<Record<string, z.ZodMiniType>>,
+): Record<string, TopologyConfig> {
+  return Object.fromEntries(
+    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh }]) => [
+      topology,
+      {
+        intervalMs: interval,
+        sources: sourceConfigs(sources, { file, topology, schemas }),
+        ...(hosts && { hosts }),
+        policy,
+        ...(mesh && { mesh }),
+      },
+    ]),
+  )
+}
+
+function sourceConfigs(
+  entries: readonly ('none' | Record<string, unknown>)[],
+  { file, topology, schemas }: { file: string; topology: string; schemas: Readonly<Record<string, unknown>> },
+): SourceConfig[] {
+  const sources: SourceConfig[] = []
+  for (const [index, entry] of entries.entries()) {
+    const [[kind, value] = ['none', null]] = entry === 'none' ? [] : Object.entries(entry)
+    const { name: id = kind, ...options } = (value ?? {}) as Record<string, unknown> & { name?: string }
+    // In development the variable with the name may be empty, with the same config.
+    if (kind === 'none' || (kind === 'dns' && options.query === '')) continue
+    const wrong = (sentence: string) => configError(file, ['topologies', topology, 'sources', index, kind], sentence)
+    if (kind === 'registry' && sources.some((other) => other.kind === kind)) {
+      throw wrong('expected one registry in a topology, got a second: a node could not choose between them')
+    }
+    if (sources.some((other) => other.id === id)) {
+      throw wrong(`expected a name of its own, got a second source ${id}: add name: …`)
+    }
+    // With the option `node`, the source lists whole names.
+    const takesBasename = options.node === undefined && knownKeys(schemas[kind]).includes('basename')
+    sources.push({ id, kind, options, takesBasename })
+  }
+  return sources
+}
+
+/** Whether an object has exactly one key, as in `{ beam: … }`. */
+export function hasOneKey(value: object): boolean {
+  return Object.keys(value).length === 1
+}

@@ -1,0 +1,46 @@
+import * as z from 'zod/mini'
+import { expectation, valueAt, variableOf } from '../../schema/errors.ts'
+import { readList } from '../../model/parse-name.ts'
+
+/**
+ * Validates `given`, which is `raw` with its variables replaced. A text that came from `${NAME}` gets the type that its option expects: a number,
+ * true or false, or a list in a form of `readList`. So does a text without its invisible characters, because with them it could be nothing else.
+ * A port may also be digits in quotes. Changes `given`.
+ */
+export function parseTyped<Parsed>(
+  schema: z.ZodMiniType<Parsed>,
+  given: unknown,
+  raw: unknown,
+): z.core.util.SafeParseResult<Parsed> {
+  for (;;) {
+    const parsed = z.safeParse(schema, given, { error: expectation })
+    if (parsed.success || !adoptTypes(given, parsed.error.issues, raw)) return parsed
+  }
+}
+
+/** Converts such texts where an issue asks for another type. Returns whether any was converted. */
+function adoptTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: unknown): boolean {
+  const changes = issues.map((issue): boolean => {
+    const { code, path } = issue
+    if (code === 'invalid_union') {
+      const inside = issue.errors.flat().map((each) => ({ ...each, path: [...path, ...each.path] }))
+      return adoptTypes(given, inside, raw)
+    }
+    if (code !== 'invalid_type') return false
+    const key = path.at(-1) ?? ''
+    const parent = valueAt(given, path.slice(0, -1)) as Record<PropertyKey, unknown>
+    const written = valueAt(raw, path)
+    // A list is never made of a text with a variable inside: it may be a command with quotes.
+    const isTyped = key === 'port' || (issue.expected === 'array' ? variableOf(written) : parent[key] !== written)
+    const typed = isTyped && typeof parent[key] === 'string' ? typedAs(issue.expected, parent[key]) : undefined
+    if (typed !== undefined) parent[key] = typed
+    return typed !== undefined
+  })
+  return changes.includes(true)
+}
+
+function typedAs(expected: string, text: string): unknown {
+  if (expected === 'array') return readList(text)
+  if (expected === 'boolean') return { true: true, false: false }[text.toLowerCase()]
+  return expected === 'number' && /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : undefined
+}

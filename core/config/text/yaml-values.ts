@@ -1,0 +1,109 @@
+import { isAlias, isMap, isScalar, isSeq, type Node, type YAMLMap } from 'yaml'
+import { keepPlaces, type TextPlace } from './positions.ts'
+
+// A text of a few lines can mean more values than fit into the memory, if its aliases hold other aliases.
+const MAX_VALUES = 1_000_000
+
+// These have a default for each option, so a section whose lines are all comments is one without options.
+const SECTIONS = new Set(['agent', 'log', 'policy'])
+
+/** The text of a document. */
+export interface YamlText {
+  readonly placeAt: (offset: number) => TextPlace
+  /** Throws the error for a mistake at a place of the text. */
+  readonly fail: (offset: number, what: string) => never
+}
+
+/** The values in a mapping or a list, with the offsets of each value and its key in the text. */
+type WrittenEntries = Map<
+  string | number,
+  { readonly value: unknown; readonly offset: number; readonly keyOffset?: number }
+>
+
+/**
+ * Makes plain values of a parsed document, with merge keys (`<<`), and keeps where they are written. It reads each node once, but the parser
+ * itself compares each key with all others, and searches all anchors for each alias.
+ */
+export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): unknown {
+  // The last anchor with a name counts. It has no value while that is being read.
+  const anchors = new Map<string, { readonly value: unknown } | undefined>()
+  const known = new Map<unknown, { readonly entries: WrittenEntries; readonly size: number }>()
+
+  function read(node: Node | null): unknown {
+    if (isAlias(node)) {
+      const found = anchors.get(node.source) ?? fail(offsetOf(node), 'an alias (*) without its anchor (&) before it')
+      return found.value
+    }
+    const { anchor } = (node ?? {}) as { anchor?: string }
+    if (anchor !== undefined) anchors.set(anchor, undefined)
+    const value = isMap(node) ? readMapping(node) : isSeq(node) ? readList(node.items as Node[]) : readScalar(node)
+    if (anchor !== undefined) anchors.set(anchor, { value })
+    return value
+  }
+
+  function readScalar(node: Node | null): unknown {
+    const value = isScalar(node) ? node.value : null
+    const isDamaged = typeof value === 'string' && value.includes('\ufffd')
+    return isDamaged ? fail(offsetOf(node), 'a character that is no UTF-8: save the file as UTF-8') : value
+  }
+
+  function readList(items: readonly Node[]): unknown {
+    const entries: WrittenEntries = new Map(
+      items.map((item, index) => [index, { value: read(item), offset: offsetOf(item) }]),
+    )
+    return keep(
+      Array.from(entries.values(), ({ value }) => value),
+      entries,
+    )
+  }
+
+  function readMapping({ items }: YAMLMap): unknown {
+    const entries: WrittenEntries = new Map()
+    const merged: WrittenEntries[] = []
+    for (const { key, value: node } of items as { key: Node; value: Node | null }[]) {
+      const offset = offsetOf(key)
+      const name = nameOf(read(key)) ?? fail(offset, 'a key that is no text: is a template ({{ … }}) not filled in?')
+      const value = read(node) ?? (SECTIONS.has(name) ? {} : null)
+      if (name === '<<') merged.push(...mergedBy(value, offset))
+      else if (entries.has(name)) fail(offset, 'Map keys must be unique')
+      else entries.set(name, { value, offset: isScalar(node) ? offsetOf(node) : offset, keyOffset: offset })
+    }
+    // The keys of the mapping itself count, and then the first of the others.
+    for (const [key, entry] of merged.flatMap((each) => [...each])) if (!entries.has(key)) entries.set(key, entry)
+    return keep(Object.fromEntries(Array.from(entries, ([key, { value }]) => [key, value])), entries)
+  }
+
+  function mergedBy(value: unknown, offset: number): WrittenEntries[] {
+    return [value].flat().map((each) => {
+      const isMapping = typeof each === 'object' && each !== null && !Array.isArray(each)
+      const found = isMapping ? known.get(each) : undefined
+      return found?.entries ?? fail(offset, 'a merge key (<<) without a mapping, or a list of them, after it')
+    })
+  }
+
+  function keep(value: object, entries: WrittenEntries): unknown {
+    const size = Array.from(entries.values()).reduce((sum, entry) => sum + (known.get(entry.value)?.size ?? 1), 1)
+    const [first] = entries.values()
+    if (size > MAX_VALUES) fail(first?.offset ?? 0, `more than ${MAX_VALUES} values, counted at each alias (*)`)
+    known.set(value, { entries, size })
+    keepPlaces(value, (key, part) => {
+      const { offset, keyOffset = offset } = entries.get(key as string | number) ?? {}
+      const at = part === 'key' ? keyOffset : offset
+      return at === undefined ? undefined : placeAt(at)
+    })
+    return value
+  }
+
+  return read(document)
+}
+
+/** A key as JSON has it. Undefined for a mapping or a list. */
+function nameOf(key: unknown): string | undefined {
+  if (typeof key === 'string') return key
+  if (key === null) return ''
+  return typeof key === 'object' ? undefined : JSON.stringify(key)
+}
+
+function offsetOf(node: Node | null): number {
+  return node?.range?.[0] ?? 0
+}

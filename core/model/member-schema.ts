@@ -1,0 +1,23 @@
+import * as z from 'zod/mini'
+import { isNodeName } from './node-name.ts'
+
+const short = z.string().check(z.maxLength(255))
+
+/** What a text that is no node name should have been. */
+export const A_NODE_NAME =
+  'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
+
+/** The schema of a node name, see `isNodeName`. */
+export const nodeNameSchema = z.string().check(z.refine(isNodeName, { error: A_NODE_NAME }))
+
+/** The schema of a port number, 1 to 65535. */
+export const portNumber = z.int().check(z.minimum(1), z.maximum(65535))
+
+/** The schema of a member, for lists from outside. */
+export const memberSchema = z.object({
+  node: nodeNameSchema,
+  status: z.enum(['up', 'leaving']),
+  id: z.optional(short),
+  address: z.optional(z.object({ host: short, port: portNumber })),
+  meta: z.optional(z.record(short, z.string().check(z.maxLength(1024)))),
+})

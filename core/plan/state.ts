@@ -1,0 +1,228 @@
+import type { NodeName } from '../model/node-name.ts'
+
+/**
+ * What `plan` remembers, as plain JSON. Fields that end in `At` are ms since the Unix epoch. Fields that end in `Clock` are ms on the
+ * topology's own `clock`. That clock runs only while plans are made, so a suspended machine or a changed system time does not count.
+ */
+export interface State {
+  readonly version: 1
+  readonly self: NodeName
+  /** `now` of the plan that wrote this state. */
+  readonly at: number
+  readonly topologies: Record<string, TopologyState>
+  /**
+   * Known peers without a connection, and connected peers that still have a penalty. In a full mesh, a known peer without an entry was
+   * connected. In another mesh, each connected neighbour has an entry.
+   */
+  readonly peers: Record<NodeName, PeerState>
+}
+
+/** What `plan` remembers of one topology. */
+export interface TopologyState {
+  /** Observed time in ms. Each plan adds the time since the last plan, at most one interval. */
+  clock: number
+  /** The `formed` of the last report. */
+  formed: boolean
+  sources: Record<string, SourceState>
+  /** Nodes whose removal is decided and that are still connected, and this node itself if it is removed. */
+  removed: NodeName[]
+  /** When each removal of the last `confirm` was decided. */
+  removalClocks: number[]
+  /** When so many connections were last lost at once that no peer got a penalty. */
+  blamelessClock?: number
+  /** With `mesh: { degree }`: when the connections to these nodes were ended that neither side had chosen. */
+  surplusClocks?: Record<NodeName, number>
+  /** Conditions that still hold and were reported: each gives one event only. */
+  reported: ('guard' | 'limit' | 'self_not_listed' | 'source_blocks_removal')[]
+}
+
+/**
+ * What `plan` remembers of one source. Its times answer three questions:
+ * - Was this observation counted already? `at` and `ahead`.
+ * - Is it a new statement, or the copy of a cache? `statedAt` and `hold`.
+ * - How old is the last answer? `answeredAt` says it to people, and `answeredClock` to the rules.
+ */
+export interface SourceState {
+  /** The newest `at` of a counted observation. */
+  at?: number
+  /** The `at` of the newest counted observation that was dated in the future. It must not count a second time. */
+  ahead?: number
+  outcome?: 'complete' | 'partial' | 'failed'
+  error?: { code: string; message: string }
+  /** Why the last answer was `partial`, why it lists no node, or under which other name its nodes were found. */
+  reason?: string
+  /** Why the answer lists no node, as a code for programs. */
+  code?: string
+  /** The last answer was `complete` but is in doubt: it removes no node. */
+  doubted?: true
+  /** Until when the answers are in doubt because nodes came back. */
+  doubtedUntilClock?: number
+  /** When the source last answered, `complete` or `partial`. */
+  answeredAt?: number
+  answeredClock?: number
+  /** When the origin made the last counted statement. This is before `answeredAt` if a cache repeated the answer. */
+  statedAt?: number
+  /** The longest time for which answers were said to hold, in ms: in the window that began at `sinceClock`, and in the window before. */
+  hold?: { ms: number; beforeMs: number; sinceClock: number }
+  /** The answers hold for so long that a removal takes longer than `grace`. This was reported. */
+  slow?: true
+  /** The source listens for nodes on a network. Its silence about a node means nothing. */
+  listens?: true
+  /** How many entries of the last answer were not valid members. */
+  skipped?: number
+  /** The nodes in the last answer. */
+  listed: NodeName[]
+  /** The nodes that an earlier answer listed and the last one omitted. */
+  missing: Record<NodeName, Missing>
+  /** What the source says about nodes. `meant`: `to` of the topology's mesh matches the node. */
+  details: Record<NodeName, { id?: string; address?: { host: string; port: number }; meant?: true }>
+  /** The nodes that the source reported as leaving, and since when. */
+  leavingClocks: Record<NodeName, number>
+  /** The last two nodes that the source omitted and then listed again while their connections stayed up. */
+  returnedClocks: Record<NodeName, number>
+}
+
+/** A node that a source listed earlier and omits now. */
+export interface Missing {
+  /** When the source last listed the node. */
+  namedClock: number
+  misses: number
+  missedMs: number
+  /** The node has been connected the whole time since then. */
+  linked?: true
+}
+
+/** What `plan` remembers of one peer and its dials. */
+export interface PeerState {
+  /** The number of dials since the last connection. */
+  attempt: number
+  /** When the dial started that is under way. */
+  dialledAt?: number
+  /** When the peer was last dialled. Before the first dial: since when it waits. */
+  turnAt?: number
+  /** Since when dials are refused for a reason that needs a change of config. */
+  refusedAt?: number
+  /** When a new id last cleared this state. */
+  renewedAt?: number
+  /** The peer is not dialled before this time. */
+  retryAt?: number
+  penalty?: number
+  penaltyAt?: number
+  /** The peer was connected once. */
+  lost?: true
+  /** The peer is connected now. */
+  linked?: true
+}
+
+/**
+ * Returns how often the slowest of these sources can say something new, in ms: once per interval, or once in the time for which its answers hold if
+ * that is longer.
+ */
+export function periodOf(sources: readonly SourceState[], intervalMs: number): number {
+  return sources.reduce((longest, { hold }) => Math.max(longest, hold?.ms ?? 0, hold?.beforeMs ?? 0), intervalMs)
+}
+
+/** Whether the last answer of a source is whole and not in doubt, so that it can omit a node. */
+export function isTrusted({ outcome, doubted }: Pick<SourceState, 'outcome' | 'doubted'>): boolean {
+  return outcome === 'complete' && !doubted
+}
+
+/** Sets fields, and deletes those that are undefined: the state is the same before and after JSON. Returns the record. */
+export function update<T extends object>(record: T, fields: { [Key in keyof T]?: T[Key] | undefined }): T {
+  for (const key in fields) {
+    const value = fields[key]
+    if (value !== undefined) record[key] = value
+    else if (key in record) delete record[key]
+  }
+  return record
+}
+
+/** Makes a state without any topology or peer. */
+export function emptyState(self: NodeName, now: number): State {
+  return { version: 1, self, at: now, topologies: {}, peers: {} }
+}
+
+/** The state of a topology that was never observed. */
+export const NEW_TOPOLOGY: Readonly<TopologyState> = {
+  clock: 0,
+  formed: false,
+  sources: {},
+  removed: [],
+  removalClocks: [],
+  reported: [],
+}
+
+/** The state of a source that never answered. */
+export const UNHEARD: Readonly<SourceState> = {
+  listed: [],
+  missing: {},
+  details: {},
+  leavingClocks: {},
+  returnedClocks: {},
+}
+
+/** Returns the record's own entry for `key`. A key may be any text: a topology may be called `constructor`. */
+export function ownEntry<Value>(record: Readonly<Record<string, Value>>, key: string): Value | undefined {
+  return Object.hasOwn(record, key) ? record[key] : undefined
+}
+
+/** The nodes that a source of these topologies lists or listed, each once. */
+export function knownNodes(...topologies: (TopologyState | undefined)[]): NodeName[] {
+  const lists: NodeName[][] = []
+  for (const topology of topologies) {
+    for (const { listed, missing } of Object.values(topology?.sources ?? {}))
+      lists.push([...listed, ...Object.keys(missing)])
+  }
+  // A single source lists each node once, so no set is needed. Building one is most of the cost for 100,000 nodes.
+  return lists.length > 1 ? [...new Set(lists.reduce((all, list) => all.concat(list)))] : (lists[0] ?? [])
+}
+
+/** Whether any source listed the node, as far as the state remembers. */
+export function isKnown(state: State, node: NodeName): boolean {
+  return Object.values(state.topologies).some(({ sources }) =>
+    Object.values(sources).some(({ listed, missing }) => Object.hasOwn(missing, node) || listed.includes(node)),
+  )
+}
+
+/**
+ * Copies the state of a source so that it can be changed. Times in the future become `now`, and `linked` is removed from nodes that are not
+ * connected.
+ */
+export function workingCopy(source: SourceState, now: number, linked: ReadonlySet<NodeName>): SourceState {
+  const copy: SourceState = {
+    ...source,
+    missing: dictionary(
+      Object.entries(source.missing).map(([node, missing]) => {
+        if (!missing.linked || linked.has(node)) return [node, missing]
+        const { linked: _gone, ...rest } = missing
+        return [node, rest]
+      }),
+    ),
+    leavingClocks: { ...source.leavingClocks },
+    returnedClocks: { ...source.returnedClocks },
+  }
+  return notAfter(now, ['at', 'answeredAt', 'statedAt'], copy)
+}
+
+/** Sets those of these times to `latest` that are later. Returns the record. */
+export function notAfter<Key extends string, T extends { [Time in Key]?: number }>(
+  latest: number,
+  times: Key[],
+  record: T,
+): T {
+  for (const time of times) if ((record[time] ?? 0) > latest) Object.assign(record, { [time]: latest })
+  return record
+}
+
+/**
+ * Does the same as `Object.fromEntries`, ten times faster for many keys. V8 makes a hidden class for each new key, and stops doing so after
+ * a deletion.
+ */
+export function dictionary<Value>(entries: readonly (readonly [string, Value])[]): Record<string, Value> {
+  if (entries.length < 3) return Object.fromEntries(entries)
+  const filled: Record<string, Value | undefined> = { a: undefined, b: undefined }
+  delete filled.a
+  delete filled.b
+  for (const [key, value] of entries) filled[key] = value
+  return filled as Record<string, Value>
+}

@@ -1,0 +1,151 @@
+import type * as z from 'zod/mini'
+import { RollcallError } from '../common/error.ts'
+import { excerpt, quoteName } from '../common/excerpt.ts'
+import { nearest } from './did-you-mean.ts'
+
+/** A place in the config: keys and list positions. */
+export type ConfigPath = readonly PropertyKey[]
+
+const KINDS: Record<string, string> = {
+  string: 'text',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'true or false',
+  object: 'a mapping',
+  record: 'a mapping',
+  array: 'a list',
+}
+// The unit of a maximum that is not a number.
+const COUNTED: Record<string, string> = { string: ' characters', array: ' entries' }
+// Messages never show the values of these keys: more people read logs than the config. The arguments of a program may have a password.
+const SECRET = /cookie|token|secret|passw|pwd|authoriz|api.?key|headers|^exec$/i
+// The address of a database has a password.
+const DATABASE = /(postgres|registry)\.url$/
+const ADDRESS = /url$|server$|endpoint/
+// An address with credentials. They may have any characters, and may have lost their host: `https://me:half-of-a-password`.
+const CREDENTIALS = /@|:(?!\/|\d+\b)/
+
+/** A placeholder in a message for the written value, where `got …` at the end would not read well. */
+export const GOT = '<got>'
+
+/** Makes the error for one mistake: `[config] <file>: <path>: <sentence>`. It has the path, for `locatedError`. */
+export function configError(file: string, path: ConfigPath, sentence: string): RollcallError {
+  return Object.assign(new RollcallError('config', `[config] ${file}: ${sentenceAt(path, sentence)}`), { path })
+}
+
+/** Joins `<path>: <sentence>`. An empty path is left out. */
+export function sentenceAt(path: ConfigPath, sentence: string): string {
+  return path.length === 0 ? sentence : `${formatPath(path)}: ${sentence}`
+}
+
+/** Returns `got …` for the value at `path`. `raw` still has its `${NAME}`, so that no secret is shown. */
+export function describeGot(raw: unknown, path: ConfigPath): string {
+  const value = valueAt(raw, path)
+  const variable = variableOf(value)
+  if (variable !== undefined) return `got another value from the environment variable ${variable}`
+  const isOne = value !== undefined && typeof value !== 'object'
+  const isAddress = ADDRESS.test(path.at(-1) as string)
+  // A file that is only text may be a cookie file.
+  const isHidden = isOne && (path.length === 0 || isSecret(path) || (isAddress && CREDENTIALS.test(value as string)))
+  return isHidden ? `got ${KINDS[typeof value]} that is not shown here` : `got ${excerpt(value)}`
+}
+
+/** Returns the value at `path`. A text in the place of a list stands for each of its entries. */
+export function valueAt(raw: unknown, path: ConfigPath): unknown {
+  return path.reduce<unknown>(
+    (at, key) => (typeof at === 'string' ? at : (at as Record<PropertyKey, unknown> | null | undefined)?.[key]),
+    raw,
+  )
+}
+
+/** Returns the variable's name if a text is exactly one `${NAME}`; else undefined. */
+export function variableOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? /^\$\{(\w+)[^}]*\}$/.exec(value)?.[1] : undefined
+}
+
+/** Whether the value at `path` is or contains a secret, judged by the names of the keys. */
+export function isSecret(path: ConfigPath): boolean {
+  return isDatabaseUrl(path) || path.some((key) => SECRET.test(key as string))
+}
+
+/** Whether the value at `path` is the address of a database. */
+export function isDatabaseUrl(path: ConfigPath): boolean {
+  return DATABASE.test(path.join('.'))
+}
+
+/** Makes the error for the most likely mistake. An unknown key comes first, since it is often a misspelt required key. */
+export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
+  const inner = issues.flatMap(innermost)
+  const mistake = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
+  const { path = [], message = '' } = mistake ?? {}
+  if (mistake?.code === 'unrecognized_keys') return configError(file, [...path, ...mistake.keys.slice(0, 1)], message)
+  const sentence = message.includes(GOT)
+    ? message.replaceAll(GOT, () => String(valueAt(raw, path)))
+    : `${message}, ${describeGot(raw, path)}`
+  return configError(file, path, sentence)
+}
+
+/**
+ * The error map for zod: says what a schema without a message of its own expected. Every sentence begins with `expected`, except for
+ * unknown keys.
+ */
+export function expectation(issue: z.core.$ZodRawIssue): string {
+  switch (issue.code) {
+    case 'invalid_type':
+      return `expected ${KINDS[issue.expected] ?? issue.expected}`
+    case 'invalid_value':
+      return `expected ${alternatives(issue.values.map(String))}`
+    case 'invalid_union':
+      return `expected ${alternatives(issue.errors.flatMap(([first]) => first?.message.replace(/^expected /, '') ?? []))}`
+    case 'too_small':
+      if (issue.origin === 'string') return 'expected some text'
+      return issue.origin === 'array' ? 'expected at least one entry' : `expected at least ${issue.minimum}`
+    case 'too_big':
+      return `expected at most ${issue.maximum}${COUNTED[issue.origin] ?? ''}`
+    case 'invalid_key':
+      return `${issue.issues[0]?.message ?? 'expected something else'} in the key`
+    case 'unrecognized_keys':
+      return unknownName('key', issue.keys[0] ?? '', knownKeys(issue.inst))
+    default:
+      return 'expected something else'
+  }
+}
+
+/** Returns `unknown key graze, did you mean grace?`, or the list of known names if none is similar. */
+export function unknownName(word: string, name: string, known: readonly string[]): string {
+  const near = nearest(name, known)
+  return `unknown ${word} ${quoteName(name)}${near === undefined ? `; known: ${known.join(', ')}` : `, did you mean ${near}?`}`
+}
+
+/** Returns the issues inside a union's value, if one branch accepted the type of the value. */
+function innermost(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
+  if (issue.code !== 'invalid_union') return [issue]
+  const branch = issue.errors.find(([first]) => first !== undefined && tookTheKind(first))
+  return branch?.flatMap((inside) => innermost({ ...inside, path: [...issue.path, ...inside.path] })) ?? [issue]
+}
+
+function tookTheKind({ code, path }: z.core.$ZodIssue): boolean {
+  return path.length > 0 || (code !== 'invalid_type' && code !== 'invalid_value')
+}
+
+/** Returns the keys that an object's schema has; none for a schema of another type. */
+export function knownKeys(schema: unknown): string[] {
+  const shape = (schema as z.core.$ZodObject | undefined)?._zod.def.shape
+  return Object.keys(shape ?? {}).filter((key) => key !== '$schema')
+}
+
+function formatPath(path: ConfigPath): string {
+  return path
+    .map((key) => {
+      if (typeof key === 'number') return `[${key}]`
+      const name = quoteName(String(key))
+      return name.startsWith('"') ? `[${name}]` : `.${name}`
+    })
+    .join('')
+    .replace(/^\./, '')
+}
+
+function alternatives(words: readonly string[]): string {
+  const unique = [...new Set(words)]
+  return unique.length < 2 ? unique.join('') : `${unique.slice(0, -1).join(', ')} or ${unique.at(-1)}`
+}

@@ -1,0 +1,360 @@
+import * as z from 'zod/mini'
+import { nodeNameSchema } from '../../core/model/member-schema.ts'
+import { NODE_NAME } from '../../core/model/node-name.ts'
+import {
+  listedMemberSchema,
+  membersDocumentSchema,
+  planDocumentSchema,
+  problemSchema,
+  registeredDocumentSchema,
+  topologiesDocumentSchema,
+} from '../../core/api/documents.ts'
+import { stateSchema } from '../../core/plan/state-schema.ts'
+import { planRequestSchema } from './plan-request.ts'
+import { PROBLEMS, type ProblemCode } from '../http/problem.ts'
+import { registrationSchema } from './registry-routes.ts'
+
+/** Makes the OpenAPI 3.1 document of the HTTP API from the schemas that the code itself uses. */
+export function openapiDocument(): object {
+  return {
+    openapi: '3.1.0',
+    info: {
+      title: 'rollcall',
+      version: '1',
+      license: { name: 'MIT', identifier: 'MIT' },
+      description:
+        'Lists the nodes of a mesh, and plans which nodes to connect to and to disconnect from. Where Accept prefers text/plain, members, plans, leases and errors are text: one fact on each line, with a single space between words. Skip a line whose first word you do not know.',
+    },
+    servers: [{ url: '/' }],
+    security: [{}, { token: [] }],
+    paths: {
+      '/v1/topologies': {
+        get: {
+          operationId: 'listTopologies',
+          summary:
+            'Lists the topologies that the token may see, with the last outcome of each source. It queries no source.',
+          responses: { 200: json('The topologies.', 'Topologies'), ...problems(...DENIALS) },
+        },
+      },
+      '/v1/topologies/{topology}/members': {
+        get: {
+          operationId: 'listMembers',
+          summary: 'Lists the members of a topology. It queries each source at most once per interval.',
+          description: 'A query like meta.zone=a selects members by their meta. Repeat a name to allow several values.',
+          parameters: [
+            TOPOLOGY,
+            header('If-None-Match', 'The ETag of an earlier response. The status is 304 if the members are the same.'),
+            {
+              name: 'wait',
+              in: 'query',
+              description:
+                'With If-None-Match: how long to wait for a change, for example 25s. The limit is 30s. A host that cannot wait responds at once, with Rollcall-Wait: no.',
+              schema: { type: 'string', pattern: '^\\d+(\\.\\d+)?(ms|s|m|h)$' },
+            },
+            query('status', 'Only the members with one of these.', {
+              type: 'array',
+              items: { type: 'string', enum: ['up', 'leaving'] },
+            }),
+            query('times', 'Adds since and ends to each member, as status and meta.NAME do.', { enum: ['true'] }),
+          ],
+          responses: {
+            200: {
+              ...json('The members.', 'Members', MEMBER_LINES),
+              headers: { ETag, ...AGES, 'Rollcall-Wait': WAIT },
+            },
+            304: {
+              description: 'The members are unchanged. The age shows whether the sources were queried again.',
+              headers: { ETag, ...AGES, 'Rollcall-Wait': WAIT },
+            },
+            ...problems('bad_query', ...DENIALS, 'topology_forbidden', 'unknown_topology', 'no_answer_yet'),
+          },
+        },
+      },
+      '/v1/topologies/{topology}/members/{node}': {
+        get: {
+          operationId: 'getMember',
+          summary: 'Gives one member. since and ends are in ms since the Unix epoch.',
+          parameters: [TOPOLOGY, NODE],
+          responses: {
+            200: { ...json('The member.', 'Member', '"member NODE STATUS [ID]"'), headers: AGES },
+            ...problems(
+              'bad_node',
+              ...DENIALS,
+              'topology_forbidden',
+              'unknown_topology',
+              'not_listed',
+              'no_answer_yet',
+            ),
+          },
+        },
+        put: {
+          operationId: 'register',
+          summary: 'Registers a node or renews its lease. Renew it after each third of ttlMs.',
+          parameters: [TOPOLOGY, NODE, PREFER],
+          requestBody: { required: true, content: { 'application/json': { schema: ref('Registration') } } },
+          responses: {
+            200: registered('The lease.'),
+            ...problems(
+              'bad_body',
+              ...REGISTRY_DENIALS,
+              'left',
+              'body_too_large',
+              'unsupported_media_type',
+              'registry_full',
+            ),
+          },
+        },
+        delete: {
+          operationId: 'leave',
+          summary: 'Marks a node as leaving. It stays in the list as leaving for up to two leases.',
+          parameters: [
+            TOPOLOGY,
+            NODE,
+            PREFER,
+            {
+              name: 'id',
+              in: 'query',
+              required: true,
+              description: 'The id of the registration.',
+              schema: { type: 'string', pattern: '^[!-~]{1,255}$' },
+            },
+          ],
+          responses: {
+            200: registered('The node is leaving, or was not registered.'),
+            ...problems('bad_query', ...REGISTRY_DENIALS, 'replaced'),
+          },
+        },
+      },
+      '/v1/topologies/{topology}/plan': {
+        post: {
+          operationId: 'makePlan',
+          summary:
+            'Plans which nodes to connect to and to disconnect from, with reasons. Without state it disconnects no node.',
+          parameters: [
+            TOPOLOGY,
+            header('Content-Encoding', 'gzip, if the body is compressed. The limit is for its inflated size.'),
+          ],
+          requestBody: { required: true, content: { 'application/json': { schema: ref('PlanRequest') } } },
+          responses: {
+            200: {
+              ...json('The plan. Send its state with the next request.', 'Plan', PLAN_LINES),
+              headers: { ...AGES, 'Rollcall-Revision': REVISION },
+            },
+            ...problems(
+              'bad_body',
+              'bad_state',
+              ...DENIALS,
+              'topology_forbidden',
+              'node_forbidden',
+              'unknown_topology',
+              'body_too_large',
+              'unsupported_media_type',
+            ),
+          },
+        },
+      },
+      '/': {
+        get: {
+          operationId: 'statusPage',
+          summary:
+            'A page for people: the topologies that the token may see, with their sources and members. It asks for a token.',
+          responses: { 200: { description: 'The page.', content: PAGE }, ...onPage(problems(...DENIALS)) },
+        },
+      },
+      '/healthz': {
+        get: {
+          operationId: 'health',
+          security: [{}],
+          summary: 'Whether the function runs, and its version.',
+          responses: { 200: status('ok', { version: { type: 'string' } }) },
+        },
+      },
+      '/readyz': {
+        get: {
+          operationId: 'readiness',
+          security: [{}],
+          summary: 'Whether every source has answered. Only Node has this route.',
+          responses: { 200: status('ready'), ...problems('not_ready', 'not_found') },
+        },
+      },
+      '/metrics': {
+        get: {
+          operationId: 'metrics',
+          summary:
+            'The metrics of this instance, with the topologies that the token may see. Only Node has this route.',
+          responses: {
+            200: { description: 'The metrics.', content: text('The text format of Prometheus.') },
+            ...problems(...DENIALS, 'not_found'),
+          },
+        },
+      },
+      '/openapi.json': {
+        get: {
+          operationId: 'openapi',
+          security: [{}],
+          summary: 'This document.',
+          responses: {
+            200: { description: 'OpenAPI 3.1.', content: { 'application/json': { schema: { type: 'object' } } } },
+          },
+        },
+      },
+    },
+    components: {
+      schemas: {
+        Topologies: schema(topologiesDocumentSchema),
+        Member: schema(listedMemberSchema),
+        Members: schema(membersDocumentSchema),
+        PlanRequest: withState(schema(planRequestSchema)),
+        Plan: schema(planDocumentSchema),
+        // A name that only an earlier version accepted is left out.
+        State: schema(stateSchema, {}),
+        Registration: schema(registrationSchema),
+        Registered: schema(registeredDocumentSchema),
+        Problem: schema(problemSchema),
+      },
+      securitySchemes: { token: { type: 'http', scheme: 'bearer', description: 'A token of `rollcall token`.' } },
+    },
+  }
+}
+
+const PAGE = { 'text/html': { schema: { type: 'string' } } }
+const DENIALS: ProblemCode[] = [
+  'unauthenticated',
+  'verb_forbidden',
+  'too_many_requests',
+  'auth_not_configured',
+  'config',
+  'internal',
+]
+const REGISTRY_DENIALS: ProblemCode[] = [
+  ...DENIALS,
+  'bad_node',
+  'topology_forbidden',
+  'node_forbidden',
+  'unknown_topology',
+  'no_registry',
+  'no_answer_yet',
+  'store_unavailable',
+]
+const TOPOLOGY = { name: 'topology', in: 'path', required: true, schema: { type: 'string' } }
+// The generator cannot translate a check that is code.
+const NAMED = { pattern: NODE_NAME.source, maxLength: 255 }
+const NODE = { name: 'node', in: 'path', required: true, schema: { type: 'string', ...NAMED } }
+const PREFER = header(
+  'Prefer',
+  'With return=representation the response also has the members document, in the same object.',
+)
+const REVISION = {
+  description:
+    'The revision of the members that the plan is for. GET members?wait=25s with If-None-Match: W/"<revision>" misses no later change.',
+  schema: { type: 'string' },
+}
+const MEMBER_LINES =
+  'First "outcome complete", "outcome partial" or "outcome failed", then "member NODE STATUS [ID]" for each member.'
+const PLAN_LINES =
+  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which beats both; "recheck MS": ask again after that time, or when something has changed; at last "state JSON". Without the line break after it the answer is incomplete: ignore it.'
+const WAIT = { description: 'no: the host did not wait for a change.', schema: { const: 'no' } }
+const ETag = { description: 'W/"<revision>".', schema: { type: 'string' } }
+const AGES = {
+  Age: { description: 'The age of the oldest answer of a source, in seconds.', schema: { type: 'integer' } },
+  'Rollcall-Age-Ms': { description: 'The same age in ms.', schema: { type: 'number' } },
+}
+
+// A state of another version is accepted too, or of a node with a name that is none any more. It is then discarded with an event.
+const OTHER_STATE = {
+  type: 'object',
+  properties: { version: { type: 'number' }, self: { type: 'string' } },
+  anyOf: [{ properties: { version: { not: { const: 1 } } } }, { properties: { self: { not: NAMED } } }],
+}
+const STATE = {
+  description: 'The unchanged state of an earlier plan, or null for none. After 400 or 413, forget it.',
+  anyOf: [ref('State'), { ...OTHER_STATE, required: ['version', 'self'] }, { type: 'null' }],
+}
+
+const FAREWELLS = {
+  description:
+    'How many ms ago each of these nodes said that it leaves its mesh, and has not said since that it stays. They are not dialled.',
+  type: 'object',
+  additionalProperties: { type: 'number' },
+}
+
+function header(name: string, description: string): object {
+  return { name, in: 'header', description, schema: { type: 'string' } }
+}
+
+function query(name: string, description: string, values: object): object {
+  return { name, in: 'query', description, schema: { type: 'string', ...values } }
+}
+
+function ref(name: string): object {
+  return { $ref: `#/components/schemas/${name}` }
+}
+
+function json(description: string, name: string, lines?: string): object {
+  return { description, content: { 'application/json': { schema: ref(name) }, ...(lines && text(lines)) } }
+}
+
+function text(description: string): object {
+  return { 'text/plain': { schema: { type: 'string', description } } }
+}
+
+/** The response to a change of the registry. It includes the members document if the caller prefers that. */
+function registered(description: string): object {
+  const either = { anyOf: [ref('Registered'), { allOf: [ref('Registered'), ref('Members')] }] }
+  return {
+    description,
+    headers: {
+      ...AGES,
+      ETag: { ...ETag, description: 'That of the members, with return=representation.' },
+      'Content-Location': { description: 'Where the members are.', schema: { type: 'string' } },
+      'Preference-Applied': { schema: { const: 'return=representation' } },
+    },
+    content: { 'application/json': { schema: either }, ...text('"ttl MS", the length of the lease.') },
+  }
+}
+
+/** Adds the page to the error responses: it shows the error, and a form for the token. */
+function onPage(responses: Record<string, { content?: object }>): Record<string, object> {
+  const add = ([number, response]: [string, { content?: object }]) => [
+    number,
+    { ...response, content: { ...response.content, ...PAGE } },
+  ]
+  return Object.fromEntries(Object.entries(responses).map(add))
+}
+
+function status(value: string, more: object = {}): object {
+  const properties = { status: { const: value }, ...more }
+  return {
+    description: value,
+    content: { 'application/json': { schema: { type: 'object', properties, required: ['status'] } } },
+  }
+}
+
+/** Describes the error responses, with the codes grouped by status. */
+function problems(...codes: ProblemCode[]): Record<string, object> {
+  const byStatus = Object.groupBy(codes, (code) => PROBLEMS[code])
+  return Object.fromEntries(
+    Object.entries(byStatus).map(([number, group]) => [
+      number,
+      {
+        description: `code: ${group?.join(', ')}`,
+        content: { 'application/problem+json': { schema: ref('Problem') }, ...text('"CODE DETAIL"') },
+      },
+    ]),
+  )
+}
+
+/** Adds what the code checks later. */
+function withState({ properties, ...request }: { properties?: object }): object {
+  return { ...request, properties: { ...properties, farewells: FAREWELLS, state: STATE } }
+}
+
+function schema(type: z.ZodMiniType, names: object = NAMED): object {
+  const { $schema: _, ...document } = z.toJSONSchema(type, {
+    io: 'input',
+    override({ zodSchema, jsonSchema }) {
+      if (zodSchema === nodeNameSchema) Object.assign(jsonSchema, names)
+    },
+  })
+  return document
+}

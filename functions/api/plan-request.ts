@@ -1,0 +1,59 @@
+import * as z from 'zod/mini'
+import { nodeNameSchema } from '../../core/model/member-schema.ts'
+import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { type State } from '../../core/plan/state.ts'
+import { parseState } from '../../core/plan/state-schema.ts'
+import { readJsonBody } from '../http/json-body.ts'
+import { problem } from '../http/problem.ts'
+
+/** The body of a plan request after its check. */
+export interface PlanRequest {
+  readonly self: NodeName
+  readonly connected: readonly NodeName[]
+  readonly ended: { node: NodeName; ok: boolean; code?: string | undefined }[]
+  /** How many ms ago other nodes said that they leave. */
+  readonly farewells: Readonly<Record<NodeName, number>> | undefined
+  readonly state: State | undefined
+}
+
+// Five times the default `maxMembers`, because the list also has the connections of other topologies.
+const MAX_NODES = 50_000
+
+/** The schema for the body of `POST /v1/topologies/{t}/plan`. */
+export const planRequestSchema = z.object({
+  self: nodeNameSchema,
+  /** The connected nodes. A node may also have connections whose names are no node names. They are skipped. */
+  connected: z.array(z.string()).check(z.maxLength(MAX_NODES)),
+  /** The dials that ended since the last plan. */
+  ended: z.optional(
+    z
+      .array(z.object({ node: nodeNameSchema, ok: z.boolean(), code: z.optional(z.string()) }))
+      .check(z.maxLength(MAX_NODES)),
+  ),
+  /** How many ms ago other nodes said that they leave: they are not dialled. It is no point in time, because clocks differ. */
+  farewells: z.optional(z.record(z.string(), z.number())),
+  /** The unchanged state from an earlier response, whatever JSON value that is. `null` stands for none. */
+  state: z.optional(z.unknown()),
+})
+
+// The connections and the state of 10,000 members with long names take 2.3 MB.
+const BODY = {
+  part: 'plan',
+  shape: '{ self, connected, ended?, farewells?, state? }',
+  maxBytes: 4 * 1024 * 1024,
+  schema: planRequestSchema,
+}
+
+/** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits for its `turn`. */
+export async function readPlanRequest(request: Request, turn?: () => Promise<void>): Promise<PlanRequest> {
+  const { self, connected, ended = [], farewells, state } = await readJsonBody(request, { ...BODY, turn })
+  const known = parseState(state)
+  if (known === undefined && state !== undefined && state !== null) {
+    throw problem(
+      'bad_state',
+      'the state of an earlier plan, got something else: send the next request without it',
+      'plan',
+    )
+  }
+  return { self, connected: connected.filter(isNodeName), ended, farewells, state: known }
+}

@@ -1,0 +1,93 @@
+import * as z from 'zod/mini'
+import { memberSchema } from '../../core/model/member-schema.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { type Admitted, type Call, type CurrentMembers, nodeIn } from './context.ts'
+import { authorize } from '../http/auth.ts'
+import { readJsonBody } from '../http/json-body.ts'
+import type { TopologyCache } from '../cache/topology-cache.ts'
+import { problem, type Reply } from '../http/problem.ts'
+import type { RegisteredNode, Registry } from '../registry/registry.ts'
+import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
+
+/** The parts of the app that the registry's routes use. */
+export interface RegistryParts {
+  /** The registries by topology. */
+  registries: ReadonlyMap<string, Registry>
+  /** Gives the current members. It queries the sources first if that is due. */
+  current: (c: Call, cache: TopologyCache) => Promise<CurrentMembers>
+}
+
+// Each start of a node makes a new id. These characters need no escaping in a log or a query string.
+const idSchema = z
+  .string()
+  .check(z.regex(/^[!-~]{1,255}$/, { error: 'expected 1 to 255 printable ASCII characters without a space' }))
+
+/** The schema for the body of `PUT /v1/topologies/{t}/members/{node}`. */
+export const registrationSchema = z.object({
+  id: idSchema,
+  ttlMs: z.optional(z.number().check(z.gt(0))),
+  status: z.optional(memberSchema.shape.status),
+  address: memberSchema.shape.address,
+  meta: memberSchema.shape.meta,
+})
+
+// Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
+const BODY = { part: 'registry', shape: '{ id, ttlMs?, status?, address?, meta? }', maxBytes: 4_096 }
+
+// A value may be quoted and have parameters.
+const REPRESENTATION = /^\s*return\s*=\s*("?)representation\1\s*(;|$)/i
+const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
+
+/** Makes the routes that nodes use to register, to renew their lease and to leave. */
+export function createRegistryRoutes({ registries, current }: RegistryParts) {
+  async function change(
+    c: Call,
+    { caller, cache }: Admitted,
+    apply: (registry: Registry, node: NodeName) => Promise<RegisteredNode>,
+  ): Promise<Reply> {
+    const registry = registries.get(cache.topology)
+    if (registry === undefined) {
+      throw problem('no_registry', 'a topology with a registry among its sources, got another', 'registry')
+    }
+    const node = nodeIn(c)
+    authorize(caller, { verb: 'register', node })
+    const { ttlMs, news } = await apply(registry, node)
+    if (news !== undefined) cache.put(registry.id, news)
+    const { snapshot, time, headers } = await current(c, cache)
+    if (prefersText(c.req.header('accept'))) {
+      return { status: 200, headers: { ...UNCACHED, ...PLAIN }, body: lineOf('ttl', String(ttlMs)) }
+    }
+    if (!wantsRepresentation(c.req.header('prefer'))) {
+      return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
+    }
+    // The ETag is that of the members, which are elsewhere: RFC 9110, section 8.7. Clients of the first release ask with it for changes.
+    const location = `/v1/topologies/${encodeURIComponent(cache.topology)}/members`
+    const representation = { 'Content-Location': location, 'Preference-Applied': 'return=representation' }
+    return {
+      status: 200,
+      headers: { ...headers, ...UNCACHED, ...representation },
+      body: `{"ttlMs":${ttlMs},${snapshot.render(time).slice(1)}`,
+    }
+  }
+
+  return {
+    register: (c: Call, admitted: Admitted) =>
+      change(c, admitted, async (registry, node) => {
+        const given = await readJsonBody(c.req.raw, { ...BODY, schema: registrationSchema })
+        const { name, maxNodes } = admitted.caller
+        return await registry.claim({ ...given, node, by: name }, maxNodes)
+      }),
+
+    leave: (c: Call, admitted: Admitted) =>
+      change(c, admitted, async (registry, node) => {
+        const id = idSchema.safeParse(c.req.query('id'))
+        if (!id.success) throw problem('bad_query', '?id= with the id that registered, got none', 'registry')
+        return await registry.release({ node, id: id.data })
+      }),
+  }
+}
+
+/** Whether the caller prefers the members document in the response: RFC 7240, sections 2 and 4.2. */
+function wantsRepresentation(prefer = ''): boolean {
+  return prefer.split(',').some((preference) => REPRESENTATION.test(preference))
+}

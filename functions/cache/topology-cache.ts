@@ -1,0 +1,151 @@
+import type { TopologyConfig } from '../../core/config/config.ts'
+import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
+import { digestOf } from '../../core/api/revision.ts'
+import { withTimeout } from '../../runtime/with-timeout.ts'
+import { type CachedSource, type CachedSourceOptions, createCachedSource, type Written } from './cached-source.ts'
+import { createSnapshot, type MergedMembers, type SourceEntry, type MembersSnapshot } from './snapshot.ts'
+
+/** The options of {@link createTopologyCache}. */
+export interface TopologyCacheOptions extends Omit<CachedSourceOptions, 'changed'> {
+  /**
+   * How long a caller waits for a running query if the cache already has an answer, in ms. Without an answer the caller waits until the
+   * query ends. Set it to Infinity if no query can continue after the response, as on Lambda. @default 1000
+   */
+  freshWaitMs?: number | undefined
+}
+
+/** The sources of one topology with their last answers, shared by all callers. */
+export interface TopologyCache {
+  readonly topology: string
+  readonly config: TopologyConfig
+  /** One cache for each source. */
+  readonly sources: readonly CachedSource[]
+  /**
+   * Queries each source that is due, and waits for all running queries. Gives undefined if there is nothing to wait for.
+   * It hands each new query to `waitUntil`.
+   */
+  refresh(waitUntil?: (ask: Promise<void>) => void): Promise<void> | undefined
+  /** Gives the merged answers. Undefined if no source has answered, or if all are failing and their answers are older than `stale`. */
+  snapshot(): MembersSnapshot | undefined
+  /** Gives the last observation of each source. A failed one has the members of the last answer, unless that is older than `stale`. */
+  observations(): Observation[]
+  /** How long until the next query of any source may start, in ms. */
+  retryAfterMs(): number
+  /** Puts a member into the last answer of the source with this id, after the node has registered or left. It queries no source. */
+  put(source: string, written: Written): void
+  /** Adds a listener that is called after each query. */
+  onAnswer(listener: () => void): void
+}
+
+// Well below the 5 s after which a client gives up.
+const FRESH_WAIT_MS = 1_000
+
+/** Makes the cache of one topology. It queries sources only during `refresh`, never on its own. */
+export function createTopologyCache(options: TopologyCacheOptions): TopologyCache {
+  const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
+  const { now } = options.context
+  let merged: MergedMembers | undefined
+  let built: MembersSnapshot | undefined
+  // Until when both are valid if no answer comes before: after `stale` the last answers of failing sources no longer count.
+  let until = Infinity
+  const listeners: (() => void)[] = []
+  const changed = (members?: MergedMembers) => {
+    merged = members
+    built = undefined
+    for (const listener of listeners) listener()
+  }
+  const sources = config.sources.map((each) => createCachedSource(each, { ...options, changed: () => changed() }))
+  const answers = () => sources.flatMap((source) => source.answer() ?? [])
+
+  function build(): MembersSnapshot | undefined {
+    const oldAnswers = sources.flatMap((source) => (source.last()?.outcome === 'failed' ? (source.answer() ?? []) : []))
+    until = Math.min(...oldAnswers.map(({ at }) => at + config.policy.stale + 1))
+    const known = answers()
+    if (sources.length > 0 && known.length === 0) return undefined
+    merged ??= merge(known.map(({ members }) => members))
+    return createSnapshot({
+      topology,
+      sources: sources.map((source) => report(source, now(), config.intervalMs)),
+      ...merged,
+      at: Math.min(now(), ...known.map(({ at }) => at)),
+      stale: oldAnswers.length > 0,
+    })
+  }
+
+  return {
+    topology,
+    config,
+    sources,
+
+    refresh(waitUntil) {
+      // Most calls have nothing to wait for, and need no list.
+      let asks: Promise<void>[] | undefined
+      for (const source of sources) {
+        const ask = source.due(waitUntil)
+        if (ask !== undefined) asks = [...(asks ?? []), ask]
+      }
+      if (asks === undefined) return undefined
+      const limitMs = Math.max(...sources.map((source) => source.limitMs))
+      const ms = answers().length > 0 ? Math.min(freshWaitMs, limitMs) : limitMs
+      // A query that died with the request that started it would never end.
+      return withTimeout({ ms }, async (signal) => {
+        const overdue = new Promise((resolve) => signal.addEventListener('abort', resolve))
+        await Promise.race([Promise.all(asks), overdue])
+      })
+    },
+
+    snapshot() {
+      if (now() >= until) built = merged = undefined
+      built ??= build()
+      return built
+    },
+
+    observations: () =>
+      sources.flatMap((source) => {
+        const last = source.last()
+        if (last?.outcome !== 'failed') return last ?? []
+        const members = source.answer()?.members
+        return members === undefined ? last : { ...last, members: [...members] }
+      }),
+
+    retryAfterMs: () => Math.min(...sources.map((source) => source.retryAfterMs())),
+    put(id, written) {
+      sources.find((source) => source.id === id)?.put(written)
+      const named = answers().flatMap(({ members }) => memberNamed(members, written.member.node) ?? [])
+      const [member] = mergeMembers([named])
+      changed(merged && member && now() < until ? replaced(merged, member) : undefined)
+    },
+    onAnswer: (listener) => void listeners.push(listener),
+  }
+}
+
+function merge(lists: readonly (readonly Member[])[]): MergedMembers {
+  const members = mergeMembers(lists)
+  return { members, digest: digestOf(members) }
+}
+
+/** Replaces one member, or adds it, at the cost of that member. */
+function replaced({ members, digest }: MergedMembers, member: Member): MergedMembers {
+  const before = memberNamed(members, member.node)
+  return {
+    members: withMember(members, member),
+    digest: digest + digestOf([member]) - digestOf(before === undefined ? [] : [before]),
+  }
+}
+
+const UNANSWERED = { code: 'no_answer_yet', message: 'the source has not answered yet' }
+
+function report(source: CachedSource, time: number, intervalMs: number): SourceEntry {
+  const last = source.last()
+  const entry = {
+    source: source.id,
+    outcome: last?.outcome ?? 'failed',
+    at: source.answer()?.at ?? last?.at ?? time,
+  }
+  if (last !== undefined && last.outcome !== 'failed') {
+    const { reason, code, holdsMs = 0, most } = last
+    return { ...entry, reason, code, most, holdsMs: holdsMs + intervalMs }
+  }
+  const { code, message } = last?.error ?? UNANSWERED
+  return { ...entry, error: { code, message } }
+}

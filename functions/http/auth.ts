@@ -1,0 +1,78 @@
+import type { AuthEntry, Config } from '../../core/config/config.ts'
+import { endOf } from '../../core/config/token-expiry.ts'
+import { matches } from '../../core/common/glob.ts'
+import { problem } from './problem.ts'
+
+/** The permissions that a call needs. {@link authorize} does not check an absent part. */
+export interface Permission {
+  verb: AuthEntry['verbs'][number]
+  topology?: string | undefined
+  node?: string | undefined
+}
+
+/**
+ * Gives the caller's entry in `auth` for an `Authorization` header. Throws `unauthenticated` or `auth_not_configured`. `named` gets the name of a known
+ * token, also of one that has ended.
+ */
+export type Authenticate = (
+  authorization: string | undefined,
+  named?: (name: string) => void,
+) => AuthEntry | Promise<AuthEntry>
+
+const ANYONE: AuthEntry = {
+  name: 'anyone',
+  sha256: '',
+  topologies: '*',
+  verbs: ['read', 'plan', 'register'],
+  nodes: '*',
+}
+
+// RFC 6750, section 2.1. A token of 32 random bytes has 43 characters. The limit of 512 keeps hashing cheap.
+const BEARER = /^Bearer +([A-Za-z0-9._~+/-]{1,512}=*)$/i
+
+/** Makes the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every caller. */
+export function createAuthenticate(auth: Config['auth'], now: () => number = Date.now): Authenticate {
+  if (auth === 'none') return () => ANYONE
+  if (auth === undefined) return refuseAll
+  const known = new Map(auth.map((entry) => [entry.sha256, entry]))
+
+  return async (authorization = '', named) => {
+    const token = BEARER.exec(authorization)?.[1]
+    if (token === undefined)
+      throw problem('unauthenticated', 'the header Authorization: Bearer <token>, got none', 'auth')
+    const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
+    // The time of this lookup may reveal a digest. That is harmless: nobody can compute 32 random bytes from their digest.
+    const entry = known.get(Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0')).join(''))
+    if (entry === undefined)
+      throw problem('unauthenticated', 'a token that auth in the config lists, got another', 'auth')
+    const { name, until } = entry
+    named?.(name)
+    if (until === undefined || now() < endOf(until)) return entry
+    throw problem('unauthenticated', `a valid token, got token ${name}, which was valid until ${until}`, 'auth')
+  }
+}
+
+/**
+ * Throws `verb_forbidden`, `topology_forbidden` or `node_forbidden` if the caller lacks a permission. The error does not reveal
+ * whether the topology or the node exists.
+ */
+export function authorize(caller: AuthEntry, { verb, topology, node }: Permission): void {
+  const { name, verbs, nodes } = caller
+  if (!verbs.includes(verb)) throw problem('verb_forbidden', `a token with the verb ${verb}, got token ${name}`, 'auth')
+  if (topology !== undefined && !maySee(caller, topology)) {
+    throw problem('topology_forbidden', `a token for this topology, got token ${name}`, 'auth')
+  }
+  if (node !== undefined && !matches(nodes, node)) {
+    throw problem('node_forbidden', `a node that matches ${nodes}, the pattern of token ${name}, got another`, 'auth')
+  }
+}
+
+/** Whether the caller's token is for this topology. */
+export function maySee(caller: AuthEntry, topology: string): boolean {
+  return caller.topologies === '*' || caller.topologies.includes(topology)
+}
+
+function refuseAll(): never {
+  const sentence = 'auth in the config (a list of tokens, or none to admit every caller), got nothing'
+  throw problem('auth_not_configured', sentence, 'auth')
+}

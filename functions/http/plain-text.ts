@@ -1,0 +1,67 @@
+import { parseAccept } from 'hono/utils/accept'
+import { NEVER_MS } from '../../core/plan/plan.ts'
+import type { Plan } from '../../core/plan/types.ts'
+import type { Member } from '../../core/model/member.ts'
+
+/** The headers of an answer as text. */
+export const PLAIN = { 'Content-Type': 'text/plain; charset=utf-8' }
+
+// The media types that an answer can have, as a caller may write them.
+const SERVED = /^(text\/(plain|\*)|application\/(json|\*)|\*\/\*)$/
+// While nothing is missing, a caller that cannot wait for a change (`?wait=`) still learns of one within a minute.
+const CALM_MS = 60_000
+
+/** Whether an `Accept` header prefers `text/plain` to JSON: RFC 9110, section 12.5.1. Callers without a preference get JSON. */
+export function prefersText(accept = ''): boolean {
+  // Most callers want JSON, and need no parser.
+  if (!accept.includes('text/')) return false
+  const wanted = parseAccept(accept).find(({ type, q }) => q > 0 && SERVED.test(type))
+  return wanted?.type.startsWith('text/') === true
+}
+
+/** Makes one line of an answer as text. White space in a word becomes a single space, so no word can begin another line. */
+export function lineOf(...words: readonly (string | undefined)[]): string {
+  return `${words.join(' ').replace(/\s+/g, ' ').trimEnd()}\n`
+}
+
+/** Makes the line of a member. */
+export function memberLine({ node, status, id }: Member): string {
+  return lineOf('member', node, status, id)
+}
+
+/** Writes the plan of one topology as text. The state is the last line: without its line break, the answer was cut off. */
+export function planText(plan: Plan, { now, intervalMs }: { now: number; intervalMs: number }): string {
+  const lines = [
+    ...Object.values(plan.topologies).flatMap(({ formed, sources }) => [
+      lineOf('formed', formed ? 'yes' : 'no'),
+      ...Object.entries(sources).map(([id, { outcome = 'failed', code, error }]) =>
+        // Clients split the line at each space.
+        lineOf('source', id.replace(/\s+/g, '_'), outcome, error?.code ?? code),
+      ),
+    ]),
+    ...plan.connect.map(({ node, reason, address }) => lineOf('connect', node, reason, address && textOf(address))),
+    ...plan.disconnect.map(({ node, reason }) => lineOf('disconnect', node, reason)),
+    plan.leave ? lineOf('leave') : '',
+    lineOf('recheck', String(recheckMs(plan, now, intervalMs))),
+  ]
+  return `${lines.join('')}state ${JSON.stringify(plan.state)}\n`
+}
+
+/**
+ * How long until it helps to ask again if nothing else happens, in ms. While a node is missing or not connected, only further answers of
+ * the sources can change the plan, and each counts for at most one interval.
+ */
+function recheckMs({ connect, disconnect, hold, leave, state, recheckAt }: Plan, now: number, intervalMs: number) {
+  const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
+  const isPending =
+    leave ||
+    connect.length + disconnect.length > 0 ||
+    hold.some(({ reason }) => reason !== 'not_chosen') ||
+    sources.some(({ doubted, missing }) => doubted === true || Object.keys(missing).length > 0)
+  const most = isPending ? Math.min(intervalMs || NEVER_MS, CALM_MS) : CALM_MS
+  return Math.ceil(Math.min(most, recheckAt - now))
+}
+
+function textOf({ host, port }: { host: string; port: number }): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}

@@ -1,0 +1,80 @@
+import type { AuthEntry, Config } from '../../core/config/config.ts'
+import type { Authenticate } from './auth.ts'
+import { problem } from './problem.ts'
+
+/** A limit for calls: at most `burst` at once, and `perSecond` on average. */
+interface Rate {
+  readonly burst: number
+  readonly perSecond: number
+}
+
+// All agents of a topology may share one token. By default a topology has up to 10,000 members, and after a restart of the function all
+// their agents may call at once. Each agent polls every 5 s and renews its lease every 10 s: together 3,000 calls a second.
+const CALLER: Rate = { burst: 10_000, perSecond: 5_000 }
+// All callers without a valid token share one limit, because a caller can invent any number of tokens. The limit is high enough for a
+// deployment with a wrong token, which must get 401 and not 429.
+const STRANGERS: Rate = { burst: 1_000, perSecond: 100 }
+const MAX_WAITING = 64
+
+/**
+ * Adds a rate limit for each token to the token check. Each instance of the function counts on its own. Beyond the limit it throws
+ * `too_many_requests`. With `auth: none` there is no limit, because all callers look the same.
+ */
+export function createGate(authenticate: Authenticate, auth: Config['auth'], now: () => number): Authenticate {
+  if (auth === undefined || auth === 'none') return authenticate
+  const takeAsStranger = createBucket(STRANGERS, now)
+  const takes = new Map(auth.map((entry) => [entry, createBucket(CALLER, now)]))
+
+  return async (authorization, named) => {
+    let caller: AuthEntry
+    try {
+      caller = await authenticate(authorization, named)
+    } catch (error) {
+      takeAsStranger()
+      throw error
+    }
+    takes.get(caller)?.()
+    return caller
+  }
+}
+
+/** Makes a token bucket. The result takes one token from it, and throws `too_many_requests` if the bucket is empty. */
+function createBucket({ burst, perSecond }: Rate, now: () => number): () => void {
+  let level = burst
+  let filledAt = now()
+  return () => {
+    const time = now()
+    level = Math.min(burst, level + (Math.max(0, time - filledAt) * perSecond) / 1_000)
+    filledAt = time
+    if (level < 1) {
+      throw problem('too_many_requests', `at most ${perSecond} calls a second, got more`, 'function', 1_000)
+    }
+    level--
+  }
+}
+
+/**
+ * Makes the turns for work that keeps the processor busy for milliseconds. The result resolves when it is the caller's turn. A caller gets
+ * one turn in each round of the event loop, so that all other callers wait for one such work at most. Throws `too_many_requests` if 64
+ * calls of the same caller are waiting.
+ */
+export function createTurns(): (caller: AuthEntry) => Promise<void> {
+  const queues = new Map<AuthEntry, { length: number; last: Promise<void> }>()
+  return async (caller) => {
+    const queue = queues.get(caller) ?? { length: 0, last: Promise.resolve() }
+    queues.set(caller, queue)
+    if (queue.length >= MAX_WAITING) {
+      throw problem('too_many_requests', `at most ${MAX_WAITING} large requests at once, got more`, 'function', 1_000)
+    }
+    queue.length++
+    queue.last = queue.last.then(nextRound)
+    await queue.last
+    queue.length--
+  }
+}
+
+function nextRound(): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, 0)
+  })
+}

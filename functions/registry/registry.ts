@@ -1,0 +1,184 @@
+import { RollcallError } from '../../core/common/error.ts'
+import {
+  type Claim,
+  claim,
+  type Lease,
+  leftMs,
+  listLeases,
+  memberOf,
+  outcomeAt,
+  type RegistryClock,
+  release,
+} from '../../core/api/lease.ts'
+import type { Member } from '../../core/model/member.ts'
+import type { TopologyConfig } from '../../core/config/served.ts'
+import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
+import type { Written } from '../cache/cached-source.ts'
+import { withTimeout } from '../../runtime/with-timeout.ts'
+import { problem } from '../http/problem.ts'
+import { type TokenUse, createRoom } from './quota.ts'
+import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
+import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
+
+/** The registry of one topology. Nodes register here themselves, and its source lists them. */
+export interface Registry {
+  /** The source's id. */
+  readonly id: string
+  readonly source: Source<unknown>
+  /** The times of each registered node, as this instance has last read or written them. */
+  readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
+  /**
+   * Registers a node or renews its lease, for a token that may have `maxNodes` nodes here. Throws `left`, `registry_full` or
+   * `store_unavailable`.
+   */
+  claim(given: Claim, maxNodes?: number): Promise<RegisteredNode>
+  /** Marks a node as leaving. Throws `replaced` or `store_unavailable`. */
+  release(given: Pick<Claim, 'node' | 'id'>): Promise<RegisteredNode>
+}
+
+/** The result of `claim` and `release`. */
+export interface RegisteredNode {
+  /** How long the lease lasts, in ms. */
+  readonly ttlMs: number
+  /** The registered member and the registry's outcome, if the list of members has changed. */
+  readonly news?: Written
+}
+
+/** The options of {@link createRegistry}. */
+export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
+  context: StoreOptions['context'] & Pick<SourceContext, 'fetchTrusting'>
+  config: TopologyConfig
+  stores: Stores
+  /** How long a call of the store may take, in ms. @default 5000, because an agent waits as long for the response to its PUT */
+  timeoutMs?: number
+}
+
+// If a node has no room, the registry looks for ended leases at most this often, no matter how many nodes try to register.
+const RECOUNT_MS = 1_000
+
+/** Makes the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
+export function createRegistry(parts: RegistryContext): Registry | undefined {
+  const { topology, config, stores, timeoutMs = 5_000 } = parts
+  const entry = config.sources.find(({ kind }) => kind === 'registry')
+  if (entry === undefined) return undefined
+  const options = entry.options as RegistryOptions
+  const { ttl: ttlMs, store = 'memory' } = options
+  const open = stores[store]
+  const path = `topologies.${topology}: source ${entry.id}`
+  if (open === undefined) throw noSuchStore(path, store, stores)
+  const context = { ...parts.context, fetch: fetchFor(options, parts.context, path) }
+  const { now } = context
+  // With it, a new node can be counted without a read of the store.
+  const room = createRoom(config.policy.maxMembers)
+  let countedAt: number | undefined
+  let counting: Promise<void> | undefined
+  let opening: Promise<LeaseStore> | undefined
+  const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
+
+  function noteTimes(lease: Lease, clock: RegistryClock, time: number): void {
+    const { member, since } = lease
+    const ms = leftMs(lease, { clock, now: time, ttlMs })
+    if (ms > 0) times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
+  }
+
+  async function opened(): Promise<LeaseStore> {
+    opening ??= open?.({ topology, options, context, timeoutMs })
+    try {
+      return await (opening as Promise<LeaseStore>)
+    } catch (error) {
+      opening = undefined
+      throw error
+    }
+  }
+
+  async function list(signal: AbortSignal) {
+    const refill = room.recount()
+    const { clock, leases } = await (await opened()).read(signal)
+    const time = now()
+    const listed = listLeases(leases, { clock, now: time, ttlMs })
+    countedAt = time
+    // The store may have made its list before it had the newest leases, so only those that have ended go.
+    for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
+    for (const lease of leases) noteTimes(lease, clock, time)
+    const members = refill(listed.members, new Map(leases.map(({ member, by }) => [member.node, by])))
+    if (members.length === listed.members.length) return listed
+    return {
+      outcome: 'partial' as const,
+      members,
+      reason: 'the registrations are too long together: the longest are left out',
+    }
+  }
+
+  /** Counts the registered nodes, once for all callers that wait for it. */
+  function recount(): Promise<void> {
+    counting ??= countAll()
+    return counting
+  }
+
+  /** Throws `store_unavailable`: the caller cannot use the code of a store's own error. */
+  async function countAll(): Promise<void> {
+    try {
+      await withTimeout({ ms: timeoutMs }, list)
+    } catch (cause) {
+      const message = '[registry] expected the store to list its leases, got an error: see the log'
+      throw new RollcallError('store_unavailable', message, { cause })
+    } finally {
+      counting = undefined
+    }
+  }
+
+  /** Throws `registry_full` if the node has no room. Nodes that register at the same moment at two instances may exceed the limits. */
+  async function makeRoom(member: Member, caller: TokenUse): Promise<void> {
+    if (countedAt === undefined) await recount()
+    let refusal = room.take(member, caller)
+    if (refusal !== undefined && Math.abs(now() - (countedAt ?? 0)) >= RECOUNT_MS) {
+      await recount()
+      refusal = room.take(member, caller)
+    }
+    if (refusal !== undefined) throw problem('registry_full', `${refusal}, got more`, 'registry', ttlMs)
+  }
+
+  async function change(node: string, decide: Decide): Promise<RegisteredNode> {
+    let before: Lease | undefined
+    const store = await opened()
+    const { ttlMs: grantedMs, write } = await store.change(node, (current, clock) => {
+      before = current !== undefined && leftMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
+      return decide(current, clock)
+    })
+    if (write !== undefined) noteTimes(write.lease, write.clock, now())
+    if (write === undefined || JSON.stringify(before?.member) === JSON.stringify(write.lease.member))
+      return { ttlMs: grantedMs }
+    return {
+      ttlMs: grantedMs,
+      news: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
+    }
+  }
+
+  return {
+    id: entry.id,
+    leases: times,
+    source: {
+      options: registryOptionsSchema,
+      async look(_options, { source, signal }) {
+        const at = now()
+        return { source, at, ...(await list(signal)) }
+      },
+    },
+
+    async claim(given, maxNodes) {
+      await makeRoom(memberOf(given), { by: given.by, maxNodes })
+      try {
+        return await change(given.node, (current, clock) => claim(given, current, { clock, now: now(), ttlMs }))
+      } finally {
+        room.stored(given.node)
+      }
+    },
+
+    release: (given) => change(given.node, (current, clock) => release(given, current, { clock, now: now(), ttlMs })),
+  }
+}
+
+function noSuchStore(path: string, got: string, stores: Stores): RollcallError {
+  const known = Object.keys(stores).join(', ') || 'none'
+  return new RollcallError('config', `[config] ${path}: expected a store of this host (${known}), got ${got}`)
+}

@@ -1,0 +1,149 @@
+import { Agent as HttpAgent, type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http'
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import { isIP, type Socket } from 'node:net'
+import { pipeline, Readable } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { RollcallError } from '../../core/common/error.ts'
+import { readCa } from './ca.ts'
+import {
+  createTunnels,
+  type Proxy,
+  type ProxyEnvironment,
+  proxyError,
+  proxyFor,
+  type ProxyRequest,
+  requestOf,
+} from './proxy.ts'
+
+/** Connections that are kept open, with a `fetch` that uses them. */
+export interface Connections {
+  readonly fetch: typeof fetch
+  close(): void
+}
+
+// Detects a dead server during a long poll or a watch. The system's default is two hours.
+const TCP_KEEPALIVE_MS = 15_000
+// A server that does not answer in this time cannot be reached now. Without it, the system would send the next packet after 1, 2, 4 and
+// 8 s, and the end of an outage would be noticed late.
+const CONNECT_MS = 2_000
+// An answer with one of these statuses has no body, and `new Response` refuses a body for it.
+const EMPTY = new Set([204, 205, 304])
+
+/**
+ * Makes a `fetch` that trusts only the CA certificates in a PEM file; without a file, the public CAs. The global `fetch` cannot do that, and
+ * uses no proxy. It reads the file again for each request, because a CA may be renewed while the process runs. Rejects with `ca_unreadable` if
+ * the file has no certificate.
+ */
+export function fetchTrusting(caFile?: string): typeof fetch {
+  let known: { readonly ca: string | undefined; readonly fetch: typeof fetch } | undefined
+  return async (input, init) => {
+    const ca = caFile === undefined ? undefined : await readCa(caFile)
+    // The connections of the last CA are not closed, because requests may be under way.
+    if (known === undefined || known.ca !== ca) known = { ca, fetch: createConnections(ca).fetch }
+    const headers = new Headers(init?.headers)
+    headers.set('Accept-Encoding', 'gzip')
+    return await known.fetch(input, { ...init, headers })
+  }
+}
+
+/**
+ * Makes connections to servers that have their certificate from the given CA; without `ca` from a public one. Their `fetch` uses the proxies of
+ * `env`, never follows a redirect, takes a body of text or bytes, and reads answers in gzip.
+ */
+export function createConnections(ca: string | undefined, env: ProxyEnvironment = process.env): Connections {
+  const trusted = ca === undefined ? {} : { ca }
+  const agents = {
+    http: new HttpAgent({ keepAlive: true }),
+    https: new HttpsAgent({ ...trusted, keepAlive: true }),
+  }
+
+  const tunnels = new Map<string, HttpsAgent>()
+
+  function tunnelsOf(proxy: Proxy): HttpsAgent {
+    const known = tunnels.get(proxy.url.href) ?? createTunnels(proxy, { ...trusted, keepAlive: true })
+    tunnels.set(proxy.url.href, known)
+    return known
+  }
+
+  function begin(url: URL, options: ProxyRequest, proxy: Proxy | undefined): ClientRequest {
+    const isTls = url.protocol === 'https:'
+    if (proxy && !isTls)
+      return requestOf(proxy, { ...options, path: url.href, headers: { ...options.headers, Host: url.host } })
+    const agent = proxy ? tunnelsOf(proxy) : isTls ? agents.https : agents.http
+    return (isTls ? httpsRequest : httpRequest)(url, { ...options, agent })
+  }
+
+  async function ask(url: URL, { method = 'GET', headers, body, signal }: RequestInit): Promise<Response> {
+    const proxy = proxyFor(url, env)
+    const options = { method, headers: Object.fromEntries(new Headers(headers)), ...(signal && { signal }) }
+    return await new Promise((resolve, reject) => {
+      const asked = begin(url, options, proxy)
+      let isAnswered = false
+      asked.on('socket', (socket) => {
+        socket.setKeepAlive(true, TCP_KEEPALIVE_MS)
+        // A tunnel is connected already, and has a limit of its own.
+        if (socket.connecting && !('encrypted' in socket && proxy)) limitConnect(socket, proxy?.url ?? url)
+      })
+      asked.on('response', (answer) => {
+        isAnswered = true
+        try {
+          resolve(responseOf(answer))
+        } catch (cause) {
+          // An error that is thrown in this listener would end the process.
+          answer.destroy()
+          reject(new RollcallError('bad_answer', oddAnswer(url, answer), { cause }))
+        }
+      })
+      asked.on('error', (cause: NodeJS.ErrnoException) => {
+        // The server closed an idle connection just as it was used again, so the request is sent on a new one. An error after the head
+        // of the answer is an error of its body, and reaches the reader there.
+        const isStale = asked.reusedSocket && cause.code === 'ECONNRESET' && !isAnswered && !signal?.aborted
+        if (isStale) resolve(ask(url, { method, headers, body, signal } as RequestInit))
+        else if (proxy && /^(connect|getaddrinfo)$/.test(cause.syscall ?? ''))
+          reject(proxyError(proxy, url.host, cause.code ?? cause.message, cause))
+        else reject(cause)
+      })
+      asked.end(body ?? undefined)
+    })
+  }
+
+  return {
+    fetch: (input, init = {}) => ask(new URL(input instanceof Request ? input.url : input), init),
+    close() {
+      for (const agent of [...Object.values(agents), ...tunnels.values()]) agent.destroy()
+    },
+  }
+}
+
+/** Destroys a socket that is not connected within `CONNECT_MS` after its name was resolved. */
+function limitConnect(socket: Socket, { hostname }: URL): void {
+  const fail = () => socket.destroy(Object.assign(new Error('no connection'), { code: 'ETIMEDOUT' }))
+  const begin = () => void socket.setTimeout(CONNECT_MS, fail)
+  if (isIP(hostname.replaceAll(/[[\]]/g, '')) === 0) socket.once('lookup', begin)
+  else begin()
+  socket.once('connect', () => socket.setTimeout(0, fail))
+}
+
+/** Makes a `Response`. Throws if HTTP does not allow the status or a header. */
+function responseOf(answer: IncomingMessage): Response {
+  const { statusCode: status = 500 } = answer
+  const headers = Object.entries(answer.headersDistinct).map(([name, values = []]): [string, string] => [
+    name,
+    values.join(', '),
+  ])
+  if (!EMPTY.has(status))
+    return new Response(Readable.toWeb(inflate(answer)) as ReadableStream<Uint8Array>, { status, headers })
+  answer.resume()
+  return new Response(null, { status, headers })
+}
+
+function inflate(answer: IncomingMessage): Readable {
+  // RFC 9110, section 8.4.1: the name may be in capitals, and x-gzip is the same.
+  if (!/^(x-)?gzip$/i.test(answer.headers['content-encoding'] ?? '')) return answer
+  // An error of either stream reaches the reader through the second one.
+  return pipeline(answer, createGunzip(), () => undefined)
+}
+
+function oddAnswer({ host }: URL, { statusCode }: IncomingMessage): string {
+  return `[http] expected a valid answer from ${host}, got the status ${statusCode}: is it the right server?`
+}

@@ -1,0 +1,147 @@
+import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import { parseJson } from '../../core/common/json.ts'
+import { withoutSecrets } from '../../core/schema/redact.ts'
+import { readBody } from './body.ts'
+import type { Clock } from '../clock.ts'
+import { noAnswer } from './failure.ts'
+import { withDeadline } from '../with-timeout.ts'
+
+// No refusal of an API is longer. To look for secrets in 32 MiB would take seconds.
+const MAX_QUOTED = 65_536
+const DAY_MS = 86_400_000
+
+/** One HTTP request whose answer is JSON. */
+export interface HttpRequest {
+  /** The part of rollcall that sends the request, for messages. */
+  readonly part: string
+  /** The whole URL. It must not contain a secret. */
+  readonly target: string
+  /** The URL in messages. Set it if a part of the real one changes with each request. @default target */
+  readonly shown?: string
+  /** @default 'GET' */
+  readonly method?: string
+  readonly headers?: Readonly<Record<string, string>>
+  /** The body, as JSON text if `headers` have no other Content-Type. */
+  readonly body?: string
+  /** Texts in the request that messages must not quote, beside the tokens in `headers`. */
+  readonly secrets?: readonly string[]
+  /** How long the answer may take, with its body, in ms. */
+  readonly timeoutMs: number
+  /** The largest body, in bytes after decompression. */
+  readonly maxBytes: number
+  readonly clock?: Clock
+}
+
+/** What a request needs from its caller. */
+export interface HttpContext {
+  readonly fetch: typeof fetch
+  readonly signal: AbortSignal
+  /** Ms since the Unix epoch. */
+  readonly now: () => number
+}
+
+/** An answer of any status, with its whole body. */
+export interface HttpAnswer {
+  readonly part: string
+  /** The URL for messages. */
+  readonly target: string
+  readonly status: number
+  readonly headers: Headers
+  readonly text: string
+  /** When the request was sent, in ms since the Unix epoch. */
+  readonly sentAt: number
+  /** When the headers of the answer arrived, in ms since the Unix epoch. */
+  readonly receivedAt: number
+}
+
+/**
+ * Sends one request for JSON and returns the answer, whatever its status. Does not follow redirects: they could take a token to a host that
+ * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link noAnswer}, or the reason of the signal if it was
+ * aborted.
+ */
+export async function send(request: HttpRequest, context: HttpContext): Promise<HttpAnswer> {
+  const { part, target, shown = target, timeoutMs, clock } = request
+  const expected = `[${part}] expected an answer of ${shown}`
+  try {
+    const deadline = { ms: timeoutMs, signal: context.signal, clock, expected }
+    return await withDeadline((signal) => exchange(request, { ...context, signal }), deadline)
+  } catch (cause) {
+    context.signal.throwIfAborted()
+    if (cause instanceof RollcallError) throw cause
+    throw noAnswer(cause, { expected, secrets: secretsIn(request) })
+  }
+}
+
+/** Parses the body as JSON. Throws `bad_answer` with the beginning of the body. */
+export function jsonOf({ part, target, text }: HttpAnswer): unknown {
+  const parsed = parseJson(text)
+  if (parsed !== undefined) return parsed
+  const got = text === '' ? 'an empty body' : excerpt(text)
+  throw new RollcallError('bad_answer', `[${part}] expected JSON from ${target}, got ${got}: check url`)
+}
+
+/** What the caller adds to a refusal. */
+export interface HttpRefusal {
+  /** What the user should check, by status. */
+  readonly advice: Readonly<Record<number, string>>
+  /** The code of the error. @default `http_<status>` */
+  readonly code?: string | undefined
+  /** What the other side says. @default the first line of the body */
+  readonly detail?: string | undefined
+}
+
+/** Makes the error for an answer whose status is not 200. It says what to check, and how long the other side asked to wait. */
+export function refusal(
+  { part, target, status, headers, text, receivedAt }: HttpAnswer,
+  { advice, code = `http_${status}`, detail = firstLine(text) }: HttpRefusal,
+): RollcallError {
+  const location = headers.get('location')
+  const got = [status, detail, status < 400 && location !== null && `to ${location.split('?', 1)[0]}`]
+    .filter(Boolean)
+    .join(' ')
+  const message = `[${part}] expected 200 from ${target}, got ${got}: ${advice[status] ?? 'check url'}`
+  return new AnyCodeError(code, message, {
+    retryAfterMs: retryAfter(headers.get('retry-after'), receivedAt),
+  })
+}
+
+async function exchange(request: HttpRequest, { fetch, signal, now }: HttpContext): Promise<HttpAnswer> {
+  const { part, target, shown = target, method = 'GET', body, maxBytes } = request
+  const type = body !== undefined && { 'Content-Type': 'application/json' }
+  const headers = { Accept: 'application/json', ...type, ...request.headers }
+  const sentAt = now()
+  const response = await fetch(target, {
+    method,
+    headers,
+    redirect: 'manual',
+    signal,
+    ...(body !== undefined && { body }),
+  })
+  const receivedAt = now()
+  const bytes = await readBody(response.body, maxBytes)
+  if (bytes === undefined) {
+    throw new RollcallError('bad_answer', `[${part}] expected at most ${maxBytes} bytes of ${shown}, got more`)
+  }
+  const answered = new TextDecoder().decode(bytes)
+  // Messages quote the beginning of an answer that is an error, or no JSON. Some servers and proxies send the request back in it.
+  const isJson = response.status === 200 && /^\s*[{[]/.test(answered)
+  const text = isJson ? answered : withoutSecrets(answered.slice(0, MAX_QUOTED), secretsIn(request), '(token)')
+  return { part, target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
+}
+
+/** The texts in a request that messages must not quote. */
+function secretsIn({ headers = {}, secrets = [] }: HttpRequest): string[] {
+  const tokens = Object.entries(headers).flatMap(([name, value]) =>
+    /authorization|token/i.test(name) ? value.slice(value.lastIndexOf(' ') + 1) : [],
+  )
+  // A shorter text is a word like `true`, and no secret.
+  return [...tokens, ...secrets.filter(({ length }) => length > 7)]
+}
+
+/** Parses the header Retry-After into ms (RFC 9110, section 10.2.3): seconds or a date. A day is the most, since timers have a limit. */
+export function retryAfter(value: string | null, now: number): number | undefined {
+  if (value === null) return undefined
+  const ms = /^\d+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - now
+  return Number.isNaN(ms) ? undefined : Math.min(Math.max(0, ms), DAY_MS)
+}

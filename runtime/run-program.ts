@@ -1,0 +1,113 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { RollcallError } from '../core/common/error.ts'
+import { firstLine } from '../core/common/excerpt.ts'
+import { secretsOf, withoutSecrets } from '../core/schema/redact.ts'
+import { decodeText } from './decode.ts'
+import { isOverdue, withTimeout } from './with-timeout.ts'
+
+/** How long a program may run, and who runs it. */
+export interface ProgramOptions {
+  /** The part of rollcall that runs the program, for messages. */
+  part: string
+  /** Kills the program; `runProgram` then rejects with the signal's reason. */
+  signal: AbortSignal
+  /** After this time the program is killed, in ms. */
+  timeoutMs: number
+  /** The command as it is in the config, if names of nodes were filled in: messages may show those. */
+  template?: readonly string[]
+}
+
+// A list of 10,000 members as JSON is below 2 MB. A program that prints more prints something else.
+const MAX_OUTPUT_BYTES = 8 * 1024 * 1024
+const MAX_STDERR_BYTES = 4 * 1024
+// Between SIGTERM and SIGKILL.
+const KILL_AFTER_MS = 1_000
+
+/**
+ * Runs a program without a shell, and gives its standard output. Throws `program_not_found`, `program_failed` (the exit code is not
+ * 0), `program_output` (too much output), `timeout`, or the signal's reason. A program that still runs then is killed, together with
+ * the processes that it started.
+ */
+export async function runProgram(command: readonly string[], options: ProgramOptions): Promise<string> {
+  const { signal, timeoutMs } = options
+  signal.throwIfAborted()
+  return withTimeout({ ms: timeoutMs, signal }, (limit) => run(command, { ...options, signal: limit }))
+}
+
+async function run(
+  command: readonly string[],
+  { part, signal, timeoutMs, template = command }: ProgramOptions,
+): Promise<string> {
+  const [file = '', ...args] = command
+  const { promise, resolve, reject } = Promise.withResolvers<string>()
+  // The program gets its own process group, so that the processes that it starts can be killed with it.
+  const child: ChildProcess = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true })
+  child.once('error', (cause: NodeJS.ErrnoException) => {
+    const missing = cause.code === 'ENOENT' || cause.code === 'EACCES'
+    const advice = missing
+      ? 'give its full path, and check that this user may run it'
+      : 'this machine cannot start another process'
+    const message = `[${part}] expected to run ${file}, got ${cause.code}: ${advice}`
+    reject(new RollcallError(missing ? 'program_not_found' : 'program_failed', message, { cause }))
+  })
+  const output: Buffer[] = []
+  let bytes = 0
+  let complaint = ''
+  let reason: unknown
+  let force: NodeJS.Timeout | undefined
+
+  function end(why: unknown): void {
+    if (reason !== undefined) return
+    reason = why
+    kill(child, 'SIGTERM')
+    force = setTimeout(() => kill(child, 'SIGKILL'), KILL_AFTER_MS)
+    // A process that left the group may hold the pipes for ever.
+    child.stdout?.destroy()
+    child.stderr?.destroy()
+  }
+
+  const overdue = `[${part}] expected ${file} to end within ${timeoutMs} ms, got no end`
+  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', overdue) : signal.reason)
+  signal.addEventListener('abort', abort, { once: true })
+
+  // A process that could not start (no file descriptors left) has no streams.
+  child.stdout?.on('data', (chunk: Buffer) => {
+    bytes += chunk.length
+    if (bytes <= MAX_OUTPUT_BYTES) output.push(chunk)
+    else
+      end(
+        new RollcallError(
+          'program_output',
+          `[${part}] expected at most ${MAX_OUTPUT_BYTES} bytes of ${file}, got more`,
+        ),
+      )
+  })
+  child.stderr?.on('data', (chunk: Buffer) => {
+    if (complaint.length < MAX_STDERR_BYTES) complaint += chunk.toString().slice(0, MAX_STDERR_BYTES)
+  })
+  child.once('close', (code, killedBy) => {
+    if (reason !== undefined) return reject(reason)
+    if (code === 0) return resolve(decodeText(Buffer.concat(output)))
+    const said = firstLine(withoutSecrets(complaint, secretsOf({ command: template })))
+    const message = `[${part}] expected ${file} to exit with 0, got ${killedBy ?? code}${said ? `: ${said}` : ''}`
+    reject(new RollcallError('program_failed', message))
+  })
+  try {
+    return await promise
+  } finally {
+    clearTimeout(force)
+    signal.removeEventListener('abort', abort)
+    // Processes that the program left in its group would run for ever.
+    if (reason !== undefined) kill(child, 'SIGKILL')
+  }
+}
+
+function kill({ pid }: ChildProcess, signal: NodeJS.Signals): void {
+  if (pid === undefined) return
+  try {
+    process.kill(-pid, signal)
+  } catch (error) {
+    // The process ended a moment ago.
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+  }
+}

@@ -1,0 +1,24 @@
+import { type DnsOptions, dnsError, dnsOptionsSchema } from '../../core/sources/dns.ts'
+import { lookUp, type Nameservers } from './lookup.ts'
+import { askOverHttps } from './over-https.ts'
+import type { Source, SourceContext } from '../source.ts'
+
+// A host without sockets has no resolv.conf. For a Worker, this is the nearest resolver.
+const CLOUDFLARE = 'https://cloudflare-dns.com/dns-query'
+
+/** The `dns` source of a host without sockets. It queries one server over HTTPS, and has no search list. */
+export const edgeDnsSource: Source<DnsOptions> = {
+  options: dnsOptionsSchema,
+  look: (options, context) => lookUp(options, context, httpsNameserver),
+}
+
+/** Makes the only nameserver of a host without sockets. Throws `config` if `server` has no https:// address. */
+export async function httpsNameserver(
+  { server = CLOUDFLARE }: DnsOptions,
+  { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
+): Promise<Nameservers> {
+  if (!server.startsWith('http')) {
+    throw dnsError('config', `an https:// server where there are no sockets, got ${server}`)
+  }
+  return { ask: (question) => askOverHttps(server, question, { fetch, signal, now }) }
+}

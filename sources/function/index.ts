@@ -1,5 +1,0 @@
-// The package entry `rollcall/client`: calls a deployed function, on any runtime with `fetch`.
-export { AnyCodeError as RollcallError, type ErrorCode } from '../../core/error.ts'
-export type { Member } from '../../core/member.ts'
-export type { Clock } from '../../runtime/clock.ts'
-export * from './client.ts'

@@ -1,3 +1,0 @@
-// The package entry `rollcall`: the core and the client, which run wherever JavaScript does.
-export * from '../core/index.ts'
-export * from './function/index.ts'

@@ -1,0 +1,17 @@
+import { RollcallError } from '../../core/common/error.ts'
+import { basenameOf } from '../../core/model/node-name.ts'
+import type { SourceContext } from '../source.ts'
+
+/**
+ * Gives the part before the `@` for the node names that a source builds: the configured one, else that of this node. Throws
+ * `config` if there is neither.
+ */
+export function basenameFor(
+  chosen: string | undefined,
+  { self, source }: Pick<SourceContext, 'self' | 'source'>,
+  part: string,
+): string {
+  const basename = chosen ?? (self === undefined ? undefined : basenameOf(self))
+  if (basename !== undefined) return basename
+  throw new RollcallError('config', `[${part}] expected \`basename\` on source ${source}, got none: set it`)
+}

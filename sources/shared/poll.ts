@@ -1,0 +1,113 @@
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import { hideCredentials } from '../../core/common/excerpt.ts'
+import type { Observation } from '../../core/model/member.ts'
+import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
+import { observe, type Source, type SourceContext } from '../source.ts'
+import { type Clock, jitter } from '../../runtime/clock.ts'
+import { failureWaitMs } from './rate-limit.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+
+/** Queries a source once. It never throws: an error becomes a `failed` observation. */
+export type Look = (signal: AbortSignal) => Promise<Observation>
+
+/** What each look of a source gets, and its deadline. */
+export interface LookOptions {
+  options: unknown
+  context: Omit<SourceContext, 'signal'>
+  clock: Clock
+  /** The deadline of a look, in ms. It holds even if the source ignores its signal. */
+  timeoutMs: number
+}
+
+// A source that ignores its signal is queried again, but its hung looks must not pile up.
+const MAX_HUNG = 4
+
+/** Gives a source's look a deadline. A source that ignores its signal fails with `timeout`. */
+export function createLook(source: Source<unknown>, { options, context, clock, timeoutMs }: LookOptions): Look {
+  const name = context.source
+  let hung = 0
+  return async (signal) => {
+    let pending = true
+    let abandoned = false
+    async function ask(own: AbortSignal): Promise<Observation> {
+      try {
+        return requireObservation(await observe(source, options, { ...context, signal: own }), name, options)
+      } finally {
+        pending = false
+        if (abandoned) hung--
+      }
+    }
+    try {
+      if (hung >= MAX_HUNG)
+        throw new RollcallError('timeout', `[${name}] expected an answer, got none: ${hung} looks hang`)
+      return await withDeadline(ask, { ms: timeoutMs, signal, clock, expected: `[${name}] expected an answer` })
+    } catch (error) {
+      abandoned = pending && hung < MAX_HUNG
+      if (abandoned) hung++
+      return { source: name, at: clock.now(), outcome: 'failed', error: describeError(error) }
+    }
+  }
+}
+
+/**
+ * Checks what a source returned, because users write sources too, and removes the secrets of its options from the texts. Throws
+ * `bad_observation` if it is no observation.
+ */
+export function requireObservation(given: unknown, source: string, options?: unknown): Observation {
+  const { outcome, at, members, error, reason = '', code: how = '' } = (given ?? {}) as Record<string, unknown>
+  const { code, message } = (error ?? {}) as Record<string, unknown>
+  const isFailure = outcome === 'failed' && typeof code === 'string' && typeof message === 'string'
+  const isList = Array.isArray(members)
+  const isSound = isFailure
+    ? isList || members === undefined
+    : isList &&
+      (outcome === 'complete' || outcome === 'partial') &&
+      typeof reason === 'string' &&
+      typeof how === 'string'
+  if (isSound && Number.isFinite(at)) return discreet(given as Observation, secretsOf(options))
+  const got = `at ${String(at)}, outcome ${String(outcome)}`
+  throw new RollcallError('bad_observation', `[${source}] expected an observation with its members, got ${got}`)
+}
+
+/** Hides secrets in a source's texts, because the texts reach the logs, the state file and /v1/plan. */
+function discreet(given: Observation, secrets: readonly string[]): Observation {
+  // The part at the beginning is a word of rollcall. A password of a test may be the same word.
+  const hide = (text: string) => {
+    const [part = ''] = /^\[[^\]]*\] /.exec(text) ?? []
+    return part + withoutSecrets(hideCredentials(text.slice(part.length)), secrets)
+  }
+  if (given.outcome === 'failed') return { ...given, error: { ...given.error, message: hide(given.error.message) } }
+  return given.reason === undefined ? given : { ...given, reason: hide(given.reason) }
+}
+
+/** How often to poll, and until when. */
+export interface PollOptions {
+  /** From the start of one look to the start of the next, in ms; 0 means never. */
+  intervalMs: number
+  signal: AbortSignal
+  clock: Clock
+}
+
+/**
+ * Queries a source again and again: first at once, then every 0.8 to 1.0 of the interval. While the source fails, the pause between two
+ * looks is that of {@link failureWaitMs}.
+ */
+export async function* poll(look: Look, { intervalMs, signal, clock }: PollOptions): AsyncGenerator<Observation> {
+  if (intervalMs === 0) await clock.sleep(Infinity, signal)
+  let failures = 0
+  while (!signal.aborted) {
+    const startedAt = clock.now()
+    const observation = await look(signal)
+    if (signal.aborted) return
+    // A failure with members comes from a healthy function whose own source fails. The function is queried at the usual pace.
+    failures = observation.outcome === 'failed' && observation.members === undefined ? failures + 1 : 0
+    const waitMs =
+      observation.outcome === 'failed' && failures > 0
+        ? failureWaitMs(observation.error, { failures: failures - 1, intervalMs, clock })
+        : jitter(intervalMs, clock)
+    yield observation
+    // The wait must not grow when the clock is set back, nor vanish after a slow look.
+    const elapsedMs = failures > 0 ? 0 : Math.max(0, clock.now() - startedAt)
+    await clock.sleep(Math.max(waitMs - elapsedMs, waitMs / 10), signal)
+  }
+}

@@ -1,0 +1,27 @@
+import type { SourceContext } from '../source.ts'
+
+const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
+// Their own `fetch` uses the proxies of the environment.
+const isNode = !('bun' in process.versions || 'deno' in process.versions)
+
+/** What a host with sockets and files gives its sources. Only some configs need these modules, so they are loaded on first use. */
+export const transports: Required<Pick<SourceContext, 'fetch' | 'exchange' | 'resolvConf' | 'fetchTrusting'>> = {
+  async fetch(input, init) {
+    // A source of the user may need redirects, which only the global `fetch` follows.
+    const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
+    return isPlain ? await fetch(input, init) : await proxied(input, init)
+  },
+  exchange: async (...given) => await (await import('../../runtime/dns/exchange.ts')).exchange(...given),
+  resolvConf: async () => await (await import('../../runtime/dns/exchange.ts')).resolvConf(),
+  fetchTrusting: trusting,
+}
+
+const proxied = trusting()
+
+function trusting(caFile?: string): typeof fetch {
+  let made: Promise<typeof fetch> | undefined
+  return async (...given) => {
+    made ??= import('../../runtime/http/node-fetch.ts').then(({ fetchTrusting }) => fetchTrusting(caFile))
+    return await (await made)(...given)
+  }
+}

@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findSelf } from '../../../agent/config/node-name.ts'
+
+test('the name of this node may have the quotes that docker run --env-file keeps', () => {
+  for (const variable of ['ROLLCALL_NODE', 'RELEASE_NODE']) {
+    assert.equal(findSelf({}, { [variable]: '"app@10.0.0.1"' }), 'app@10.0.0.1')
+  }
+})
+
+test('a variable with a port in the name of this node is refused with the cause', () => {
+  assert.throws(() => findSelf({}, { RELEASE_NODE: 'app@10.0.0.1:4000' }), {
+    code: 'config',
+    message: '[config] RELEASE_NODE: expected a host without a port, got "app@10.0.0.1:4000"',
+  })
+})
+
+test('what looks right in such a variable and is not is named', () => {
+  const slips = {
+    'a template inside': '<%= @release.name %>@10.0.0.1',
+    'a dash that is no hyphen before the 1': 'app@web‑1',
+    'a character beyond ASCII (U+0430) before the p': 'аpp@box',
+  }
+  for (const [slip, name] of Object.entries(slips)) {
+    assert.throws(
+      () => findSelf({}, { RELEASE_NODE: name }),
+      ({ message }: Error) => message.endsWith(`: there is ${slip}`),
+      slip,
+    )
+  }
+})

@@ -1,0 +1,311 @@
+import assert from 'node:assert/strict'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { configForFunction, understoodConfig } from '../../../cli/config/config.ts'
+import { configJsonSchema } from '../../../cli/config/schema.ts'
+import { readConfig } from '../../../agent/config/read.ts'
+import { requireSelf } from '../../../agent/config/node-name.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { temporaryFolder } from '../../support/cli-process.ts'
+
+const SAMPLE = fileURLToPath(new URL('../../../rollcall.yaml', import.meta.url))
+
+describe('a config file', () => {
+  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  before(async () => {
+    folder = await temporaryFolder()
+  })
+  after(() => folder.remove())
+
+  async function read(text: string | Uint8Array) {
+    const file = join(folder.path, 'file')
+    await writeFile(file, text)
+    return await readConfig(file, {})
+  }
+
+  /** The message for a mistake, without the name of the file. */
+  async function mistake(text: string | Uint8Array): Promise<string> {
+    const error: unknown = await read(text).then(
+      () => assert.fail(`no mistake found in ${String(text).slice(0, 200)}`),
+      (error: unknown) => error,
+    )
+    assert.ok(error instanceof RollcallError)
+    return error.message.replace(/^.*\/file(: |, )/, '')
+  }
+
+  it('means the same in YAML and in JSON', async () => {
+    const yaml = await read('topologies:\n  web:\n    sources:\n      - static: { nodes: [a@h] }\n      - none:\n')
+    const json = await read('{"topologies": {"web": {"sources": [{"static": {"nodes": ["a@h"]}}, "none"]}}}')
+    assert.deepEqual(yaml, json)
+  })
+
+  it('may define a part once and use it again', async () => {
+    const config = await read('topologies:\n  web: &all { sources: [{ static: { nodes: [a@h] } }] }\n  jobs: *all\n')
+    assert.deepEqual(config.topologies['web'], config.topologies['jobs'])
+  })
+
+  it('gets RELEASE_COOKIE from the environment, else from the file in which erl finds its cookie', async () => {
+    const text = '{ distribution: { beam: { cookie: "${RELEASE_COOKIE}" } }, topologies: { web: { sources: [] } } }'
+    const file = join(folder.path, 'cookie.yaml')
+    await writeFile(file, text)
+    const cookieWith = async (env: Record<string, string>) => {
+      const { distribution } = await readConfig(file, { HOME: folder.path, ...env })
+      return distribution !== undefined && 'beam' in distribution && distribution.beam.cookie
+    }
+    await assert.rejects(cookieWith({}), { message: /expected the environment variable RELEASE_COOKIE, got nothing/ })
+    const config = join(folder.path, '.config')
+    await mkdir(join(config, 'erlang'), { recursive: true })
+    await writeFile(join(config, 'erlang/.erlang.cookie'), 'OF-THE-CONFIG\n')
+    assert.equal(await cookieWith({}), 'OF-THE-CONFIG')
+    await writeFile(join(folder.path, '.erlang.cookie'), 'OF-THE-HOME\r\n')
+    assert.equal(await cookieWith({ XDG_CONFIG_HOME: config }), 'OF-THE-HOME')
+    assert.equal(await cookieWith({ RELEASE_COOKIE: 'of-the-release' }), 'of-the-release')
+  })
+
+  it('that is no YAML is refused with the position of the mistake, without the text around it', async () => {
+    const wrong = 'expected YAML or JSON, got a mistake in '
+    const cases = {
+      'a: "hunter2': `${wrong}line 1, column 12: Missing closing "quote`,
+      'a: |hunter2\n  b': `${wrong}line 1, column 5: Block scalar header includes extra characters`,
+      'a: 1\na: 2': `${wrong}line 2, column 1: Map keys must be unique`,
+      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: Source contains multiple documents`,
+      'a: !hunter2': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
+      'a: !b!hunter2 c': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
+      'a: "\\Uhunter2"': `${wrong}line 1, column 5: an unknown escape (\\): use single quotes, which have no escapes`,
+      '%hunter2\n---\na: b': `${wrong}line 1, column 1: an unknown directive (%)`,
+      'a: *hunter2': `${wrong}line 1, column 4: an alias (*) without its anchor (&) before it`,
+      'a: &a [*a]': `${wrong}line 1, column 8: an alias (*) without its anchor (&) before it`,
+      '[a]: hunter2': `${wrong}line 1, column 1: a key that is no text: is a template ({{ … }}) not filled in?`,
+      'a: {{ .Values.hunter2 }}': `${wrong}line 1, column 5: a key that is no text: is a template ({{ … }}) not filled in?`,
+      'a:\n  hunter2:5\n  b: 1': `${wrong}line 2, column 3: Implicit keys need to be on a single line: there is no space after the colon`,
+      'a: “hunter2: 1”\nb: 1': `${wrong}line 1, column 4: Nested mappings are not allowed in compact mappings: there is a typographic quote inside`,
+      hunter2: 'expected a mapping with the key topologies, got text that is not shown here',
+    }
+    for (const [text, expected] of Object.entries(cases)) assert.equal(await mistake(text), expected)
+  })
+
+  it('names the line and the column of the option that is wrong, also where an alias or a merge key brings it', async () => {
+    const web = (text: string) => `x-all: &all\n  interval: 5\ntopologies:\n  web:\n    sources: []\n${text}`
+    const unit = 'topologies.web.interval: 5 has no unit: 5s or 5ms?'
+    const cases = {
+      [web('    interval:   5')]: `line 6, column 17: ${unit}`,
+      [web('    <<: *all')]: `line 2, column 13: ${unit}`,
+      [web('    intervall: 5s')]:
+        'line 6, column 5: topologies.web.intervall: unknown key intervall, did you mean interval?',
+      'log: {}\ntopologies:\n  web: {}': 'line 3, column 3: topologies.web.sources: expected a list, got nothing',
+      [web('    policy: { misses:5 }')]:
+        'line 6, column 15: topologies.web.policy["misses:5"]: unknown key "misses:5", did you mean misses? There is no space after the colon',
+    }
+    for (const [text, expected] of Object.entries(cases)) assert.equal(await mistake(text), expected)
+  })
+
+  it('with a space too little is refused with the place where it belongs', async () => {
+    const web = 'topologies:\n  web:\n    sources:'
+    const cases = {
+      [`${web}\n      -none`]: /line 4, .* got "-none": there is no space after the dash$/,
+      [`${web}\n      -static: {}`]: /got a mapping with -static: there is no space after the dash$/,
+      [`${web}\n      - dns:\n        query: a.test`]:
+        /line 5, .*: there is too little space before it to be under dns$/,
+      [`${web} []\nagent:\nstate: s.json`]: /line 5, .*: there is too little space before it to be under agent$/,
+    }
+    for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
+  })
+
+  it('may merge shared parts, keep them under x- at the top, and use one of them 500 times', async () => {
+    const nodes = Array.from({ length: 500 }, (_, index) => `{ node: a${index}@h, meta: *eu }`)
+    const { topologies } = await read(`
+x-meta: &eu { zone: eu-1 }
+x-slow: &slow { interval: 20s, policy: &calm { misses: 5, budget: 0.5 } }
+x-none: &none { interval: 30s, sources: [] }
+topologies:
+  web:
+    <<: [*slow, *none]
+    policy: { <<: *calm, misses: 7 }
+  jobs: { <<: *none, sources: [static: { nodes: [${nodes.join(', ')}] }] }
+`)
+    const { web, jobs } = topologies
+    assert.deepEqual([web?.intervalMs, web?.policy.misses, web?.policy.budget], [20_000, 7, 0.5])
+    const members = jobs?.sources[0]?.options['nodes'] as { meta: unknown }[]
+    assert.deepEqual([jobs?.intervalMs, members.length, members[499]?.meta], [30_000, 500, { zone: 'eu-1' }])
+  })
+
+  it('with a key twice, a merge key without a mapping, or aliases that mean too much is refused with the line', async () => {
+    const more = Array.from({ length: 30 }, (_, index) => `a${index + 1}: &a${index + 1} [*a${index}, *a${index}]`)
+    const cases = {
+      'a: 1\n"a": 2': /line 2, column 1: Map keys must be unique$/,
+      '1: a\n"1": b': /line 2, column 1: Map keys must be unique$/,
+      'a: 1\n<<: 5': /line 2, column 1: a merge key \(<<\) without a mapping, or a list of them, after it$/,
+      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 19, column 12: more than 1000000 values, counted at each alias/,
+    }
+    for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
+  })
+
+  it('means the same in each encoding and with each line end in which editors and Windows save it', async () => {
+    const text =
+      'node: app@10.0.0.1 # Zürich\ntopologies:\n  web: { sources: [static: { nodes: [{ node: a@h, meta: { city: Zürich } }] }] }\n'
+    const expected = await read(text)
+    const little = Buffer.from(`\ufeff${text}`, 'utf16le')
+    const big = Buffer.from(little).swap16()
+    const crlf = text.replaceAll('\n', '\r\n')
+    for (const same of [
+      `\ufeff${text}`,
+      little,
+      little.subarray(2),
+      big,
+      big.subarray(2),
+      crlf,
+      text.replaceAll('\n', '\r'),
+    ]) {
+      assert.deepEqual(await read(same), expected)
+    }
+  })
+
+  it('in another encoding is refused only if a value needs it, with its line', async () => {
+    const text = '# Zürich\ntopologies:\n  web: { sources: [] }\n'
+    assert.deepEqual(await read(Buffer.from(text, 'latin1')), await read(text))
+    const expected = /got a mistake in line 3, column 3: a character that is no UTF-8: save the file as UTF-8$/
+    assert.match(await mistake(Buffer.from(text.replace('web', 'Zürich'), 'latin1')), expected)
+  })
+
+  it('may have a code fence, no-break spaces and invisible characters around its keys, as copied from a web page', async () => {
+    const text = 'node: app@10.0.0.1\ntopologies:\n  web:\n    interval: 20s\n    sources:\n      - none\n'
+    const expected = await read(text)
+    const copies = [
+      `\`\`\`yaml\n${text}\`\`\`\n`,
+      text.replaceAll('  ', '\u00a0 '),
+      text.replaceAll(': ', ':\u00a0'),
+      text.replaceAll('- ', '-\u00a0'),
+      text.replaceAll(':\n', ':\u200b\n'),
+      text.replace('interval', 'inter\u00adval'),
+    ]
+    for (const copy of copies) assert.deepEqual(await read(copy), expected, JSON.stringify(copy))
+  })
+
+  it('with a port beyond 65535 in an address is refused, but not for a password that looks like one', async () => {
+    const web = (source: string) => `topologies: { web: { sources: [${source}] } }`
+    const sources = [
+      'function: { url: "http://10.0.0.2:87888/api" }',
+      'dns: { query: a.test, server: "udp://[fd00::1]:99999" }',
+      'postgres: { url: "postgres://a:b@10.0.0.2:87888/d" }',
+    ]
+    for (const source of sources) {
+      assert.match(
+        await mistake(web(source)),
+        /line 1, column \d+: .* expected a port of at most 65535 in the address, got a larger one$/,
+      )
+    }
+    assert.ok(await read(web('postgres: { url: "postgres://a:99999@10.0.0.2:5432/d:99999" }')))
+  })
+
+  it('keeps a cookie as it is, with all that looks like nothing', async () => {
+    const cookieOf = async (written: string) => {
+      const { distribution } = await read(
+        `topologies: { web: { sources: [] } }\ndistribution:\n  beam:\n    cookie: ${written}\n`,
+      )
+      return distribution !== undefined && 'beam' in distribution && distribution.beam.cookie
+    }
+    for (const cookie of ['\u00a0c\u200b', '“c”', 'c\u00a0']) assert.equal(await cookieOf(cookie), cookie)
+    assert.equal(await cookieOf('\n      \u00a0c'), '\u00a0c')
+    assert.equal(await cookieOf('|\n      c'), 'c\n')
+  })
+
+  it('may have a section whose lines are all comments', async () => {
+    const text =
+      'topologies:\n  web:\n    sources: []\n    policy:\n      # misses: 5\nagent:\n  # state: state.json\nlog:\n'
+    assert.deepEqual(await read(text), await read('topologies: { web: { sources: [] } }'))
+  })
+
+  it('that is larger than 4 MiB is refused, also from a pipe', async () => {
+    const expected =
+      'expected a config of at most 4194304 bytes, got more: a source like http or exec can list more nodes'
+    assert.equal(await mistake(Buffer.alloc(4 * 1024 * 1024 + 1, '#')), expected)
+    await assert.rejects(readConfig('/dev/zero', {}), { code: 'config', message: `[config] /dev/zero: ${expected}` })
+  })
+
+  it('with the content of the sample is valid, and needs no environment', async () => {
+    const { node, topologies } = await readConfig(SAMPLE, {})
+    assert.equal(node, 'app@10.0.0.1')
+    assert.deepEqual(Object.keys(topologies), ['web'])
+  })
+})
+
+describe('the config of a JSON API with a token', () => {
+  const configOf = (headers: object) => ({
+    topologies: { web: { sources: [{ http: { url: 'https://api.test', host: '{ip}', headers } }] } },
+  })
+
+  it('is printed without any header', () => {
+    const raw = configOf({ Authorization: 'Bearer ${TOKEN}', 'X-Pass': 'hunter2' })
+    const shown = JSON.stringify(understoodConfig(raw, { file: 'a.yaml', env: { TOKEN: 'hunter2' } }))
+    assert.match(shown, /"Authorization":"\(hidden\)"/)
+    assert.doesNotMatch(shown, /hunter2/)
+  })
+
+  it('goes to a function only with the token as a variable', () => {
+    for (const value of ['Bearer ${TOKEN}', 'PVEAPIToken=${TOKEN}', '${TOKEN}']) {
+      configForFunction(configOf({ Authorization: value, Metadata: 'true' }), 'a.yaml')
+    }
+    for (const name of ['Authorization', 'X-Api-Key', 'X-Auth-Token']) {
+      assert.throws(() => configForFunction(configOf({ [name]: 'Bearer hunter2' }), 'a.yaml'), {
+        message: new RegExp(`headers\\.${name}: expected a variable`),
+      })
+    }
+  })
+})
+
+describe('the name of this node', () => {
+  const file = 'rollcall.yaml'
+
+  it('comes from the config, else from ROLLCALL_NODE, else from RELEASE_NODE', () => {
+    const env = { ROLLCALL_NODE: 'b@h', RELEASE_NODE: 'c@[::0:1]' }
+    assert.equal(requireSelf({ node: 'a@h' }, { file, env }), 'a@h')
+    assert.equal(requireSelf({}, { file, env }), 'b@h')
+    assert.equal(requireSelf({}, { file, env: { ...env, ROLLCALL_NODE: '' } }), 'c@::1')
+  })
+
+  it('is required if none of them has it', () => {
+    const message =
+      '[config] rollcall.yaml: node: expected the name of this node here, in ROLLCALL_NODE or in RELEASE_NODE, got nothing'
+    assert.throws(() => requireSelf({}, { file, env: {} }), { code: 'config', message })
+  })
+})
+
+describe('the JSON Schema of the config', () => {
+  const schema = configJsonSchema() as JsonSchema
+
+  it('has every key of the sample, and requires only topologies', () => {
+    assert.equal(schema.$schema, 'https://json-schema.org/draft/2020-12/schema')
+    assert.deepEqual(schema.required, ['topologies'])
+    assert.equal(schema.additionalProperties, false)
+    assert.deepEqual(Object.keys(schema.properties ?? {}), [
+      '$schema',
+      'node',
+      'distribution',
+      'topologies',
+      'agent',
+      'auth',
+      'cors',
+      'log',
+    ])
+  })
+
+  it('describes durations as text with a pattern', () => {
+    const topology = schema.properties?.['topologies']?.additionalProperties as JsonSchema
+    const policy = topology.properties?.['policy']?.properties
+    const pattern = new RegExp(policy?.['grace']?.pattern ?? '^$')
+    assert.match('1.5s', pattern)
+    assert.doesNotMatch('5 sec', pattern)
+  })
+})
+
+interface JsonSchema {
+  $schema?: string
+  type?: string
+  pattern?: string
+  required?: string[]
+  properties?: Record<string, JsonSchema>
+  additionalProperties?: JsonSchema | boolean
+  anyOf?: JsonSchema[]
+}

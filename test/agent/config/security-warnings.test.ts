@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { exposureOf } from '../../../agent/config/security-warnings.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+
+const SELF = 'app@10.0.0.5'
+const COOKIE = 'a-long-cookie-of-this-test'
+
+function causes(source: object, { beam = {}, topology = {}, self = SELF } = {}): string {
+  const topologies = { web: { sources: [source], ...topology } }
+  const config = parseConfig(
+    { distribution: { beam: { cookie: COOKIE, ...beam } }, topologies },
+    { file: 'x', env: {} },
+  )
+  return exposureOf(config, self).join('\n')
+}
+
+test('a source whose answers others can change is named, unless something limits who is dialled', () => {
+  const dns = { dns: { query: 'web.internal' } }
+  const open = [
+    dns,
+    { dns: { query: 'web.internal', server: 'udp://10.0.0.2' } },
+    { function: { url: 'http://rollcall.internal' } },
+    { consul: { service: 'web', url: 'http://10.0.0.2:8500' } },
+    { gossip: {} },
+    { postgres: { url: 'postgres://app:secret@127.0.0.1,10.0.0.2:5432/app?sslmode=no-verify' } },
+    { gossip: { wire: 'libcluster', secret: 'a secret of all nodes' } },
+  ]
+  for (const source of open) {
+    assert.match(causes(source), /the source web\/\w+ is not authenticated/, JSON.stringify(source))
+  }
+  const safe = [
+    { static: { nodes: [SELF] } },
+    { dns: { query: 'web.internal', server: 'https://1.1.1.1/dns-query' } },
+    { dns: { query: 'web.internal', server: 'udp://127.0.0.1:53' } },
+    { function: { url: 'https://rollcall.internal' } },
+    { consul: { service: 'web' } },
+    { gossip: { secret: 'a secret of all nodes' } },
+    { postgres: { url: 'postgres://app:secret@10.0.0.2/app?sslmode=require' } },
+    { postgres: { url: 'postgres://app:secret@10.0.0.2/app', caFile: 'ca.pem' } },
+    { postgres: { url: 'postgres://app:secret@[::1]:5432/app' } },
+    { postgres: { url: 'postgres:///app?host=/run/postgresql' } },
+  ]
+  for (const source of safe) assert.equal(causes(source), '', JSON.stringify(source))
+  assert.equal(causes(dns, { topology: { hosts: ['10.0.0.0/8'] } }), '')
+  assert.equal(causes(dns, { beam: { tls: { ca: 'ca.pem' } } }), '')
+  assert.equal(causes(dns, { self: 'app@127.0.0.1' }), '')
+})
+
+test('a secret that looks like another one is named without its text, also on loopback', () => {
+  const oddities = {
+    'a line break at the end': `${COOKIE}\n`,
+    'a no-break space at the end': `${COOKIE}\u00a0`,
+    'a typographic quote at the start': `“${COOKIE}”`,
+    'a quote at each end': `"${COOKIE}"`,
+    'a variable without braces inside': '$RELEASE_COOKIE_OF_SHOP',
+    'a template inside': '{{ .Values.cookie }}',
+  }
+  const source = { static: { nodes: [SELF] } }
+  for (const [slip, cookie] of Object.entries(oddities)) {
+    const expected = `the cookie has ${slip}, which is a part of it: do all nodes have the same?`
+    assert.equal(causes(source, { beam: { cookie }, self: 'app@127.0.0.1' }), expected)
+  }
+  assert.match(causes({ gossip: { secret: `${COOKIE}\n` } }), /^the secret of web\/gossip has a line break at the end/)
+})
+
+test('for a controller, the hosts of its nodes count, and not its own', () => {
+  const beam = { mode: 'controller', cookie: 'short' }
+  const judge = (source: object) => causes(source, { beam, self: 'rollcall@127.0.0.1' })
+  assert.match(judge({ static: { nodes: ['a@127.0.0.1', SELF] } }), /^the cookie has fewer/)
+  assert.match(judge({ dns: { query: 'web.internal', basename: 'app' } }), /can make this agent dial a host/)
+  assert.match(judge({ epmd: { hosts: ['10.0.0.5', '127.0.0.1'] } }), /^the cookie has fewer/)
+  assert.match(judge({ epmd: { hosts: '127.0.0.1', hostsFile: 'more' } }), /^the cookie has fewer/)
+  for (const source of [{ static: { nodes: ['a@127.0.0.1'] } }, { epmd: { hosts: '127.0.0.1' } }])
+    assert.equal(judge(source), '')
+})
+
+test('a member without TLS and a short cookie are named', () => {
+  const none = { static: { nodes: [] } }
+  assert.match(causes(none, { beam: { mode: 'member' } }), /^this member has no TLS/)
+  assert.match(causes(none, { beam: { cookie: 'fifteen letters' } }), /^the cookie has fewer than 16 characters/)
+})

@@ -1,0 +1,320 @@
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { openDistribution } from '../../../../agent/distributions/open.ts'
+import { atom, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
+import { type MemberNode, startMember } from '../../../../beam/member.ts'
+import { type BeamConfig, parseConfig } from '../../../../core/config/config.ts'
+import { freePort } from '../../../peers/erlang/erlang.ts'
+import { soon, until } from '../../../support/until.ts'
+import { createFakeLog } from '../../../support/fakes.ts'
+import { createManualClock } from '../../../support/manual-clock.ts'
+
+const SELF = 'app@127.0.0.1'
+const [B, C] = ['app@127.0.0.2', 'app@127.0.0.3'] as const
+const AGENT: Pid = { type: 'pid', node: B, id: 1, serial: 0, creation: 1 }
+
+/** What the BEAM of a node says. */
+interface Beam {
+  links: string[]
+  hidden: string[]
+  /** The nodes that each call of `global:disconnect/0` finds connected. */
+  visible: string[][]
+  /** The answers of `erpc:multicall/5`. */
+  answers: Term[]
+  /** The answer of `net_kernel:connect_node/1`. */
+  answer: Term
+  hasDisconnect: boolean
+  isUnsafe: boolean
+  isHidden: boolean
+  agent: Term
+  tick: Term
+  /** Ends the watcher before its first message. */
+  fault: string
+}
+
+/** A node in this process with those functions of a BEAM that a sidecar calls. They note their calls. */
+async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: { port: number; cookie?: string }) {
+  const beam: Beam = {
+    links: [],
+    hidden: [],
+    visible: [],
+    answers: [],
+    answer: atom('true'),
+    hasDisconnect: true,
+    isUnsafe: true,
+    isHidden: false,
+    agent: atom('undefined'),
+    tick: 60,
+    fault: '',
+  }
+  const calls: string[] = []
+  const watcher = Promise.withResolvers<Pid>()
+  const note =
+    (what: string, answer: () => Term = () => atom('true')) =>
+    (...args: Term[]) => {
+      calls.push(
+        [what, ...args.map((term) => (isAtom(term) ? term.name : isKind(term, 'pid') ? 'pid' : '?'))].join(' '),
+      )
+      return answer()
+    }
+  const node: MemberNode = await startMember({ name, cookie, port, env: {} })
+  t.after(() => node.stop())
+  node.register('watcher', {
+    call(word) {
+      calls.push(`says ${isAtom(word) ? word.name : '?'}`)
+      return atom('ok')
+    },
+  })
+  node.expose({
+    net_kernel: { get_net_ticktime: note('tick', () => beam.tick), connect_node: note('connect', () => beam.answer) },
+    erl_scan: { string: () => tuple(atom('ok'), [], 1) },
+    erl_parse: { parse_exprs: () => tuple(atom('ok'), []) },
+    erl_eval: {
+      async exprs(_forms, bindings) {
+        if (beam.fault !== '') throw new Error(beam.fault)
+        const [binding] = bindings as [Tuple]
+        const pid = binding.elements[1] as Pid
+        beam.agent = pid
+        await node.send(pid, tuple(atom('links'), [...beam.links, pid.node].map(atom), node.whereis('watcher') ?? pid))
+        watcher.resolve(pid)
+        return await new Promise(() => undefined)
+      },
+    },
+    erlang: {
+      nodes: (kind) => (isAtom(kind, 'hidden') ? beam.hidden : [...beam.links, ...node.nodes()]).map(atom),
+      function_exported: () => atom(String(beam.hasDisconnect)),
+      disconnect_node: note('cut'),
+      whereis: () => beam.agent,
+      register: note('register'),
+      unregister: note('unregister'),
+    },
+    application: { get_env: () => tuple(atom('ok'), atom(String(beam.isUnsafe))) },
+    global: { disconnect: note('leave', () => (beam.visible.shift() ?? []).map(atom)) },
+    erpc: { multicall: () => beam.answers },
+    init: { get_argument: () => (beam.isHidden ? tuple(atom('ok'), [[]]) : atom('error')) },
+  })
+  return {
+    beam,
+    /** The calls since the last time. */
+    calls: () => calls.splice(0).filter((call) => call !== 'tick'),
+    connections: () => calls.filter((call) => call === 'tick').length,
+    /** Sends a message of the watcher to the agent. */
+    tell: async (message: Term) => await node.send(await watcher.promise, message),
+  }
+}
+
+async function setUp(t: TestContext, config: Partial<BeamConfig> = {}, { isPartial = false } = {}) {
+  const port = await freePort()
+  const self = await startBeam(t, SELF, { port })
+  const [log, clock] = [createFakeLog(), createManualClock()]
+  const given = { mode: 'sidecar', cookie: 'c', port, ...config } as BeamConfig
+  const distribution = createBeamDistribution(given, { self: SELF, log, clock, env: {}, isPartial })
+  t.after(() => distribution.close())
+  return { port, self, log, clock, distribution }
+}
+
+const options = () => ({ signal: new AbortController().signal, reason: 'absent' as const })
+
+test('a config without a distribution is an error that says what is missing', async () => {
+  const config = parseConfig({ topologies: { web: { sources: [] } } }, { file: 'rollcall.yaml', env: {} })
+  const opening = openDistribution(config, { self: SELF, log: createFakeLog() })
+  await assert.rejects(opening, { code: 'config', message: /distribution: expected beam or exec, got none/ })
+})
+
+test('the agent lists the connections of its node without its own, and reports each change', async (t) => {
+  const { self, log, distribution } = await setUp(t)
+  self.beam.links = [B]
+  const stop = new AbortController()
+  const changes = distribution.changes?.(stop.signal)[Symbol.asyncIterator]() ?? assert.fail()
+  const next = async () => (await soon('a change', changes.next())).value as unknown
+  assert.deepEqual(
+    [await next(), await next()],
+    [
+      { node: SELF, up: true },
+      { node: B, up: true },
+    ],
+  )
+  assert.deepEqual(await distribution.list(), [B])
+  const losses = () => log.lines.filter((line) => line.startsWith('debug') && line.endsWith('a link went down')).length
+  await self.tell(tuple(atom('up'), atom(C)))
+  assert.deepEqual([await next(), losses()], [{ node: C, up: true }, 0])
+  await self.tell(tuple(atom('down'), atom(B), atom('connection_closed')))
+  assert.deepEqual([await next(), losses()], [{ node: B, up: false }, 1])
+  stop.abort()
+  await changes.return?.()
+})
+
+test('the node is told to connect, and a refusal is explained by what the agent sees itself', async (t) => {
+  const { port, self, distribution } = await setUp(t)
+  await distribution.connect(B, options())
+  assert.deepEqual(self.calls(), [`connect ${B}`])
+  self.beam.answer = atom('false')
+  const connecting = (node: string) => distribution.connect(node, options())
+  await assert.rejects(connecting(B), { code: 'port_unreachable', message: /the node itself only returned false/ })
+  const other = await startBeam(t, B, { port, cookie: 'another' })
+  await assert.rejects(connecting(B), { code: 'cookie_rejected' })
+  assert.deepEqual(other.calls(), [])
+  await startBeam(t, C, { port })
+  await assert.rejects(connecting(C), { code: 'connect_refused', message: /a hidden handshake from this agent works/ })
+  await assert.rejects(connecting('app@short'), { code: 'name_kind_mismatch', message: /start the peer with/ })
+  self.beam.answer = atom('ignored')
+  await assert.rejects(connecting(B), { code: 'connect_failed', message: /got ignored/ })
+})
+
+test('a peer without an agent is asked to leave, and one with an agent is left alone', async (t) => {
+  const { port, self, distribution } = await setUp(t)
+  const peer = await startBeam(t, B, { port })
+  await distribution.disconnect(B, options())
+  assert.deepEqual([self.calls(), peer.calls()], [[], []], 'it was not connected')
+  self.beam.links = [B]
+  peer.beam.agent = AGENT
+  await assert.rejects(distribution.disconnect(B, options()), { code: 'disputed' })
+  peer.beam.agent = atom('undefined')
+  // Whoever connects the peer again may know better. So it is asked once.
+  peer.beam.visible = [[SELF], [SELF]]
+  await distribution.disconnect(B, options())
+  assert.deepEqual([self.calls(), peer.calls()], [[], ['leave']])
+})
+
+test('in a mesh that is not full, a node that connects to all others by itself makes no connection', async (t) => {
+  const { self, distribution } = await setUp(t, {}, { isPartial: true })
+  await assert.rejects(distribution.connect(B, options()), { code: 'full_mesh_node' })
+  assert.ok(!self.calls().includes(`connect ${B}`))
+  self.beam.isUnsafe = false
+  await distribution.connect(B, options())
+  assert.ok(self.calls().includes(`connect ${B}`))
+  await distribution.disconnect(B, { ...options(), reason: 'not_chosen' })
+  assert.deepEqual(self.calls(), [`cut ${B}`], 'the peer stays in the mesh')
+})
+
+test('with an old OTP a peer is disconnected only if that isolates no other node', async (t) => {
+  const { port, self, distribution } = await setUp(t)
+  const peer = await startBeam(t, B, { port })
+  self.beam.links = [B]
+  peer.beam.hasDisconnect = false
+  for (const [own, its, code] of [
+    [true, true, 'cut_unsafe'],
+    [true, false, 'cut_unsafe'],
+    [false, true, 'cut_unsafe'],
+  ] as const) {
+    self.beam.isUnsafe = own
+    peer.beam.isUnsafe = its
+    await assert.rejects(distribution.disconnect(B, options()), { code })
+  }
+  assert.deepEqual(self.calls(), [])
+  peer.beam.isUnsafe = false
+  await distribution.disconnect(B, options())
+  assert.deepEqual([self.calls(), peer.calls()], [[`cut ${B}`], []])
+})
+
+test('a hidden peer is disconnected by the node itself, and one that is connected again is left for a while', async (t) => {
+  const { self, log, clock, distribution } = await setUp(t)
+  Object.assign(self.beam, { links: [B], hidden: [B] })
+  await distribution.disconnect(B, options())
+  assert.deepEqual(self.calls(), [`cut ${B}`])
+  await self.tell(tuple(atom('down'), atom(B), atom('x')))
+  await self.tell(tuple(atom('up'), atom(B)))
+  await distribution.list()
+  assert.equal(log.lines.filter((line) => line.includes('eviction_undone')).length, 1, log.lines.join('\n'))
+  await assert.rejects(distribution.disconnect(B, options()))
+  await clock.advance(60 * 60_000)
+  await distribution.disconnect(B, options())
+  assert.deepEqual(self.calls(), [`cut ${B}`])
+})
+
+test('a node says that it leaves, leaves by itself and cuts its hidden peers, and says that it stays before it connects again', async (t) => {
+  const { self, distribution } = await setUp(t)
+  Object.assign(self.beam, { links: [B, C], hidden: [C] })
+  await distribution.leave([B, C])
+  assert.deepEqual(self.calls(), ['says leaves', 'leave', `cut ${C}`])
+  await distribution.leave([])
+  assert.deepEqual(self.calls(), ['leave'])
+  await distribution.connect(B, options())
+  assert.deepEqual(self.calls(), ['says stays', `connect ${B}`])
+  await distribution.connect(B, options())
+  assert.deepEqual(self.calls(), [`connect ${B}`])
+})
+
+test('what other nodes say about themselves is known until they say something else', async (t) => {
+  const { self, clock, distribution } = await setUp(t)
+  await distribution.list()
+  const hear = async (...said: string[]) => {
+    for (const word of said) await self.tell(tuple(atom('says'), atom(B), atom(word)))
+    await distribution.list()
+    return distribution.farewells?.()
+  }
+  assert.deepEqual(await hear('leaves'), { [B]: 0 })
+  await clock.advance(1_000)
+  assert.deepEqual(await hear('hesitates'), { [B]: 1_000 })
+  assert.deepEqual(await hear('stays'), {})
+})
+
+test('a node that `global` connects again while it leaves disconnects again', async (t) => {
+  const { self, clock, distribution } = await setUp(t)
+  self.beam.visible = [[B], [B], []]
+  const left = distribution.leave([B])
+  for (const calls of [['says leaves', 'leave'], ['leave']]) {
+    await until('a wait', () => clock.sleeping() === 1)
+    assert.deepEqual(self.calls(), calls)
+    await clock.advance(100)
+  }
+  await soon('the end', left)
+  assert.deepEqual(self.calls(), ['leave'])
+})
+
+test('a hidden node cuts all its connections, and so does one with an old OTP, if that is safe', async (t) => {
+  const { self, distribution } = await setUp(t)
+  Object.assign(self.beam, { links: [B, C], isHidden: true, hasDisconnect: false })
+  await distribution.leave([B])
+  assert.deepEqual(self.calls(), ['says leaves', `cut ${B}`, `cut ${C}`])
+  self.beam.isHidden = false
+  await assert.rejects(distribution.leave([B]), { code: 'cut_unsafe' })
+  self.beam.isUnsafe = false
+  await distribution.leave([B])
+  assert.deepEqual(self.calls(), [`cut ${B}`, `cut ${C}`])
+})
+
+test('the node asks its peers for their connections, and each without an answer says why', async (t) => {
+  const { self, distribution } = await setUp(t)
+  self.beam.links = [B, C]
+  self.beam.answers = [
+    tuple(atom('ok'), [SELF, C].map(atom)),
+    tuple(atom('error'), tuple(atom('erpc'), atom('timeout'))),
+  ]
+  const asked = async (...nodes: string[]) => await distribution.linksOf?.(nodes, { ...options(), timeoutMs: 1_000 })
+  const codeOf = (links: unknown) => (links as { code?: string }).code ?? links
+  assert.deepEqual((await asked(B, 'app@127.0.0.4', C))?.map(codeOf), [[SELF, C], 'not_connected', 'rpc_timeout'])
+  await assert.rejects(asked(B), { code: 'list_malformed', message: /expected 1 answers, got \[/ })
+})
+
+test('functions of the config replace those of the BEAM', async (t) => {
+  const { self, distribution } = await setUp(t, {
+    connect: ['erlang', 'register', 'x'],
+    disconnect: ['erlang', 'unregister', 'y'],
+    list: ['erlang', 'nodes', 'hidden'],
+  })
+  self.beam.hidden = [C]
+  await distribution.connect(B, options())
+  await distribution.disconnect(B, options())
+  assert.deepEqual(self.calls(), [`register x ${B}`, `unregister y ${B}`])
+  assert.deepEqual(await distribution.list(), [C])
+  assert.ok(!('linksOf' in distribution))
+})
+
+test('a watcher that ends at once is an error with its reason, and the next try starts another', async (t) => {
+  const { self, distribution } = await setUp(t)
+  self.beam.fault = 'no names'
+  await assert.rejects(distribution.list(), { code: 'watcher_ended', message: /no names/ })
+  self.beam.fault = ''
+  assert.deepEqual(await distribution.list(), [])
+})
+
+test('the agent keeps one connection, whatever its node says about the tick time', async (t) => {
+  for (const tick of [60, tuple(atom('ongoing_change_to'), 60), atom('ignored')]) {
+    const { self, distribution } = await setUp(t)
+    self.beam.tick = tick
+    for (let count = 0; count < 3; count++) await distribution.list()
+    assert.equal(self.connections(), 1)
+  }
+})

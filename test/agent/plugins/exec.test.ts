@@ -1,0 +1,257 @@
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync } from 'node:fs'
+import { mkdtemp, rm, watch, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { execSource, parseOutput } from '../../../agent/plugins/exec.ts'
+import { observe } from '../../../sources/source.ts'
+import { BAD_BODIES } from '../../support/loopback.ts'
+import { type OpenFixture, sourceContract, type Fixture } from '../../contract/source-contract.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+import { missingPrograms } from '../../support/programs.ts'
+import { soon, until } from '../../support/until.ts'
+
+const [B, C] = ['b@10.0.0.2', 'c@10.0.0.3'] as const
+
+/** Runs a shell script as the source's command. */
+function look(script: string, { timeout = 30_000, signal = new AbortController().signal } = {}) {
+  const context = { source: 'exec', signal, now: () => 1_000, log: createFakeLog(), fetch }
+  return observe(execSource, { command: ['sh', '-c', script], timeout }, context)
+}
+
+async function codeOf(looked: ReturnType<typeof look>): Promise<string | undefined> {
+  const observation = await looked
+  return observation.outcome === 'failed' ? observation.error.code : observation.outcome
+}
+
+test('a program lists nodes by printing one name a line', async () => {
+  assert.deepEqual(await look(`echo ' ${B} '; echo; echo ${C}`), {
+    source: 'exec',
+    at: 1_000,
+    outcome: 'complete',
+    members: [
+      { node: B, status: 'up' },
+      { node: C, status: 'up' },
+    ],
+  })
+})
+
+test('no output and exit code 0 mean that there is no node', async () => {
+  const observation = await look('')
+  const reason = 'the program prints no node'
+  assert.deepEqual(observation, { source: 'exec', at: 1_000, outcome: 'complete', members: [], reason })
+})
+
+test('any other exit code is a failure with the error output of the program, whatever it printed', async () => {
+  const observation = await look(`echo ${B}; printf '%s stack\n' 'no such' more >&2; exit 3`)
+  assert.equal(observation.outcome, 'failed')
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got 3: no such stack$/)
+})
+
+test('a program that does not exist is a failure', async () => {
+  const context = { source: 's', signal: new AbortController().signal, now: () => 1, log: createFakeLog(), fetch }
+  const observation = await observe(execSource, { command: ['/no/such/program'], timeout: 1_000 }, context)
+  assert.equal(observation.outcome === 'failed' && observation.error.code, 'program_not_found')
+})
+
+test('a program that is killed is a failure', async () => {
+  const observation = await look(`echo ${B}; kill -KILL $$`)
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got SIGKILL$/)
+})
+
+test('too much output is a failure', async () => {
+  assert.equal(await codeOf(look(`yes ${B} | head -c 9000000`)), 'program_output')
+})
+
+test('the arguments do not go through a shell', async () => {
+  const context = { source: 's', signal: new AbortController().signal, now: () => 1, log: createFakeLog(), fetch }
+  const script = 'process.exitCode = process.argv[1] === "$(id); `id` | cat" ? 0 : 1'
+  const command = [process.execPath, '-e', script, '$(id); `id` | cat']
+  assert.equal((await observe(execSource, { command, timeout: 30_000 }, context)).outcome, 'complete')
+})
+
+test('a program that ignores SIGTERM is killed on abort, with the processes that it started', async (t) => {
+  const file = join(await createFolder(t), 'pids')
+  const ended = new AbortController()
+  const looked = look(`trap '' TERM; sleep 30 & echo $$ $! >${file}; wait`, { signal: ended.signal })
+  const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
+  await until('the program to start', () => written().endsWith('\n'))
+  ended.abort(new Error('enough'))
+  const pids = written().split(' ').map(Number)
+  await until('both processes to end', () => !pids.some(isAlive), { timeoutMs: 10_000 })
+  const observation = await looked
+  assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
+})
+
+test('a process that left the group of the program, and holds its pipes, delays nothing', {
+  skip: missingPrograms('setsid'),
+}, async (t) => {
+  const file = join(await createFolder(t), 'pid')
+  const ended = new AbortController()
+  const looked = look(`setsid sh -c 'echo $$ >${file}; exec sleep 60' & wait`, { signal: ended.signal })
+  const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
+  await until('the process to start', () => written().endsWith('\n'))
+  const pid = Number(written())
+  t.after(() => process.kill(pid))
+  ended.abort(new Error('enough'))
+  const observation = await soon('the end of the look', looked)
+  assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
+})
+
+test('a program that takes too long is stopped, which is a failure', async () => {
+  assert.equal(await codeOf(look('sleep 10', { timeout: 50 })), 'timeout')
+})
+
+test('an aborted signal starts no program', async () => {
+  assert.equal(await codeOf(look('exit 9', { signal: AbortSignal.abort(new Error('ended')) })), 'internal')
+})
+
+function isAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+  } catch {
+    return false
+  }
+  // A process that has ended, but whose exit code was not read yet, does not count as running.
+  return !/^\d+ \(.*\) Z/.test(readStat(pid))
+}
+
+function readStat(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, 'utf8')
+  } catch {
+    return '0 (gone) Z'
+  }
+}
+
+const table: [what: string, text: string, expected: unknown][] = [
+  ['JSON names', `["${B}","${C}"]`, [B, C]],
+  ['JSON members', `[{"node":"${B}","status":"leaving","id":"7"}]`, [B]],
+  ['JSON members without a status', `[{"node":"${B}"}]`, [B]],
+  ['an object with members', `{"members":["${B}"],"revision":1}`, [B]],
+  ['an empty JSON list', ' [] ', []],
+  ['Windows line ends', `${B}\r\n${C}\r\n`, [B, C]],
+  ['a name in quotes a line, as jq prints it without -r,', `"${B}"\n"${C}"\n`, [B, C]],
+  ['an atom a line, as IO.inspect prints it,', `:"${B}"\n:"${C}"\n`, [B, C]],
+  ['a list of atoms, as IO.inspect prints it,', `[:"${B}",\n :"${C}"]\n`, [B, C]],
+]
+for (const [what, text, expected] of table) {
+  test(`${what} can be read`, () => {
+    const answer = parseOutput(text)
+    assert.equal(answer.outcome, 'complete')
+    assert.deepEqual(
+      answer.members.map(({ node }) => node),
+      expected,
+    )
+  })
+}
+
+test('JSON members keep all their fields', () => {
+  const member = { node: B, status: 'leaving', id: '7', address: { host: '10.0.0.2', port: 4370 }, meta: { zone: 'a' } }
+  assert.deepEqual(parseOutput(JSON.stringify([member])).members, [member])
+})
+
+test('an invalid entry makes the answer partial, and the rest is kept', () => {
+  for (const text of [`${B}\nwarning: one is down\n`, `["${B}", {"name":"x"}]`, `["${B}", null]`]) {
+    const answer = parseOutput(text)
+    assert.equal(answer.outcome, 'partial', text)
+    assert.deepEqual(answer.members, [{ node: B, status: 'up' }])
+  }
+})
+
+test('a member that the program prints wrongly is named with its field, and null is a field that is absent', () => {
+  const cases: [unknown, string][] = [
+    [{ node: C, address: { host: 'h', port: 'http' } }, `"${C}": address.port: expected a number, got "http"`],
+    [{ node: C, meta: { weight: 3 } }, `"${C}": meta.weight: expected text, got 3`],
+    [{ node: C, status: 'down' }, `"${C}": status: expected up or leaving, got "down"`],
+    [{ host: 'h' }, 'a mapping with status, host: node: expected text, got nothing'],
+  ]
+  for (const [entry, expected] of cases) {
+    const { members, reason } = parseOutput(JSON.stringify([B, entry]))
+    assert.deepEqual(members, [{ node: B, status: 'up' }])
+    assert.equal(reason, `1 of 2 entries are no members, the first is entry 2, ${expected}`)
+  }
+  const printed = JSON.stringify([{ node: `:"${B}"`, id: null, address: null, meta: null }])
+  assert.deepEqual(parseOutput(printed), { outcome: 'complete', members: [{ node: B, status: 'up' }] })
+})
+
+test('a program may print in UTF-16, as PowerShell does', async () => {
+  const printed = `process.stdout.write(Buffer.from('\\ufeff${B}\\r\\n${C}\\r\\n', 'utf16le'))`
+  const observation = await look(`exec "${process.execPath}" -e "${printed}"`)
+  assert.deepEqual(
+    observation.members?.map(({ node }) => node),
+    [B, C],
+  )
+})
+
+test('a host with a port is left out, and the reason names the port', () => {
+  for (const text of [`${B}\n${C}:4000\n`, JSON.stringify([B, { node: `${C}:4000` }])]) {
+    const answer = parseOutput(text)
+    assert.deepEqual([answer.outcome, answer.members], ['partial', [{ node: B, status: 'up' }]])
+    assert.match(answer.reason ?? '', /"c@10\.0\.0\.3:4000": expected a host without a port$/)
+  }
+  assert.throws(() => parseOutput(`${C}:4000`), { code: 'bad_output', message: /a host without a port$/ })
+})
+
+for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"members":{}}', '[1,2]', 'null']) {
+  test(`meaningless output like ${text} is a failure, not an empty answer`, () => {
+    assert.throws(() => parseOutput(text), { code: 'bad_output' })
+  })
+}
+
+async function createFolder(t: TestContext): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
+  t.after(() => rm(folder, { recursive: true }))
+  return folder
+}
+
+/** A fixture in which the program prints this text. */
+const prints =
+  (text: string, more: Omit<Fixture, 'options'> = {}): OpenFixture =>
+  async (t) => {
+    const file = join(await createFolder(t), 'output')
+    await writeFile(file, text)
+    return { options: { command: ['cat', file] }, ...more }
+  }
+
+/** A fixture with a program that hangs, and that reports when it has started. */
+async function hanging(t: TestContext): Promise<Fixture> {
+  const folder = await createFolder(t)
+  const ended = new AbortController()
+  t.after(() => ended.abort())
+  const changes = watch(folder, { signal: ended.signal })
+  const command = ['sh', '-c', 'touch "$0"; exec sleep 10', join(folder, 'asked')]
+  return { options: { command }, asked: changes.next().catch(() => undefined) }
+}
+
+sourceContract({
+  name: 'exec',
+  kind: 'exec',
+  load: () => execSource,
+  self: B,
+  good: { command: ['true'], timeout: '5s', name: 'members' },
+  bad: { command: 'ls -l', timeout: 'soon', name: 5 },
+  lists: prints(`${C}\n${B}\n${C}\n`, { nodes: [B, C] }),
+  nobody: () => ({ options: { command: ['true'] } }),
+  flawed: {
+    'a line that is no name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
+    'a name without host': prints(`["${B}", "c@"]`, { nodes: [B] }),
+    'a member of a wrong type': prints(`["${B}", {"node":7}, null, [[]]]`, { nodes: [B] }),
+    'a name with a NUL byte': prints(`${B}\nc@10.0.0.3\0`, { nodes: [B] }),
+  },
+  failing: {
+    'an exit of 1': () => ({ options: { command: ['false'] }, code: 'program_failed' }),
+    'a signal': () => ({ options: { command: ['sh', '-c', 'kill -KILL $$'] }, code: 'program_failed' }),
+    'a program that is missing': () => ({ options: { command: ['/no/such/program'] }, code: 'program_not_found' }),
+    'no end in time': () => ({ options: { command: ['sleep', '10'], timeout: '50ms' }, code: 'timeout' }),
+    ...Object.fromEntries(
+      Object.entries(BAD_BODIES).flatMap(([what, body]) =>
+        // An empty output is a valid answer: there are no nodes.
+        body === '' ? [] : [[what, prints(body, { code: 'bad_output' })]],
+      ),
+    ),
+  },
+  hangs: hanging,
+  floods: () => ({ options: { command: ['yes', B] }, code: 'program_output' }),
+})

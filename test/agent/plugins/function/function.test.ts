@@ -1,0 +1,413 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { type TestContext, test } from 'node:test'
+import { createFunctionSource } from '../../../../agent/plugins/function/source.ts'
+import { openSource } from '../../../../agent/plugins/open.ts'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { defaultPolicy } from '../../../../core/model/policy.ts'
+import type { MembersDocument } from '../../../../core/api/documents.ts'
+import { serve } from '../../../../functions/node.ts'
+import { observe } from '../../../../sources/source.ts'
+import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../../../support/loopback.ts'
+import { type OpenFixture, sourceContract } from '../../../contract/source-contract.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { createFakeLog } from '../../../support/fakes.ts'
+
+const B = 'b@10.0.0.2'
+const START = 1_700_000_000_000
+
+function documentOf(changes: Partial<MembersDocument> = {}): MembersDocument {
+  return {
+    topology: 'web',
+    revision: 'r1',
+    outcome: 'complete',
+    ageMs: 0,
+    stale: false,
+    members: [{ node: B, status: 'up' }],
+    sources: [{ source: 'dns', outcome: 'complete', ageMs: 0 }],
+    ...changes,
+  }
+}
+
+type Handler = (request: IncomingMessage, response: ServerResponse) => void
+
+/** A function that answers as the test says, and a source that uses it with the test's clock. */
+async function setUp(t: TestContext, handler: Handler, options: { token?: string; timeout?: number } = {}) {
+  const requests: IncomingMessage[] = []
+  let handle = handler
+  const server = createServer((request, response) => {
+    requests.push(request)
+    handle(request, response)
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  t.after(() => {
+    server.closeAllConnections()
+    server.close()
+  })
+  const { port } = server.address() as AddressInfo
+  const source = createFunctionSource()
+  const clock = { now: START }
+  const ended = new AbortController()
+  const context = { source: 'function', signal: ended.signal, now: () => clock.now, log: createFakeLog(), fetch }
+  const given = { url: `http://127.0.0.1:${port}/`, topology: 'web', timeout: 5_000, register: false, ...options }
+  return {
+    requests,
+    clock,
+    ended,
+    look: () => observe(source, given, context),
+    answer: (next: Handler) => void (handle = next),
+  }
+}
+
+/** Answers as a function does, with the revision and age of the document. */
+function answering(changes: Partial<MembersDocument> = {}, headers: Record<string, string> = {}): Handler {
+  const document = documentOf(changes)
+  return (request, response) => {
+    const etag = `W/"${document.revision}"`
+    const ages = { Age: Math.floor(document.ageMs / 1_000), 'Rollcall-Age-Ms': document.ageMs }
+    const isKnown = request.headers['if-none-match'] === etag
+    // Nothing changes, so a request that waits stays pending.
+    if (isKnown && request.url?.includes('?wait=')) return
+    response.writeHead(isKnown ? 304 : 200, { 'Content-Type': 'application/json', ETag: etag, ...ages, ...headers })
+    response.end(isKnown ? undefined : JSON.stringify(document))
+  }
+}
+
+const refusing =
+  (status: number, code: string, headers: Record<string, string> = {}): Handler =>
+  (_request, response) => {
+    response.writeHead(status, { 'Content-Type': 'application/problem+json', ...headers })
+    response.end(JSON.stringify({ type: 'about:blank', title: code, status, code, detail: code }))
+  }
+
+async function errorOf(looked: ReturnType<typeof observe>) {
+  const observation = await looked
+  assert.equal(observation.outcome, 'failed')
+  return observation.outcome === 'failed' ? observation.error : { code: '', message: '' }
+}
+
+test('it queries the topology with its token, and gives the members with the time of the query', async (t) => {
+  const { look, requests } = await setUp(t, answering({ ageMs: 1_234 }), { token: 'secret' })
+  assert.deepEqual(await look(), {
+    source: 'function',
+    at: START - 1_234,
+    outcome: 'complete',
+    members: [{ node: B, status: 'up' }],
+  })
+  assert.equal(requests[0]?.url, '/v1/topologies/web/members')
+  assert.equal(requests[0]?.headers.authorization, 'Bearer secret')
+})
+
+test('without a token it sends none', async (t) => {
+  const { look, requests } = await setUp(t, answering())
+  await look()
+  assert.equal('authorization' in (requests[0]?.headers ?? {}), false)
+})
+
+test('a 304 whose age shows no new query is the same observation', async (t) => {
+  const { look, answer, clock, requests } = await setUp(t, answering({ ageMs: 1_000 }))
+  const first = await look()
+  clock.now += 2_000
+  answer(answering({ ageMs: 3_000 }))
+  const second = await look()
+  assert.equal(requests[1]?.headers['if-none-match'], 'W/"r1"')
+  assert.deepEqual(second, first)
+})
+
+test('a 304 whose age shows a new query is the same list at a new time', async (t) => {
+  const { look, answer, clock } = await setUp(t, answering({ ageMs: 1_000 }))
+  const first = await look()
+  clock.now += 5_000
+  answer(answering({ ageMs: 500 }))
+  assert.deepEqual(await look(), { ...first, at: START + 4_500 })
+})
+
+test('the same revision in a full answer counts once too', async (t) => {
+  const ignoring: Handler = (request, response) => {
+    delete request.headers['if-none-match']
+    answering({ ageMs: 1_000 })(request, response)
+  }
+  const { look } = await setUp(t, ignoring)
+  assert.deepEqual(await look(), await look())
+})
+
+test('another revision with the same age is new: one of several sources was queried again', async (t) => {
+  const { look, answer, clock } = await setUp(t, answering({ ageMs: 1_000 }))
+  const first = await look()
+  clock.now += 1_000
+  answer(answering({ revision: 'r2', ageMs: 2_000, members: [] }))
+  const second = await look()
+  assert.equal(second.at, first.at + 1)
+  assert.deepEqual(second.members, [])
+})
+
+test('an older answer of another instance keeps its older time', async (t) => {
+  const { look, answer, clock } = await setUp(t, answering({ ageMs: 0 }))
+  const first = await look()
+  clock.now += 1_000
+  answer(answering({ revision: 'r0', ageMs: 4_000 }))
+  assert.ok((await look()).at < first.at)
+})
+
+test('the time that a cache on the way adds to Age counts', async (t) => {
+  const { look } = await setUp(t, answering({ ageMs: 500 }, { Age: '7' }))
+  const { at } = await look()
+  assert.ok(at <= START - 7_000 && at >= START - 8_000, `${START - at} ms ago`)
+})
+
+test('a partial answer stays partial, and says which source is the cause', async (t) => {
+  const sources = [{ source: 'dns', outcome: 'partial' as const, ageMs: 0 }]
+  const { look } = await setUp(t, answering({ outcome: 'partial', sources }))
+  const observation = await look()
+  assert.equal(observation.outcome === 'partial' && observation.reason, 'dns is partial')
+})
+
+test('the reason for an empty list there is the reason here', async (t) => {
+  const said = { reason: 'NXDOMAIN for A web.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
+  const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...said }]
+  const { look } = await setUp(t, answering({ members: [], sources }))
+  const { at: _at, ...observation } = await look()
+  const reason = `the function says ${said.reason} (source dns)`
+  assert.deepEqual(observation, { source: 'function', outcome: 'complete', members: [], ...said, reason })
+})
+
+test('a stale answer is a failure with members, and recovers', async (t) => {
+  const sources = [
+    { source: 'dns', outcome: 'failed' as const, ageMs: 90_000, error: { code: 'timeout', message: '' } },
+  ]
+  const { look, answer, clock } = await setUp(t, answering({ stale: true, ageMs: 90_000, sources, revision: 'r2' }))
+  const observation = await look()
+  assert.equal(observation.outcome, 'failed')
+  assert.deepEqual(observation.members, [{ node: B, status: 'up' }])
+  assert.match((await errorOf(look())).message, /dns is failed \(timeout\)/)
+  clock.now += 5_000
+  answer(answering({ ageMs: 100 }))
+  const { members } = observation
+  assert.deepEqual(await look(), { source: 'function', at: clock.now - 100, outcome: 'complete', members })
+})
+
+for (const [status, code, advice] of [
+  [401, 'unauthorized', /check token/],
+  [403, 'forbidden', /may not do this/],
+  [404, 'unknown_topology', /has this topology/],
+  [429, 'too_many', /raise interval/],
+  [500, 'internal', /see the function's log/],
+] as const) {
+  test(`a ${status} fails with the code of the function, or http_${status} if it has none, and with advice`, async (t) => {
+    const { look } = await setUp(t, refusing(status, code))
+    const error = await errorOf(look())
+    assert.equal(error.code, code === 'internal' ? 'http_500' : code)
+    assert.match(error.message, new RegExp(`got ${status} ${code}`))
+    assert.match(error.message, advice)
+  })
+}
+
+test('Retry-After is passed on, in seconds or as a date', async (t) => {
+  const { look, answer } = await setUp(t, refusing(503, 'no_answer_yet', { 'Retry-After': '7' }))
+  assert.equal((await errorOf(look())).retryAfterMs, 7_000)
+  answer(refusing(503, 'no_answer_yet', { 'Retry-After': new Date(START + 30_000).toUTCString() }))
+  assert.equal((await errorOf(look())).retryAfterMs, 30_000)
+  answer(refusing(503, 'no_answer_yet', { 'Retry-After': 'soon' }))
+  assert.equal((await errorOf(look())).retryAfterMs, undefined)
+})
+
+for (const [what, body] of Object.entries({
+  'a page': '<html>Log in</html>',
+  'an empty list': '[]',
+  'a member without a node name': JSON.stringify(documentOf({ members: [{ node: 'b', status: 'up' }] })),
+  'half a document': JSON.stringify(documentOf()).slice(0, 40),
+})) {
+  test(`${what} fails with bad_answer, and is no empty answer`, async (t) => {
+    const { look } = await setUp(t, (_request, response) => void response.end(body))
+    assert.equal((await errorOf(look())).code, 'bad_answer')
+  })
+}
+
+test('a body of more than 8 MiB is refused', async (t) => {
+  const { look } = await setUp(t, (_request, response) => void response.end(' '.repeat(8 * 1024 * 1024 + 1)))
+  assert.match((await errorOf(look())).message, /got more/)
+})
+
+test('an endless body is not read to its end', async (t) => {
+  const chunk = ' '.repeat(1024 * 1024)
+  const { look } = await setUp(t, (_request, response) => {
+    const write = () => {
+      while (response.write(chunk));
+    }
+    response.on('drain', write)
+    write()
+  })
+  const error = await errorOf(look())
+  assert.equal(error.code, 'bad_answer')
+  assert.match(error.message, /got more/)
+})
+
+test('an answer that does not come, or does not end, fails with timeout', async (t) => {
+  const { look, answer } = await setUp(t, () => undefined, { timeout: 50 })
+  assert.equal((await errorOf(look())).code, 'timeout')
+  answer((_request, response) => void response.write('{'))
+  assert.equal((await errorOf(look())).code, 'timeout')
+})
+
+test('a port without a server fails with unreachable, and says why', async () => {
+  const context = { source: 's', signal: new AbortController().signal, now: () => START, log: createFakeLog(), fetch }
+  const server = createServer()
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const { port } = server.address() as AddressInfo
+  await new Promise((resolve) => server.close(resolve))
+  const options = { url: `http://127.0.0.1:${port}`, topology: 'web', timeout: 5_000, register: false }
+  const error = await errorOf(observe(createFunctionSource(), options, context))
+  assert.equal(error.code, 'unreachable')
+  assert.match(error.message, /got ECONNREFUSED/)
+})
+
+test('the signal ends a look', async (t) => {
+  const { promise: asked, resolve } = Promise.withResolvers<void>()
+  const { look, ended } = await setUp(t, () => resolve())
+  const looked = look()
+  await asked
+  ended.abort(new Error('enough'))
+  assert.equal((await errorOf(looked)).message, 'enough')
+})
+
+test('with a real function it lists the same members, and uses the name of its own topology', async (t) => {
+  const topology = {
+    intervalMs: 60_000,
+    policy: { ...defaultPolicy },
+    sources: [{ id: 'static', kind: 'static' as const, options: { nodes: [B, 'c@10.0.0.3'] } }],
+  }
+  const config = { topologies: { web: topology }, agent: { leaveOnExit: false }, log: { level: 'silent' as const } }
+  const log = createFakeLog()
+  const served = await serve({ config, log, port: 0 })
+  t.after(() => served.close())
+  const opened = await openSource(
+    { id: 'f', kind: 'function', options: { url: served.url, timeout: 5_000 } },
+    { topology: 'web', intervalMs: 5_000, self: B, log },
+  )
+  const { signal } = new AbortController()
+  const first = await opened.look(signal)
+  assert.equal(first.outcome, 'complete')
+  assert.deepEqual(
+    first.members?.map(({ node }) => node),
+    [B, 'c@10.0.0.3'],
+  )
+  assert.deepEqual(await opened.look(signal), first)
+})
+
+/** A fixture in which the function handles requests in this way. */
+const fixture =
+  (handler: Handler, { nodes, code }: { nodes?: string[]; code?: string } = {}): OpenFixture =>
+  async (t) => {
+    const { url, asked } = await serveLoopback(t, handler)
+    const options = { url, topology: 'web', timeout: '10s' }
+    return { options, asked, ...(nodes !== undefined && { nodes }), ...(code !== undefined && { code }) }
+  }
+// Closes each connection, because a kept-alive connection would look like one that the source left open.
+const answeringMembers = (...members: unknown[]) =>
+  answering({ members: members as MembersDocument['members'] }, { Connection: 'close' })
+const [UP, OTHER] = [
+  { node: B, status: 'up' },
+  { node: 'c@10.0.0.3', status: 'up' },
+]
+
+sourceContract({
+  name: 'function',
+  kind: 'function',
+  load: (clock) => createFunctionSource({ ...(clock && { clock }) }),
+  http: { key: 'url', options: { timeout: '5s' } },
+  ways: ['look', 'watch'],
+  self: B,
+  good: {
+    url: 'https://discovery.example.com',
+    topology: 'web',
+    token: 'x',
+    register: { ttl: '1m', meta: { zone: 'a' } },
+    timeout: '5s',
+    name: 'far',
+  },
+  bad: { url: 'discovery.example.com', topology: 5, token: true, register: { ttl: '1ms' }, timeout: 'soon' },
+  lists: fixture(answeringMembers(OTHER, UP, OTHER), { nodes: [B, 'c@10.0.0.3'] }),
+  nobody: fixture(answeringMembers()),
+  flawed: {
+    'a member without a host': fixture(answeringMembers(UP, { node: 'c@', status: 'up' }), { nodes: [B] }),
+    'a member of another status': fixture(answeringMembers(UP, { node: 'c@10.0.0.3', status: 'gone' }), { nodes: [B] }),
+    'a member of a wrong type': fixture(answeringMembers(null, UP, 7, [[]]), { nodes: [B] }),
+  },
+  failing: {
+    ...Object.fromEntries(
+      [301, 401, 403, 404, 429, 500, 503].map((status) => [
+        `a ${status}`,
+        fixture(refusing(status, 'internal'), { code: `http_${status}` }),
+      ]),
+    ),
+    ...Object.fromEntries(
+      Object.entries(BAD_BODIES).map(([what, body]) => [
+        what,
+        fixture((_request, response) => void response.end(body), { code: 'bad_answer' }),
+      ]),
+    ),
+    'a 304 though nothing is known': fixture((_request, response) => void response.writeHead(304).end(), {
+      code: 'http_304',
+    }),
+    'a connection that is cut': fixture((request) => void request.socket.destroy(), { code: 'unreachable' }),
+    'a body that is cut': fixture(
+      (_request, response) =>
+        void response.writeHead(200, { 'Content-Length': 99 }).write('{', () => response.destroy()),
+      { code: 'unreachable' },
+    ),
+    'a port where nobody listens': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
+    'no answer in time': async (t) => {
+      const { url } = await serveLoopback(t, () => undefined)
+      return { options: { url, timeout: '50ms' }, code: 'timeout' }
+    },
+  },
+  hangs: fixture(() => undefined),
+  floods: fixture(flooding('{"members":['), { code: 'bad_answer' }),
+})
+
+test('a person who looks learns that the node cannot register, and nothing is registered', async (t) => {
+  const token = 'a-token-of-this-test'
+  const sha256 = createHash('sha256').update(token).digest('hex')
+  const log = createFakeLog()
+  const lookWith = async (verbs: string[], sources: object[]) => {
+    const auth = [{ name: 'agents', sha256, verbs }]
+    const config = parseConfig({ topologies: { web: { sources } }, auth }, { file: 'f', env: {} })
+    const served = await serve({ config, log, port: 0 })
+    t.after(() => served.close())
+    const options = { url: served.url, timeout: 5_000, token, register: true }
+    const given = { topology: 'web', intervalMs: 5_000, self: 'app@10.0.0.1', log, listenMs: 1 }
+    const opened = await openSource({ id: 'f', kind: 'function', options }, given)
+    const [observation, again] = [await opened.look(ended), await opened.look(ended)]
+    assert.deepEqual([observation.members, again.members], [[{ node: B, status: 'up' }], [{ node: B, status: 'up' }]])
+    return observation.outcome === 'failed' ? observation.error.code : 'registers'
+  }
+  const { signal: ended } = new AbortController()
+  const [listed, registry] = [{ static: { nodes: [B] } }, { registry: { store: 'memory' } }]
+  assert.equal(await lookWith(['read', 'register'], [listed, registry]), 'registers')
+  assert.equal(await lookWith(['read'], [listed, registry]), 'verb_forbidden')
+  assert.equal(await lookWith(['read', 'register'], [listed]), 'no_registry')
+})
+
+test('a new token in tokenFile counts from the next request on, also as Windows saves it', async (t) => {
+  const folder = await temporaryFolder()
+  t.after(() => folder.remove())
+  const [tokenFile, log] = [`${folder.path}/token`, createFakeLog()]
+  const auth = [{ name: 'agents', sha256: createHash('sha256').update('the-new-one').digest('hex') }]
+  const raw = { topologies: { web: { sources: [{ static: { nodes: [B] } }] } }, auth }
+  const { url, close } = await serve({ config: parseConfig(raw, { file: 'test', env: {} }), log, port: 0 })
+  t.after(close)
+  const source = { id: 'function', kind: 'function', options: { url, tokenFile, timeout: 60_000 } }
+  const { look } = await openSource(source, { topology: 'web', intervalMs: 5_000, log })
+  const result = async () => {
+    const observation = await look(t.signal)
+    return observation.outcome === 'failed' ? observation.error.code : observation.outcome
+  }
+  assert.equal(await result(), 'token_unreadable')
+  await writeFile(tokenFile, 'the-old-one\n')
+  assert.equal(await result(), 'unauthenticated')
+  await writeFile(tokenFile, '\ufeffthe-new-one\r\n', 'utf16le')
+  assert.equal(await result(), 'complete')
+})

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AnyCodeError } from '../../../../core/common/error.ts'
+import { createLeaseKeeper } from '../../../../agent/plugins/function/lease.ts'
+import { createFakeLog } from '../../../support/fakes.ts'
+import { createManualClock } from '../../../support/manual-clock.ts'
+
+/** Keeps a lease of 30 s for two minutes, and returns the times between its registrations. */
+async function keep(register: () => Promise<{ ttlMs: number }>) {
+  const [clock, log, stop] = [createManualClock(), createFakeLog(), new AbortController()]
+  const times: number[] = []
+  const keeper = createLeaseKeeper({
+    client: {
+      register: () => {
+        times.push(clock.now())
+        return register()
+      },
+      leave: async () => undefined,
+    },
+    source: 'registry',
+    self: 'a@h',
+    address: () => undefined,
+    ttlMs: 30_000,
+    meta: undefined,
+    clock,
+    log,
+    id: () => '1',
+  })
+  const kept = keeper.keep(stop.signal)
+  await clock.advance(120_000)
+  stop.abort()
+  await kept
+  return { log, waits: times.slice(1).map((time, index) => time - (times[index] ?? 0)) }
+}
+
+test('a refused registration is repeated not before the registry wants it', async () => {
+  const { waits, log } = await keep(() =>
+    Promise.reject(new AnyCodeError('busy', '[test] slow down', { retryAfterMs: 7_000 })),
+  )
+  assert.ok(waits.length > 2 && waits.every((ms) => ms >= 7_000), waits.join())
+  assert.equal(log.lines.length, 1, log.lines.join('\n'))
+})
+
+test('a lease is renewed in time, and nothing is said of it', async () => {
+  const { waits, log } = await keep(async () => ({ ttlMs: 30_000 }))
+  assert.ok(waits.length > 2 && waits.every((ms) => ms >= 10_000 && ms <= 18_000), waits.join())
+  assert.deepEqual(log.lines, [])
+})

@@ -1,0 +1,161 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { answerPage } from '../../../agent/server/page/route.ts'
+import { createHistory, type PageChanges } from '../../../agent/server/page/changes.ts'
+import { controllerOf, viewOf } from '../../support/page-views.ts'
+
+const ask = async (view: ReturnType<typeof viewOf>, query: Record<string, string>) =>
+  (await answerPage('/', view, 'admitted', new URLSearchParams(query))) ?? assert.fail()
+const read = async (view: ReturnType<typeof viewOf>, q = '') => (await ask(view, { q })).body
+const textOf = (page: string) => page.replace(/(<[^>]*>|\s)+/g, ' ')
+
+test('the page of an agent tells whether its node is in the mesh, and which peers, sources and events to look at', async () => {
+  const well = await read(viewOf({ count: 15 }))
+  for (const part of ['This node is in its mesh.', '14 of 14', '2 of 2', 'All 15 members are connected to each other.'])
+    assert.ok(well.includes(part), part)
+  assert.doesNotMatch(well, /class="(bad|wait)"/)
+
+  const broken = await read(viewOf({ count: 15, broken: true }))
+  for (const part of [
+    '12 of 14',
+    '1 of 2',
+    '1 node does not answer. 19 connections are missing between the other 14 members.',
+    'last answer 4 min ago, 15 members',
+    'expected an answer from http://127.0.0.1:8500, got ECONNREFUSED',
+    'Refused until the configuration changes',
+    '2 failed dials, the last 6 s ago',
+    'shop is formed, after 412 ms',
+  ])
+    assert.ok(broken.includes(part), part)
+})
+
+test('the page of a controller is about the mesh, with each node once', async () => {
+  const view = viewOf({ count: 5, broken: true })
+  const page = await read({ ...view, self: 'rollcall@ops', isController: true })
+  for (const part of ['The mesh is formed, without 1 node.', 'Nodes in the mesh</dt>', '<h2>Nodes</h2>'])
+    assert.ok(page.includes(part), part)
+  assert.doesNotMatch(page, /This node|Peers/)
+  const unformed = await read({ ...view, isController: true, missing: () => ['shop: 1 of 5 members are connected'] })
+  assert.match(unformed, /The mesh is not formed\./)
+})
+
+test('the page shows an error once, with the names of all peers that have it', async () => {
+  const body = await read(viewOf({ count: 150, broken: true }))
+  assert.match(body, /in its mesh, but not connected to 22 peers\./)
+  const peers = body.slice(body.indexOf('Peers of this node'), body.indexOf('<h2>Sources'))
+  assert.equal(peers.match(/RELEASE_COOKIE/g)?.length, 1)
+  assert.match(peers, /The same error with 10 more peers:.*shop@10\.0\.0\.26/s)
+  // Only peers that need nobody are folded, if they are many.
+  const few = await read(viewOf({ count: 15 }))
+  const isOpen = (page: string, title: string) =>
+    new RegExp(`<details data-key="[a-z]+"( open)?>\\s*<summary[^>]*>${title}`).exec(page)?.[1] !== undefined
+  assert.deepEqual(
+    [isOpen(body, 'Refused until'), isOpen(body, 'Connected'), isOpen(few, 'Connected')],
+    [true, false, true],
+  )
+})
+
+test('a peer that is reached over others counts as no fault', async () => {
+  const view = viewOf({ count: 15 })
+  const shown = view.plan()
+  assert.ok(shown !== undefined)
+  const [near, far] = [[...view.links()].slice(0, 5), [...view.links()].slice(5)]
+  const hold = far.map((node) => ({ node, reason: 'not_chosen' as const }))
+  const body = await read({ ...view, links: () => new Set(near), plan: () => ({ ...shown, connect: [], hold }) })
+  assert.match(body, /This node is in its mesh\..*5 of 5/s)
+})
+
+test('the page shows how many nodes the guard keeps, and a single event', async () => {
+  const view = viewOf({ count: 3 })
+  const plan = view.plan() ?? assert.fail()
+  const { shop } = plan.topologies
+  assert.ok(shop !== undefined)
+  const guarded = { ...shop, guard: { ...shop.guard, absent: 7 } } as typeof shop
+  const [event] = view.events.recent()
+  assert.ok(event !== undefined)
+  const body = await read({
+    ...view,
+    plan: () => ({ ...plan, topologies: { shop: guarded, web: guarded } }),
+    events: { ...view.events, recent: () => [event] },
+  })
+  assert.match(body, /kept by the guard<\/dt><dd class="bad">14</)
+  assert.ok(body.includes(event.message))
+  assert.match(await read({ ...view, events: { ...view.events, recent: () => [] } }), /Nothing has happened yet/)
+})
+
+test('a ring draws each connection once, and the missing ones apart', async () => {
+  const body = await read(viewOf({ count: 3, broken: true }))
+  const lines = (kind: string) => new RegExp(`<path class="${kind}" d="([^"]+)"`).exec(body)?.[1]?.match(/M/g)?.length
+  assert.deepEqual([lines('there'), lines('missing'), lines('unknown')], [2, 1, undefined])
+})
+
+test('above 50 nodes, those with the same connections share a row of the matrix', async () => {
+  const rows = async (count: number) =>
+    (await read(controllerOf({ count, down: [3, 4, 9], apart: [6, 7] }))).match(/<li><i>.*?<\/li>/g) ?? []
+  assert.equal((await rows(50)).length, 50)
+  const shared = await rows(51)
+  assert.deepEqual(shared.map(textOf), [' 46 nodes ', ' 3 nodes no answer ', ' 2 nodes alone '])
+  assert.match(shared[0] ?? '', /class="missing" d="M5 0v1h-2V0zM8 0v1h-2V0zM10 0v1h-1V0z"/)
+})
+
+test('the page counts the nodes that do not answer, says since when, and names each pair that cannot meet', async () => {
+  const text = textOf(await read(controllerOf({ count: 53, down: [1, 2, 3], apart: [4, 5] })))
+  assert.match(text, /3 nodes do not answer\. 2 nodes are connected to no other\. The other 48 members are connected/)
+  assert.match(text, /0\.11 missing for 3 min .*0\.12 missing for 6 min .*0\.13 missing for 9 min/)
+  assert.match(text, /cannot meet .*0\.14 and shop@10\.0\.0\.10 .*0\.15 and shop@10\.0\.0\.10 .* Nodes Waiting/)
+  assert.doesNotMatch(text, /connections are missing|Not connected to/)
+})
+
+test('the search finds nodes by all its words, and says whom each is connected to', async () => {
+  const view = controllerOf({ count: 60, down: [1], apart: [2] })
+  const found = async (q: string) => textOf(await read(view, q))
+  assert.match(await found('SHOP 0.69'), / 1 of 60 found\. \S+0\.69 .*all members except \S+0\.11, \S+0\.12 Mesh/)
+  assert.match(await found('timeout'), / 1 of 60 found\. \S+0\.11 missing for 3 min Does not answer/)
+  assert.match(await found('shop'), /60 of 60 found\. These are the first 50\..*0\.59 Connected (?!.*0\.60)/)
+  assert.match(await read(view, '"><b>'), /value="&#34;&#62;&#60;b&#62;".*0 of 60 found/)
+})
+
+test('a reader that has the page of 2,000 nodes gets only the changes', async (t) => {
+  const first = await ask(controllerOf({ count: 2_000 }), { have: 'of an earlier run' })
+  const view = controllerOf({ count: 2_000, down: [700] })
+  const { body } = await ask(view, { have: first.headers?.['Rollcall-Page'] ?? '' })
+  const parts = (JSON.parse(body) as PageChanges).map((part) =>
+    Array.isArray(part) ? first.body.slice(...part) : part,
+  )
+  assert.equal(parts.join(''), await read(view))
+  t.diagnostic(`the page has ${first.body.length} bytes, the loss of a node ${body.length}`)
+  assert.ok(body.length < 3_000)
+})
+
+test('an agent remembers the pages of 16 readers', () => {
+  const history = createHistory()
+  const [first = '', second = ''] = Array.from({ length: 17 }, () => history('<p>a', '').version)
+  assert.deepEqual(history('<p>a<p>b', second).changes, [[0, 4], '<p>b'])
+  assert.equal(history('<p>a', first).changes, undefined)
+})
+
+test('the page does not wait for members that hang', async () => {
+  const view = viewOf({ count: 3 })
+  const survey = { ...view.survey, report: () => new Promise<never>(() => undefined), last: () => undefined }
+  assert.match(await read({ ...view, survey }), /The members are asked for their connections\./)
+})
+
+test('the page says why the connections between the members are not known', async () => {
+  const view = viewOf({ count: 3 })
+  const survey = { ...view.survey, report: () => Promise.reject(new Error('no <way> to ask')) }
+  assert.match(await read({ ...view, survey }), /no &#60;way&#62; to ask/)
+})
+
+test('whoever may not read the plan gets a form for the token, or advice, and no name of a node', async () => {
+  const view = viewOf({ count: 3 })
+  for (const [reader, status, text] of [
+    ['without-token', 401, /type="password"/],
+    ['wrong-token', 401, /role="alert">This is not the token/],
+    ['elsewhere', 403, /Set <code>agent\.token<\/code>/],
+  ] as const) {
+    const answer = await answerPage('/', view, reader)
+    assert.equal(answer?.status, status)
+    assert.match(answer.body, text)
+    assert.doesNotMatch(answer.body, /shop/)
+  }
+})

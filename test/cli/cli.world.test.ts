@@ -1,0 +1,357 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { copyFile, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { isAbsolute, join } from 'node:path'
+import { after, before, describe, it, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { decode, encode } from 'dns-packet'
+import { parse } from 'yaml'
+import { parseServedConfig } from '../../core/config/served.ts'
+import { VERSION } from '../../runtime/version.ts'
+import { runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
+
+const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
+// Each line of a file is a connected node.
+const MESH = `distribution:
+  exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: [sh, -c, 'echo "$1" >> cuts', sh, "{node}"], list: [sh, -c, "cat links || true"] }`
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>
+// A source asks this server, which never answers.
+const silent = createSocket('udp4')
+// Knows no name.
+const nameserver = createSocket('udp4', (query, from) => {
+  const { id = 0, questions = [] } = decode(query)
+  nameserver.send(encode({ type: 'response', id, questions, flags: 0x0400 | 3 }), from.port, from.address)
+})
+
+before(async () => {
+  silent.bind(0, '127.0.0.1')
+  await once(silent, 'listening')
+  const { port } = silent.address()
+  nameserver.bind(0, '127.0.0.1')
+  await once(nameserver, 'listening')
+  const gone = `{ dns: { query: gone.test, basename: a, server: "udp://127.0.0.1:${nameserver.address().port}" } }`
+  folder = await temporaryFolder({
+    'several.yaml': `node: a@h
+topologies:
+  web:
+    sources:
+      - static: { nodes: [a@h, b@h, { node: c@h, status: leaving }] }
+      - static: { name: more, nodes: [d@h] }
+      - dns: { query: web.test., basename: a, server: "udp://127.0.0.1:1" }
+  jobs: { sources: [none] }`,
+    'mesh.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [{ static: { nodes: [a@h, b@h, c@h] } }] } }`,
+    'lonely.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [none], policy: { minPeers: 9 } } }`,
+    'zone.yaml': `node: a@h
+topologies: { gone: { sources: [${gone}] }, both: { sources: [${gone}, { static: { nodes: [a@h] } }] } }`,
+    'silent.yaml': `topologies: { web: { sources: [{ dns: { query: web.test., basename: a, server: "udp://127.0.0.1:${port}" } }] } }`,
+  })
+  await copyFile(SAMPLE, join(folder.path, 'rollcall.yaml'))
+})
+after(async () => {
+  silent.close()
+  nameserver.close()
+  await folder.remove()
+})
+
+function run(...args: string[]) {
+  return runCli(args, { cwd: folder.path })
+}
+
+describe('rollcall init', () => {
+  it('writes a config and says the next command, and overwrites no file', async (t) => {
+    const own = await temporaryFolder()
+    t.after(() => own.remove())
+    const start = (args: string[], env = {}) =>
+      runCli(args, { cwd: own.path, env: { ERL_EPMD_PORT: String(silent.address().port), ...env } })
+    const first = await start(['init'], { npm_command: 'exec' })
+    assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}npx rollcall agent\n$/)
+    const written = await readFile(join(own.path, 'rollcall.yaml'), 'utf8')
+    const second = await start(['init', 'local'])
+    assert.match(second.stderr, /^\[init\] expected no rollcall\.yaml here, because it would be overwritten, got one: /)
+    assert.deepEqual([first.code, second.code], [0, 2])
+    assert.equal(await readFile(join(own.path, 'rollcall.yaml'), 'utf8'), written)
+    const other = await start(['init', '--config', 'other.yaml'])
+    assert.match(other.stdout, /^wrote other\.yaml\n[^]*\nnext:\n {2}rollcall --config other\.yaml agent\n$/)
+    const unwritable = await start(['init', '--config', 'rollcall.yaml/below.yaml'])
+    assert.match(unwritable.stderr, /^\[init\] expected to write rollcall\.yaml\/below\.yaml, got E\w+\n$/)
+  })
+})
+
+describe('rollcall look', () => {
+  it('prints one JSON document with an observation for each source, in order, and returns 1 if one failed', async () => {
+    const { code, stdout } = await run('look', 'web', '--json', '--config', 'several.yaml')
+    const { topology, observations } = JSON.parse(stdout)
+    assert.equal(topology, 'web')
+    const [first, second, third] = observations
+    assert.deepEqual(Object.keys(JSON.parse(stdout)), ['topology', 'observations'])
+    assert.deepEqual(
+      observations.map(({ source }: { source: string }) => source),
+      ['static', 'more', 'dns'],
+    )
+    assert.deepEqual(first.members.at(-1), { node: 'c@h', status: 'leaving' })
+    assert.deepEqual(second.members, [{ node: 'd@h', status: 'up' }])
+    assert.equal(third.outcome, 'failed')
+    assert.equal(third.error.code, 'dns_unreachable')
+    assert.equal(code, 1)
+  })
+
+  it('needs no topology name if there is only one, and prints the members as text', async () => {
+    const { code, stdout, stderr } = await run('look')
+    assert.equal(stdout, 'static  complete, 3 members\n  app@10.0.0.1\n  app@10.0.0.2\n  app@10.0.0.3\n')
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
+  })
+
+  it('returns 3 if all sources answer and none lists a node, and prints the reason of each', async () => {
+    const { code, stdout } = await run('look', 'gone', '--config', 'zone.yaml')
+    const [first, ...others] = stdout.split('\n')
+    assert.match(first ?? '', /^dns {2}complete, 0 members: NXDOMAIN for A gone\.test from udp:\/\/127\.0\.0\.1:\d+$/)
+    assert.deepEqual({ code, others }, { code: 3, others: [''] })
+    const plan = await run('plan', 'gone', '--config', 'zone.yaml')
+    assert.ok(plan.stdout.includes(`\n  ${first}\n`), plan.stdout)
+    assert.match(plan.stdout, /^note {8}it lists no other node \(NXDOMAIN for A gone\.test /m)
+  })
+
+  it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
+    const listing = (node: string) =>
+      JSON.stringify({ topologies: { web: { sources: [{ static: { nodes: [node] } }] } } })
+    const own = await temporaryFolder({ 'rollcall.json': listing('json@h') })
+    t.after(() => own.remove())
+    assert.match((await runCli(['look'], { cwd: own.path })).stdout, /json@h/)
+    await writeFile(join(own.path, 'rollcall.yml'), listing('yml@h'))
+    assert.match((await runCli(['look'], { cwd: own.path })).stdout, /yml@h/)
+  })
+
+  it('returns 0 if one of several sources lists a node', async () => {
+    assert.equal((await run('look', 'both', '--config', 'zone.yaml')).code, 0)
+  })
+
+  it('says that a topology has no sources', async () => {
+    const { code, stdout } = await run('look', 'jobs', '--config', 'several.yaml')
+    assert.deepEqual({ code, stdout }, { code: 0, stdout: 'jobs has no sources\n' })
+  })
+
+  it('prints the log on stderr, however long it is', async () => {
+    const { stdout } = await run('look', '--json', '--debug')
+    assert.equal(JSON.parse(stdout).observations.length, 1)
+  })
+})
+
+describe('rollcall plan', () => {
+  it('prints what it would do, why, and which connections it assumed', async () => {
+    const { code, stdout } = await run('plan')
+    assert.match(stdout, /^app@10\.0\.0\.1, assuming no links/)
+    assert.match(
+      stdout,
+      /^web {2}not formed: 0 of 2 other members are connected, expected at least 1\n {2}static {2}complete, 3 members$/m,
+    )
+    assert.match(stdout, /^connect {5}app@10\.0\.0\.2 {2}listed, and not connected yet$/m)
+    assert.equal(code, 0)
+  })
+
+  it('prints the plan as one JSON document', async () => {
+    const { stdout } = await run('plan', '--json', '--connected', 'app@10.0.0.2,other@h')
+    const { connect, disconnect, topologies } = JSON.parse(stdout)
+    assert.deepEqual(connect, [{ node: 'app@10.0.0.3', attempt: 1, reason: 'new' }])
+    assert.deepEqual(disconnect, [])
+    assert.equal(topologies.web.formed, true)
+  })
+
+  it('continues with the plan in the state file, and only the owner may read this file', async () => {
+    await run('plan', '--state', 'plan.json')
+    const { mode } = await stat(join(folder.path, 'plan.json'))
+    assert.equal(mode & 0o777, 0o600)
+    const { stdout } = await run('plan', '--state', 'plan.json')
+    assert.match(stdout, /^hold {8}app@10\.0\.0\.2 {2}a dial is under way, for another \d+ s$/m)
+    assert.doesNotMatch(stdout, /^connect/m)
+  })
+
+  it('returns 1 if a source failed, and plans with the others', async () => {
+    const { code, stdout } = await run('plan', 'web', '--config', 'several.yaml')
+    assert.match(stdout, /^ {2}dns {2}failed, dns_unreachable: /m)
+    assert.match(stdout, /^connect {5}b@h /m)
+    assert.equal(code, 1)
+  })
+})
+
+describe('rollcall once', () => {
+  it('dials the listed nodes, writes the state and returns 0 if the mesh is formed', async () => {
+    const { code, stderr } = await run('once', '--config', 'mesh.yaml', '--state', 'once.json')
+    assert.equal(code, 0, stderr)
+    const links = await readFile(join(folder.path, 'links'), 'utf8')
+    assert.deepEqual(links.trim().split('\n').sort(), ['b@h', 'c@h'])
+    const state = JSON.parse(await readFile(join(folder.path, 'once.json'), 'utf8'))
+    assert.equal(state.self, 'a@h')
+  })
+
+  it('does not dial connected nodes', async () => {
+    const before = await readFile(join(folder.path, 'links'), 'utf8')
+    assert.equal((await run('once', '--config', 'mesh.yaml', '--state', 'once.json')).code, 0)
+    assert.equal(await readFile(join(folder.path, 'links'), 'utf8'), before)
+  })
+
+  it('returns 1 if the mesh is not formed', async () => {
+    const { code, stderr } = await run('once', '--config', 'lonely.yaml')
+    assert.match(
+      stderr,
+      /^\[once\] expected this node to be in its mesh, got web: 0 of 0 other members are connected, expected at least 9$/m,
+    )
+    assert.equal(code, 1)
+  })
+})
+
+describe('rollcall leave', () => {
+  it('takes the node out of the mesh, with exec by disconnecting each node', async () => {
+    assert.equal((await run('leave', '--config', 'mesh.yaml')).code, 0)
+    const cuts = await readFile(join(folder.path, 'cuts'), 'utf8')
+    assert.deepEqual(cuts.trim().split('\n').sort(), ['b@h', 'c@h'])
+  })
+})
+
+describe('rollcall agent', () => {
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    it(`returns 0 on ${signal}`, async () => {
+      const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: folder.path })
+      await says(/member_listed/)
+      child.kill(signal)
+      const { code, stdout } = await ended
+      assert.deepEqual({ code, stdout }, { code: 0, stdout: '' })
+    })
+  }
+
+  it('logs once at the start: version, node, config file, topologies and their sources', async () => {
+    const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: folder.path })
+    await says(/member_listed/)
+    child.kill('SIGTERM')
+    const lines = (await ended).stderr.split('\n').filter((line) => line.includes('"the agent starts"'))
+    assert.equal(lines.length, 1)
+    const { version, node, config, topologies } = JSON.parse(lines[0] ?? '')
+    assert.deepEqual({ version, node, topologies }, { version: VERSION, node: 'a@h', topologies: { web: ['static'] } })
+    assert.ok(isAbsolute(config) && config.endsWith('mesh.yaml'), config)
+  })
+
+  it('requires a distribution', async () => {
+    const { code, stderr } = await run('agent')
+    assert.match(stderr, /^\[config\] \S+\.yaml: distribution: expected beam or exec, got none/m)
+    assert.equal(code, 2)
+  })
+})
+
+describe('rollcall serve', () => {
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    it(`serves the sample, prints requests to try, and returns 0 on ${signal}`, async () => {
+      const { child, ended, says } = startCli(['serve', '--port', '0'], { cwd: folder.path })
+      const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
+      const answer = (await (await fetch(url)).json()) as { members: unknown[] }
+      assert.equal(answer.members.length, 3)
+      child.kill(signal)
+      const { code, stderr } = await ended
+      assert.equal(code, 0, stderr)
+    })
+  }
+
+  it('exits with 130 at a second signal, whatever is still running', async () => {
+    const { child, ended, says } = startCli(['serve', '--port', '0', '--config', 'silent.yaml'], { cwd: folder.path })
+    const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
+    const asked = once(silent, 'message')
+    const answer = fetch(url).then(
+      () => 'answered',
+      () => 'cut off',
+    )
+    await asked
+    child.kill('SIGINT')
+    await says(/a second signal stops at once/)
+    child.kill('SIGINT')
+    assert.equal((await ended).code, 130)
+    assert.equal(await answer, 'cut off')
+  })
+
+  it('says which port is in use, and returns 1', async () => {
+    const first = startCli(['serve', '--port', '0'], { cwd: folder.path })
+    const [, port = ''] = await first.says(/listens on http:\/\/127\.0\.0\.1:(\d+)/)
+    const { code, stderr } = await run('serve', '--port', port)
+    first.child.kill()
+    await first.ended
+    assert.match(stderr, new RegExp(`^\\[serve\\] expected port ${port} of 127.0.0.1 to be free, got EADDRINUSE`))
+    assert.equal(code, 1)
+  })
+})
+
+describe('a custom source', () => {
+  it('is queried from any folder, is not served, and gives exit code 2 if it is missing', async () => {
+    const lists = `export default {
+      look: async (_options, { source, now }) =>
+        ({ source, at: now(), outcome: 'complete', members: [{ node: 'a@h', status: 'up' }, { node: 'b@h', status: 'up' }] }),
+    }`
+    const [config, own] = [join(folder.path, 'own.yaml'), join(folder.path, 'own.ts')]
+    await writeFile(config, 'node: a@h\ntopologies: { web: { sources: [{ ./own.ts: {} }] } }\n')
+    await writeFile(own, lists)
+    const runOwn = (command: string) => runCli(['--config', config, command], { cwd: tmpdir() })
+    const [looked, planned, served] = await Promise.all([runOwn('look'), runOwn('plan'), runOwn('serve')])
+    assert.deepEqual([looked.code, looked.stdout.split('\n')[0]], [0, './own.ts  complete, 2 members'])
+    assert.match(planned.stdout, /connect +b@h/)
+    assert.match(served.stderr, /source \.\/own\.ts: expected a kind that this host supports/)
+    assert.equal(served.code, 2)
+    await rm(own)
+    const { code, stderr } = await runOwn('look')
+    assert.deepEqual([code, stderr.trim().split('\n').length], [2, 1])
+  })
+})
+
+describe('rollcall schema and rollcall token', () => {
+  it('print the schema as one JSON document, in a folder without a config', async () => {
+    const { code, stdout } = await run('schema', '--config', 'none.yaml')
+    assert.equal(JSON.parse(stdout).$schema, 'https://json-schema.org/draft/2020-12/schema')
+    assert.equal(code, 0)
+  })
+
+  it('print a new token of 32 bytes each time, with its hash', async () => {
+    const made = await Promise.all([run('token', '--json'), run('token', '--json')])
+    const [first, second] = made.map(({ stdout }) => JSON.parse(stdout))
+    assert.equal(Buffer.from(first.token, 'base64url').length, 32)
+    assert.equal(first.sha256, createHash('sha256').update(first.token).digest('hex'))
+    assert.notEqual(first.token, second.token)
+  })
+
+  it('print the whole entry of the token, which a function accepts', async () => {
+    const options = ['--name', 'ci', '--topology', 'web,jobs', '--verbs', 'read,register', '--nodes', 'app@*']
+    const [chosen, simple] = await Promise.all([run('token', ...options), run('token')])
+    for (const [{ stdout }, expected] of [
+      [chosen, { name: 'ci', topologies: ['web', 'jobs'], verbs: ['read', 'register'], nodes: 'app@*' }],
+      [simple, { name: 'agents', topologies: '*', verbs: ['read', 'plan'], nodes: '*' }],
+    ] as const) {
+      const [, sha256] = /^sha256 {2}(\w{64})$/m.exec(stdout) ?? []
+      const [text = ''] = /^auth:\n.*$/m.exec(stdout) ?? []
+      const raw = { topologies: { web: { sources: [] } }, ...(parse(text) as object) }
+      assert.deepEqual(parseServedConfig(raw, { file: '', env: {} }).auth, [{ sha256, ...expected }])
+    }
+  })
+
+  it('refuse a verb that does not exist', async () => {
+    const { code, stderr } = await run('token', '--verbs', 'write')
+    assert.equal(code, 2)
+    assert.match(stderr, /verbs\[0\]: expected read, plan or register, got "write"/)
+  })
+})
+
+test('a signal that arrives while a command starts ends it: the process would run for ever without it', async () => {
+  const module = new URL('../../cli/shared/signal.ts', import.meta.url).href
+  // The signal comes before the command waits for it, and Node reports it afterwards.
+  const program = `
+    import { endAtSignal, untilSignal } from ${JSON.stringify(module)}
+    setInterval(() => {}, 1_000)
+    endAtSignal()
+    process.kill(process.pid, 'SIGTERM')
+    await untilSignal({ info() {} })
+    process.exit(7)`
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    stdio: 'inherit',
+    timeout: 10_000,
+    killSignal: 'SIGKILL',
+  })
+  assert.deepEqual(await once(child, 'exit'), [7, null])
+})

@@ -1,0 +1,146 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { createAgent } from '../../../agent/agent.ts'
+import { describeStatus } from '../../../cli/commands/status.ts'
+import { type AgentStatus, statusOf } from '../../../agent/status/status.ts'
+import { failing, configOf, createFakeLog, createFakeMesh, listing } from '../../support/fakes.ts'
+import { viewOf } from '../../support/page-views.ts'
+import { soon } from '../../support/until.ts'
+import { createManualClock } from '../../support/manual-clock.ts'
+
+const [SELF, B, C] = ['a@10.0.0.1', 'b@10.0.0.2', 'c@10.0.0.3'] as const
+
+test('the status has each peer with its last error, each source, and the events with their time', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  const socketPath = join(folder, 'control.sock')
+  const clock = createManualClock()
+  const { config, loadSource } = configOf(
+    { list: listing(() => [SELF, B, C]), down: failing('timeout') },
+    { agent: { control: socketPath } },
+  )
+  const connect = async (node: string) => {
+    if (node === C) throw Object.assign(new Error('refused'), { code: 'x' })
+  }
+  const agent = createAgent(config, {
+    distribution: createFakeMesh(SELF, { connect }),
+    loadSource,
+    clock,
+    log: createFakeLog(),
+  })
+  t.after(() => agent.stop())
+  await agent.start()
+  await clock.advance(100)
+
+  const [response] = (await once(get({ socketPath, path: '/v1/status' }), 'response')) as [IncomingMessage]
+  const status = JSON.parse((await response.toArray()).join('')) as AgentStatus
+  assert.equal(status.self, SELF)
+  assert.equal(status.at, clock.now())
+  assert.deepEqual(
+    status.peers.map(({ node, state, lastError }) => [node, state, lastError?.attempt]),
+    [
+      [B, 'connected', undefined],
+      [C, 'backoff', 1],
+    ],
+  )
+  assert.equal(status.topologies['web']?.sources['down']?.error?.code, 'timeout')
+  const { at, message } = status.events.find(({ type }) => type === 'nodeup') ?? assert.fail('expected an event')
+  assert.deepEqual([at > 0 && at <= clock.now(), message], [true, 'linked'])
+  assert.ok(status.events.every(({ type }) => type !== 'member_listed'))
+})
+
+test('a person sees the peers without a connection first, and how long ago everything was', () => {
+  const lastError = { code: 'cookie_rejected', message: 'another cookie', at: 880_000, attempt: 3, since: 0 }
+  const lines = describeStatus({
+    at: 1_000_000,
+    version: '1.2.3',
+    self: SELF,
+    missing: ['web: 1 of 2'],
+    paused: true,
+    topologies: {
+      web: {
+        formed: false,
+        guard: { absent: 2, members: 4, until: 1_060_000 },
+        sources: {
+          dns: {
+            outcome: 'failed',
+            at: 999_000,
+            staleSince: 700_000,
+            members: 2,
+            error: { code: 'x', message: 'no answer' },
+          },
+          static: { outcome: 'complete', at: 995_000, members: 1, doubted: true },
+          new: { members: 0 },
+        },
+      },
+    },
+    peers: [
+      { node: B, state: 'connected' },
+      { node: C, state: 'refused', until: 1_009_000, lastError },
+    ],
+    events: [{ at: 400_000, type: 'nodedown', node: C, message: 'its link is gone' }],
+  })
+  assert.deepEqual(lines, [
+    'a@10.0.0.1  not in its mesh, says the agent 1.2.3',
+    'paused: the agent changes no connection until rollcall resume',
+    '',
+    'web  not formed',
+    '  guard   2 of 4 members are omitted at once, so they are kept, for another 60 s',
+    '  dns     failed 1 s ago, 2 members from 5 min ago still count: no answer',
+    '  static  1 member, complete, 5 s ago: doubted, so it removes no node',
+    '  new     has not answered yet',
+    '',
+    '1 of 2 other members are connected',
+    '  refused    c@10.0.0.3  3 dials failed, the last 2 min ago, next dial in 9 s: another cookie',
+    '  connected  b@10.0.0.2',
+    '',
+    'last events',
+    '  10 min ago  nodedown  c@10.0.0.3: its link is gone',
+  ])
+})
+
+test('the status says why the plan is out of date', () => {
+  const trouble = { code: 'plan_failed', message: 'expected a plan, got none' }
+  const shown = (given: typeof trouble | undefined) => statusOf({ ...viewOf({ count: 3 }), trouble: () => given })
+  assert.deepEqual(shown(trouble).error, trouble)
+  assert.ok(!('error' in shown(undefined)))
+})
+
+test('peers that the mesh reaches over others are not missing', () => {
+  const peers: AgentStatus['peers'] = [
+    { node: B, state: 'connected' },
+    { node: C, state: 'not_chosen' },
+  ]
+  const status = { at: 0, version: '1.2.3', self: SELF, missing: [], topologies: {}, events: [] }
+  const lines = describeStatus({ ...status, peers })
+  assert.ok(lines.includes('1 of 1 other members are connected; the mesh reaches 1 more over them'), lines.join('\n'))
+  assert.ok(!lines.some((line) => line.includes(C)))
+})
+
+test('a reader of /v1/events gets each event as a line, until it closes the connection or the agent stops', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  const socketPath = join(folder, 'control.sock')
+  const { config, loadSource } = configOf({ list: listing(() => [SELF]) }, { agent: { control: socketPath } })
+  const agent = createAgent(config, { distribution: createFakeMesh(SELF), loadSource, log: createFakeLog() })
+  t.after(() => agent.stop())
+  await agent.start()
+  const read = async () => {
+    const [response] = (await once(get({ socketPath, path: '/v1/events' }), 'response')) as [IncomingMessage]
+    return response.setEncoding('utf8')
+  }
+  const [first, second] = await Promise.all([read(), read()])
+  agent.pause()
+  const [line] = (await soon('an event', once(first, 'data'))) as [string]
+  const { type, at } = JSON.parse(line) as { type: string; at: number }
+  assert.deepEqual([type, at <= Date.now()], ['paused', true])
+  first.destroy()
+  const ended = once(second, 'error')
+  await agent.stop()
+  assert.equal(((await ended) as [NodeJS.ErrnoException])[0].code, 'ECONNRESET')
+})

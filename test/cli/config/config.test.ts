@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { configForFunction, understoodConfig } from '../../../cli/config/config.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { parseServedConfig } from '../../../core/config/served.ts'
+
+const file = 'rollcall.yaml'
+const distribution = { beam: { cookie: '${COOKIE}', epmd: { port: '${PORT}' } } }
+const sources = [{ dns: { query: '${QUERY}', basename: 'app' } }, 'none']
+const env = { COOKIE: 'canary', PORT: '4370', QUERY: 'web.internal', RELEASE_NODE: 'app@10.0.0.5' }
+
+test('the understood config has every default and the values of variables, and no secret', () => {
+  const raw = { $schema: './s.json', distribution, topologies: { 'token-shop': { sources } } }
+  const shown = understoodConfig(raw, { file, env })
+  const { policy, ...shop } =
+    (shown as { topologies: Record<string, { policy: object }> }).topologies['token-shop'] ?? {}
+  assert.deepEqual(shown, {
+    node: 'app@10.0.0.5',
+    distribution: { beam: { mode: 'sidecar', cookie: '(hidden)', epmd: { port: 4370 } } },
+    topologies: { 'token-shop': { ...shop, policy } },
+    agent: { leaveOnExit: false },
+    log: { level: 'info' },
+  })
+  assert.deepEqual(shop, {
+    interval: '5s',
+    sources: [{ dns: { query: 'web.internal', basename: 'app', timeout: '5s' } }, 'none'],
+  })
+  // It is a config again, with the same meaning.
+  const [before, after] = [raw, shown].map((each) => parseConfig(each, { file, env }).topologies)
+  assert.deepEqual(after, before)
+})
+
+test('the understood config of a controller has the rules that it uses', () => {
+  const controller = { beam: { ...distribution.beam, mode: 'controller' } }
+  const raw = { distribution: controller, topologies: { web: { sources } } }
+  const shown = understoodConfig(raw, { file, env }) as { topologies: { web: { policy: Record<string, unknown> } } }
+  const { policy } = shown.topologies.web
+  assert.deepEqual([policy['dialTimeout'], policy['dialsPerRound'], policy['readiness']], ['60s', undefined, undefined])
+  const [before, after] = [raw, shown].map((each) => parseConfig(each, { file, env }).topologies)
+  assert.deepEqual(after, before)
+})
+
+test('a function gets its part of the config, with each variable as written', () => {
+  const topologies = { web: { sources: [...sources, { registry: {} }] } }
+  const auth = [{ name: 'agents', sha256: 'a1'.repeat(32) }]
+  const served = configForFunction({ node: 'a@h', distribution, agent: { state: 's' }, topologies, auth }, file)
+  assert.deepEqual(served, { topologies, auth })
+  assert.equal(parseServedConfig(served, { file, env }).topologies['web']?.sources[0]?.options['query'], 'web.internal')
+})
+
+test('a secret that is written out is no config for a function, and its key is named', () => {
+  const withMeta = (secret: string) => ({
+    topologies: { web: { sources: [{ static: { nodes: [{ node: 'a@h', meta: { password: secret } }] } }] } },
+  })
+  assert.doesNotThrow(() => configForFunction(withMeta('${PASSWORD}'), file))
+  for (const secret of ['canary', '${PASSWORD:-canary}', 'x${PASSWORD}']) {
+    assert.throws(
+      () => configForFunction(withMeta(secret), file),
+      ({ message }: Error) =>
+        /nodes\[0\]\.meta\.password: expected a variable/.test(message) && !/canary/.test(message),
+    )
+  }
+})
+
+test('a file without topologies is no config for a function', () => {
+  for (const raw of [null, 'text', {}, { topologies: null }, { topologies: 5 }])
+    assert.throws(() => configForFunction(raw, file), { code: 'config', message: /topologies: expected a mapping/ })
+})
+
+test('a source that only an agent can query is an error, because the function would list fewer nodes without it', () => {
+  const topologies = { web: { sources: ['none', { gossip: { secret: '${S}' } }] } }
+  assert.throws(() => configForFunction({ topologies }, file), {
+    code: 'config',
+    message:
+      /topologies\.web\.sources\[1\]: expected a source that a function can query .*, got gossip: give the function/,
+  })
+})

@@ -1,0 +1,203 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { examine } from '../../../cli/doctor/doctor.ts'
+import { checkAgent } from '../../../cli/doctor/agent.ts'
+import type { CheckResult } from '../../../cli/doctor/check.ts'
+import { describeClocks } from '../../../cli/doctor/clock.ts'
+import { checkListedNodes } from '../../../cli/doctor/listed-nodes.ts'
+import { checkPeers } from '../../../cli/doctor/peers.ts'
+import { describeSources } from '../../../cli/doctor/sources.ts'
+import { describeStart, helpToStart } from '../../../cli/doctor/start-help.ts'
+import type { AgentStatus } from '../../../agent/status/status.ts'
+import { serveEpmd } from '../../../beam/epmd/server.ts'
+import { startMember } from '../../../beam/member.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { type Observation, up } from '../../../core/model/member.ts'
+import { plan as decide } from '../../../core/plan/plan.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import { emptyState } from '../../../core/plan/state.ts'
+import { freePort } from '../../peers/erlang/erlang.ts'
+import { soon, until } from '../../support/until.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+
+const [SELF, B, C, D] = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1', 'd@127.0.0.1'] as const
+
+test('a wrong clock is that of the machine which differs from most others', () => {
+  const ahead = (node: string, seconds: number) => ({ node, aheadMs: seconds * 1_000 })
+  const describe = (...differences: ReturnType<typeof ahead>[]) =>
+    describeClocks(differences).map(({ message }) => message)
+  assert.deepEqual(describe(), [])
+  assert.deepEqual(describe(ahead(B, 1), ahead(C, -2)), ['the clock of this machine agrees with 2 nodes'])
+  const [peer, ...others] = describe(ahead(B, 600), ahead(C, 0), ahead(D, 0))
+  assert.match(peer ?? '', /^the clock of b@127\.0\.0\.1 is 10 min ahead: check that NTP runs there/)
+  assert.deepEqual(others, [])
+  const own = describe(ahead(B, 600), ahead(C, 599), ahead(D, 0))
+  assert.equal(own.length, 1)
+  assert.match(own[0] ?? '', /^the clock of this machine is 10 min behind, compared with 2 nodes: check that NTP runs,/)
+})
+
+test('a peer that the check can reach, and this node cannot, is an error with what the agent says', async (t) => {
+  const log = createFakeLog()
+  const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
+  t.after(() => soon('the end of the epmd', epmd.close()))
+  const cookie = 'a-cookie-of-32-random-characters'
+  const peer = await startMember({ name: B, cookie, epmd: { port: epmd.port } })
+  t.after(() => peer.stop())
+  const raw = {
+    node: SELF,
+    distribution: { beam: { cookie, epmd: { port: epmd.port } } },
+    topologies: { web: { sources: [] } },
+  }
+  const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
+  const plan = { connect: [{ node: B, attempt: 1, reason: 'new' as const }], state: emptyState(SELF, 0) }
+  const lastError = { code: 'connect_refused', message: '[beam] expected a route, got none', at: 0, attempt: 1 }
+  const status = { peers: [{ node: B, state: 'refused', lastError }] } as unknown as AgentStatus
+  const check = (running?: AgentStatus) => checkPeers(plan, { config, file: '', env: {}, log, running, links: [] })
+  const reached = 'b@127.0.0.1 answers and accepts the cookie'
+  assert.deepEqual(await check(status), [
+    {
+      status: 'error',
+      code: 'connect_refused',
+      message: `${reached}, but a@127.0.0.1 cannot connect to it: expected a route, got none`,
+    },
+  ])
+  const [{ status: without, message } = assert.fail()] = await check()
+  assert.deepEqual([without, message.startsWith(`${reached}, but is not connected`)], ['warning', true])
+  await until('the check to be gone', () => peer.nodes().length === 0)
+})
+
+test('a listed node that is no Erlang node connects itself, and one that is connected needs no other check', async (t) => {
+  const log = createFakeLog()
+  const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
+  t.after(() => soon('the end of the epmd', epmd.close()))
+  const beam = { mode: 'controller', cookie: 'a-cookie-of-32-random-characters', epmd: { port: epmd.port } } as const
+  const member = await startMember({ name: B, cookie: beam.cookie, epmd: beam.epmd })
+  t.after(() => member.stop())
+  const raw = { distribution: { beam }, topologies: { web: { sources: [] } } }
+  const config = { ...parseConfig(raw, { file: '', env: {} }), node: 'rollcall@ops' }
+  const blocked = { node: 'e@127.0.0.1', address: { host: '127.0.0.1', port: await freePort() } }
+  const connect = [{ node: B }, { node: C }, { node: D }, blocked].map((each) => {
+    return { ...each, attempt: 1, reason: 'new' as const }
+  })
+  const running = { peers: [{ node: C, state: 'connected' }] } as unknown as AgentStatus
+  const { results, start } = await checkListedNodes(connect, { config, file: '', env: {}, log, running, beam })
+  assert.deepEqual(
+    results.map(({ status, code }) => [status, code]),
+    [
+      ['ok', undefined],
+      ['ok', undefined],
+      ['error', 'not_registered'],
+      ['error', 'port_unreachable'],
+    ],
+  )
+  assert.match(results[0]?.message ?? '', /no Erlang node, so it connects itself$/)
+  assert.deepEqual(start?.nodes, [D], 'a firewall needs no other start')
+})
+
+test('a node that is not ready for a mesh gets what its environment needs, as docs/doctor.md shows', async () => {
+  const help = (nodes: string[], beam = {}, isLong = true) => {
+    return helpToStart(nodes, { beam: { mode: 'controller', cookie: 'secret', ...beam }, env: {}, isLong })
+  }
+  const shown = help(['app@10.0.0.5'])
+  const page = await readFile(new URL('../../../docs/doctor.md', import.meta.url), 'utf8')
+  assert.ok(page.includes(`\n${describeStart(shown ?? assert.fail()).join('\n')}\n`))
+  const safe = help(['app@fd00::5'], { tls: {}, epmd: { port: 4370 } })?.variables
+  assert.deepEqual(
+    [safe?.['ERL_FLAGS'], safe?.['ERL_EPMD_PORT']],
+    ['-proto_dist inet6_tls -ssl_dist_optfile /etc/mesh/ssl.conf', '4370'],
+  )
+  assert.equal(help(['app@web-2'])?.erl, 'erl -name app@ADDRESS -setcookie "$RELEASE_COOKIE"')
+  assert.equal(help(['app@web-2'], {}, false)?.envFile[1], 'export RELEASE_NODE="app@$(hostname -s)"')
+  assert.equal(help([]), undefined)
+})
+
+test('the check says of each source whether it listed all nodes, some, or none', () => {
+  const head = { source: 'dns', at: 1_000 }
+  const members = [up(SELF), up(B)]
+  const describe = (observation: Observation) => {
+    const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations: [observation] }
+    const decided = decide(undefined, { self: SELF, now: 1_000, links: [], topologies: { web } })
+    const [result] = describeSources({ web }, decided)
+    return [result?.status, result?.message]
+  }
+  assert.deepEqual(describe({ ...head, outcome: 'complete', members }), ['ok', 'web/dns lists 2 members'])
+  assert.equal(describe({ ...head, outcome: 'complete', members, code: 'forbidden' })[0], 'warning')
+  const part = { ...head, outcome: 'partial' as const, members, reason: 'the first page' }
+  assert.deepEqual(describe(part), ['warning', 'web/dns lists 2 members, and not all: the first page'])
+  // A source that only listens can never know all.
+  assert.deepEqual(describe({ ...part, listens: true }), ['ok', 'web/dns lists 2 members: the first page'])
+  assert.match(
+    describe({ ...head, outcome: 'complete', members: [] }).join(),
+    /^warning,web\/dns answers, and lists no node:/,
+  )
+})
+
+test('the check tells an agent that has died from one that was never started', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(folder, { recursive: true }))
+  const control = join(folder, 'control.sock')
+  const raw = { node: SELF, topologies: { web: { sources: [] } } }
+  const context = { config: { ...parseConfig(raw, { file: '', env: {} }), node: SELF }, file: '', env: {} }
+  const codeOf = async () => {
+    const cause = new RollcallError('agent_unreachable', `expected an agent, got ECONNREFUSED from ${control}`)
+    const [result] = await checkAgent({ ...context, log: createFakeLog(), running: undefined }, { control, cause })
+    return result?.code
+  }
+  assert.equal(await codeOf(), 'agent_unreachable')
+  const server = createServer().listen(join(folder, 'first.sock'))
+  await once(server, 'listening')
+  await rename(join(folder, 'first.sock'), control)
+  server.close()
+  assert.equal(await codeOf(), 'agent_dead')
+})
+
+test('the check goes on to the sources if one cannot be opened, and says why', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(folder, { recursive: true }))
+  const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
+  const config = { node: SELF, distribution, topologies: { web: { sources: [{ './missing.ts': {} }] } } }
+  await writeFile(join(folder, 'rollcall.yaml'), JSON.stringify(config))
+  const groups = new Map<string, readonly CheckResult[]>()
+  for await (const { group, results } of examine({ config: join(folder, 'rollcall.yaml') }, () => undefined))
+    groups.set(group, results)
+  assert.deepEqual([...groups.keys()], ['config', 'agent', 'node', 'sources'])
+  assert.match(
+    groups.get('sources')?.[0]?.message ?? '',
+    /expected a file that can be read at .*missing\.ts, got ENOENT/,
+  )
+})
+
+test('the check tells an agent that takes orders from one that does not, and reads the state file', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(folder, { recursive: true }))
+  const state = join(folder, 'state.json')
+  const raw = { node: SELF, topologies: { web: { sources: [] } }, agent: { state } }
+  const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
+  const running = { version: '1.2.3', missing: [] } as unknown as AgentStatus
+  const check = async (control: string) => {
+    const context = { config, file: '', env: {}, log: createFakeLog(), running }
+    return (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])
+  }
+  await writeFile(state, JSON.stringify(emptyState(B, 0)))
+  const [agent, file] = await check(folder)
+  assert.deepEqual(agent, ['ok', 'the agent 1.2.3 answers'])
+  assert.match(String(file), /b@127\.0\.0\.1/)
+  const [deaf] = await check(join(folder, 'none.sock'))
+  assert.match(String(deaf), /^warning,the agent answers on .*, and has no control socket/)
+})
+
+test('the check names the members that are connected, and no other node', async () => {
+  const observations = [{ source: 'dns', at: 1_000, outcome: 'complete' as const, members: [up(SELF), up(B)] }]
+  const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations }
+  const links = [B, 'rem@127.0.0.1']
+  const decided = decide(undefined, { self: SELF, now: 1_000, links, topologies: { web } })
+  const config = { ...parseConfig({ topologies: { web: { sources: [] } } }, { file: '', env: {} }), node: SELF }
+  const context = { config, file: '', env: {}, log: createFakeLog(), running: undefined }
+  assert.deepEqual(await checkPeers(decided, { ...context, links }), [{ status: 'ok', message: `${B} is connected` }])
+})

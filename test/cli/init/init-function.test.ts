@@ -1,0 +1,128 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { describe, it } from 'node:test'
+import { parse } from 'yaml'
+import { checkWorker, type WorkerSettings } from '../../../cli/deploy/index.ts'
+import { lambdaFiles } from '../../../cli/init/lambda.ts'
+import { workerFiles } from '../../../cli/init/worker.ts'
+import tools from '../../package.json' with { type: 'json' }
+
+const STATIC = 'static: { nodes: [a@h] }'
+const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
+const origin = { file: 'rollcall.yaml', env: {} }
+
+function given(source: string, rest = 'auth: none') {
+  return { ...origin, raw: parse(`topologies: { web: { sources: [{ ${source} }] } }\n${rest}`) }
+}
+
+function manyNodes(count: number): string {
+  return `static: { nodes: [${Array.from({ length: count }, (_, index) => `app@host${index}`).join()}] }`
+}
+
+function variableOf(config: ReturnType<typeof given>): unknown {
+  return JSON.parse(workerFiles(config).files['rollcall-worker/wrangler.toml']?.split("'''")[1] ?? '')
+}
+
+for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lambdaFiles })) {
+  describe(`rollcall init ${host}`, () => {
+    it('makes a token where there is no config, and writes only its hash', () => {
+      const { files, notes } = filesOf({ ...origin, raw: undefined })
+      const [, token = ''] = /ROLLCALL_TOKEN=(\S+)/.exec(notes.join('\n')) ?? []
+      const written = Object.values(files).join()
+      assert.ok(written.includes(createHash('sha256').update(token).digest('hex')) && !written.includes(token))
+    })
+
+    it('leaves out the cookie of the agents', () => {
+      const { files } = filesOf(
+        given(STATIC, 'auth: none\ndistribution: { beam: { mode: controller, cookie: hunter2 } }'),
+      )
+      assert.doesNotMatch(Object.values(files).join(), /hunter2/)
+    })
+
+    it('refuses a config with which the function could not answer', () => {
+      for (const [config, message] of [
+        [given(STATIC, ''), /expected auth, got none/],
+        [given('dns: { query: app.internal }'), /expected basename/],
+        [given('registry: {}'), /got (store: )?memory/],
+        [given('kubernetes: { service: app }'), /kubernetes/],
+        [given(manyNodes(400)), /expected at most \d+ bytes/],
+      ] as const) {
+        assert.throws(() => filesOf(config), { code: 'config', message })
+      }
+    })
+  })
+}
+
+describe('the folder of a Worker', () => {
+  const check = (source: string, { vars, ...settings }: WorkerSettings = {}, env = {}) => {
+    const ROLLCALL_CONFIG = JSON.stringify(given(source).raw)
+    checkWorker({ ...settings, vars: { ROLLCALL_CONFIG, ...vars } }, { ...origin, env })
+  }
+
+  it('has the wrangler of the tests', () => {
+    const { dependencies } = JSON.parse(workerFiles(given(STATIC)).files['rollcall-worker/package.json'] ?? '')
+    assert.equal(dependencies.wrangler, tools.devDependencies.wrangler)
+  })
+
+  it('keeps every text as it is, and a config that fits only without indents', () => {
+    for (const source of [`static: { name: "''' $& \\\\ é", nodes: [a@h] }`, manyNodes(300)]) {
+      assert.deepEqual(variableOf(given(source)), given(source).raw)
+    }
+  })
+
+  it('names its secrets, and refuses one that is written out', () => {
+    const http = (token: string) =>
+      given(`http: { url: "https://h.test", basename: a, host: "{ip}", headers: { authorization: "${token}" } }`)
+    const { files, next } = workerFiles(http('Bearer ${KEY}'))
+    assert.match(files['rollcall-worker/wrangler.toml'] ?? '', /^required = \["KEY"\]$/m)
+    assert.ok(next.includes('npx wrangler deploy --secrets-file .dev.vars'))
+    assert.throws(() => workerFiles(http('hunter2')), /written out/)
+  })
+
+  it('may have 5,120 bytes in its variable, and no more', () => {
+    const padded = (bytes: number) => ({ vars: { ROLLCALL_CONFIG: JSON.stringify(given(STATIC).raw).padEnd(bytes) } })
+    check(STATIC, padded(5_120))
+    assert.throws(() => check(STATIC, padded(5_121)), /at most 5120 bytes .* got 5121/)
+  })
+
+  it('needs each variable in its settings, not only on the machine that deploys', () => {
+    const [source, values, secrets] = ['static: { nodes: "${NODES}" }', { NODES: 'a@h,b@h' }, { required: ['NODES'] }]
+    check(source, { vars: values })
+    check(source, { secrets }, values)
+    assert.throws(() => check(source, {}, values), /expected NODES under \[vars\] or \[secrets\]/)
+    assert.throws(() => check(source, { secrets }), /a secret \(NODES\), export any valid one/)
+    assert.throws(
+      () => check(source, { secrets }, { NODES: 'a' }),
+      ({ message }: Error) => !message.includes('export'),
+    )
+  })
+
+  it('needs JSON, the binding for a registry, and DNS over HTTPS', () => {
+    assert.throws(() => check(STATIC, { vars: { ROLLCALL_CONFIG: '{"a":1,}' } }), /a mistake in its line 1 column 8$/)
+    assert.throws(() => check('registry: { store: durable-object }'), /binding REGISTRY/)
+    assert.throws(() => check('dns: { query: a.test, basename: a, server: "udp://127.0.0.1:53" }'), /an https:/)
+    check('dns: { query: a.test, basename: a, server: "https://dns.test/q" }')
+    check('dns: { query: a.test, basename: a }')
+  })
+})
+
+describe('the folder of a controller on Lambda', () => {
+  it('asks for its network and its cookie, and has no state', () => {
+    const { files, next } = lambdaFiles(given(STATIC, `${CONTROLLER}\nagent: { state: state.json }`))
+    assert.deepEqual(parse(files['rollcall-lambda/rollcall.yaml'] ?? ''), given(STATIC, CONTROLLER).raw)
+    assert.deepEqual(JSON.parse(files['rollcall-lambda/cdk.json'] ?? '').context.subnets, [])
+    assert.match(next.join('\n'), /--name \/rollcall-controller\/RELEASE_COOKIE --value "\$RELEASE_COOKIE"/)
+  })
+
+  it('is refused with a cookie that is written out, or with what the bundle lacks', () => {
+    for (const [config, message] of [
+      [given(STATIC, CONTROLLER.replace('COOKIE', 'COOKIE:-hunter2')), /written out/],
+      [given(STATIC, CONTROLLER.replace('mode', 'tls: { ca: ca.pem }, mode')), /expected no tls/],
+      [given('exec: { command: [ls] }', CONTROLLER), /from Lambda, got exec/],
+      [given('./mine.ts: {}', CONTROLLER), /reads no file/],
+      [given('function: { url: "https://h.test", caFile: ca.pem }', CONTROLLER), /reads no file/],
+    ] as const) {
+      assert.throws(() => lambdaFiles(config), { code: 'config', message })
+    }
+  })
+})

@@ -1,0 +1,249 @@
+import assert from 'node:assert/strict'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { parse } from 'yaml'
+import { type InitPlace, firstFiles } from '../../../cli/init/platform.ts'
+import { type Config, parseConfig } from '../../../core/config/config.ts'
+import { announce } from '../../../beam/epmd/client.ts'
+import { serveEpmd } from '../../../beam/epmd/server.ts'
+import { startMember } from '../../../beam/member.ts'
+import { freePort } from '../../peers/erlang/erlang.ts'
+import { soon } from '../../support/until.ts'
+import { temporaryFolder } from '../../support/cli-process.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+
+const MANIFESTS = new URL('../../../infra/kubernetes/controller/', import.meta.url)
+const PHOENIX = {
+  'mix.exs': 'def project, do: [\n  # app: :old,\n  app: :shop,\n  deps: deps()]\n',
+  'lib/shop/application.ex': '{DNSCluster, query: Application.get_env(:shop, :dns_cluster_query) || :ignore},',
+  'config/runtime.exs': 'config :shop, :dns_cluster_query, System.get_env("DNS_CLUSTER_QUERY")\n',
+}
+
+interface First {
+  readonly files: Readonly<Record<string, string>>
+  readonly said: string
+  /** The config, which must be valid. */
+  readonly config: Config
+}
+
+/** What `rollcall init` writes beside these files, on a machine without nodes. */
+async function init(
+  t: TestContext,
+  project: Readonly<Record<string, string>>,
+  { place, env = {} }: { place?: InitPlace; env?: Record<string, string> } = {},
+): Promise<First> {
+  const folder = await temporaryFolder()
+  t.after(() => folder.remove())
+  for (const [name, text] of Object.entries(project)) {
+    await mkdir(dirname(join(folder.path, name)), { recursive: true })
+    await writeFile(join(folder.path, name), text)
+  }
+  const variables = { ERL_EPMD_PORT: String(await freePort()), ...env }
+  const { files, notes, next } = await firstFiles(place, { folder: folder.path, env: variables })
+  const [file = ''] = Object.keys(files).filter((path) => path.endsWith('rollcall.yaml'))
+  const set = {
+    RELEASE_COOKIE: 'c',
+    DNS_CLUSTER_QUERY: 'shop.internal',
+    DATABASE_URL: 'postgres://db/shop',
+    SECRET: 's',
+  }
+  const config = parseConfig(parse(files[file] ?? ''), { file, env: set })
+  return { files, said: [...notes, ...next].join('\n'), config }
+}
+
+/** The only source, with the options that the config sets. */
+function sourceOf({ files }: First): unknown {
+  const [text = ''] = Object.entries(files).flatMap(([path, text]) => (path.endsWith('rollcall.yaml') ? text : []))
+  const { topologies } = parse(text) as { topologies: { app: { sources: object[] } } }
+  assert.equal(topologies.app.sources.length, 1)
+  return topologies.app.sources[0]
+}
+
+function modeOf({ config: { distribution } }: First): string | undefined {
+  return distribution !== undefined && 'beam' in distribution ? distribution.beam.mode : undefined
+}
+
+const libcluster = (strategy: string, config = '') =>
+  `config :libcluster, topologies: [web: [strategy: ${strategy}, config: [${config}]]]\n`
+
+describe('rollcall init finds the nodes as the project does', () => {
+  const cases: Record<string, [code: string, source: object, mode?: string]> = {
+    'Epmd, with comments, tabs, CRLF and a BOM': [
+      '\uFEFFimport Config\r\n# x: [strategy: Cluster.Strategy.Gossip]\r\nconfig :libcluster,\r\n\ttopologies: [\r\n\t\tweb: [ # "quoted\r\n\t\t\tstrategy: Cluster.Strategy.Epmd,\r\n\t\t\tconfig: [hosts: [:"a@127.0.0.1", :b@h],\r\n\t\t\ttimeout: 5_000]]]\r\n',
+      { static: { nodes: ['a@127.0.0.1', 'b@h'] } },
+    ],
+    DNSPoll: [
+      libcluster('Cluster.Strategy.DNSPoll', 'query: "shop.internal", node_basename: "web", polling_interval: 5_000'),
+      { dns: { query: 'shop.internal', basename: 'web' } },
+    ],
+    'Gossip, which needs agents that announce their nodes': [
+      libcluster(
+        'Cluster.Strategy.Gossip',
+        'port: 45_893, secret: "it\'s, {a}: #secret", if_addr: address(), broadcast_only: true',
+      ),
+      { gossip: { wire: 'libcluster', port: 45_893, secret: "it's, {a}: #secret", broadcast: true } },
+      'sidecar',
+    ],
+    'Gossip with a secret of the environment': [
+      libcluster('Cluster.Strategy.Gossip', 'secret: System.get_env("SECRET") || raise("no, it is [not] set")'),
+      { gossip: { wire: 'libcluster', secret: '${SECRET}' } },
+      'sidecar',
+    ],
+    'Postgres, without its password': [
+      libcluster('LibclusterPostgres.Strategy', 'hostname: "db", password: "hunter2", channel_name: "shop"'),
+      { postgres: { url: '${DATABASE_URL}', channel: 'shop' } },
+      'sidecar',
+    ],
+    'the first strategy that is written out': [
+      libcluster('Cluster.Strategy.DNSPoll', 'query: "#{name}.internal", node_basename: "web"') +
+        ['"shop." <> domain', 'System.get_env("APP") <> ".internal"', '""']
+          .map((query) => libcluster('Cluster.Strategy.DNSPoll', `query: ${query}, node_basename: "web"`))
+          .join('') +
+        libcluster('MyApp.Strategy') +
+        libcluster('Cluster.Strategy.Epmd', 'hosts: hosts()') +
+        libcluster('Cluster.Strategy.ErlangHosts'),
+      { epmd: { hostsFile: '.hosts.erlang' } },
+    ],
+  }
+  for (const [what, [code, source, mode = 'controller']] of Object.entries(cases)) {
+    it(`with libcluster: ${what}`, async (t) => {
+      for (const file of ['config/runtime.exs', 'apps/web/config/prod.exs', 'lib/shop/application.ex']) {
+        const first = await init(t, { [file]: code })
+        assert.deepEqual(sourceOf(first), source)
+        assert.equal(modeOf(first), mode)
+        assert.ok(first.files['rollcall.yaml']?.includes(` in ${file}\n`))
+        assert.doesNotMatch(JSON.stringify(first), /hunter2/)
+      }
+    })
+  }
+
+  it('with dns_cluster, as Phoenix sets it up', async (t) => {
+    const first = await init(t, PHOENIX, { env: { DNS_CLUSTER_QUERY: 'shop.internal' } })
+    assert.deepEqual(sourceOf(first), { dns: { query: '${DNS_CLUSTER_QUERY}', basename: 'shop' } })
+    assert.doesNotMatch(first.said, /export/)
+    assert.match((await init(t, PHOENIX)).said, /^export DNS_CLUSTER_QUERY=\.\.\.\nrollcall agent$/m)
+    const off = await init(t, { ...PHOENIX, 'config/runtime.exs': 'config :shop, dns_cluster_query: :ignore' })
+    assert.deepEqual(sourceOf(off), { epmd: { hosts: ['127.0.0.1'] } })
+    const written = await init(t, { ...PHOENIX, 'config/runtime.exs': 'dns_cluster_query: "a.internal"' })
+    assert.deepEqual(sourceOf(written), { dns: { query: 'a.internal', basename: 'shop' } })
+  })
+
+  it('without anything, in the epmd of this machine', async (t) => {
+    const first = await init(t, { 'mix.exs': 'app: :shop', 'config/config.exs': libcluster('MyApp.Strategy') })
+    assert.deepEqual(sourceOf(first), { epmd: { hosts: ['127.0.0.1'] } })
+    assert.match(first.said, /^No node with a name runs on this machine/)
+  })
+
+  it('in that epmd, those with one host and one cookie', async (t) => {
+    const log = createFakeLog()
+    const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
+    t.after(() => soon('the end of the epmd', epmd.close()))
+    const start = async (name: string, cookie: string) => {
+      const member = await startMember({ name, cookie, listen: '127.0.0.1', epmd: { port: epmd.port } })
+      t.after(() => member.stop())
+    }
+    const env = { ERL_EPMD_PORT: String(epmd.port), RELEASE_COOKIE: 'ours' }
+    await start('web1@127.0.0.1', 'ours')
+    await start('web2@127.0.0.1', 'ours')
+    const alike = await init(t, {}, { env })
+    assert.deepEqual(sourceOf(alike), { epmd: { hosts: ['127.0.0.1'] } })
+    assert.equal(alike.said, 'On this machine run web1@127.0.0.1, web2@127.0.0.1.\nrollcall agent')
+
+    await start('jobs@127.0.0.1', 'theirs')
+    const mixed = await init(t, {}, { env })
+    assert.deepEqual(sourceOf(mixed), { epmd: { hosts: ['127.0.0.1'], match: ['web*'] } })
+    assert.match(mixed.said, /^Left out, because they have another host or cookie: jobs@127\.0\.0\.1\.$/m)
+    await start('web3@localhost', 'ours')
+    const named = await init(t, {}, { env })
+    assert.deepEqual(sourceOf(named), { epmd: { hosts: ['127.0.0.1'], match: ['web1', 'web2'] } })
+    const refused = await init(t, {}, { env: { ...env, RELEASE_COOKIE: 'wrong' } })
+    assert.match(refused.said, /^export RELEASE_COOKIE=\.\.\.\nrollcall agent$/m)
+  })
+
+  it('in a list if they are named after localhost, and says so if none tells its name', async (t) => {
+    const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
+    t.after(() => soon('the end of the epmd', epmd.close()))
+    const env = { ERL_EPMD_PORT: String(epmd.port), RELEASE_COOKIE: 'ours' }
+    // Nobody listens there, so the node looks like one that has only another address, or TLS.
+    const announcement = { basename: 'mute', port: await freePort(), hidden: false }
+    const mute = await announce(announcement, { host: '127.0.0.1', port: epmd.port })
+    t.after(() => mute.destroy())
+    const silent = await init(t, {}, { env })
+    assert.match(silent.said, /^These nodes do not say their whole names, .*: mute\. Write their host into hosts\.$/m)
+    const names = ['a@localhost', 'b@localhost']
+    const beam = { cookie: 'ours', listen: '127.0.0.1', epmd: { port: epmd.port } }
+    const members = await Promise.all(names.map((name) => startMember({ name, ...beam })))
+    t.after(() => Promise.all(members.map((member) => member.stop())))
+    assert.deepEqual(sourceOf(await init(t, {}, { env })), { static: { nodes: names } })
+  })
+
+  it('and comments each line of the config', async (t) => {
+    const { files } = await init(t, {})
+    const lines = files['rollcall.yaml']?.trimEnd().split('\n') ?? []
+    assert.deepEqual([lines.length, lines.filter((line) => !/ # \w/.test(line))], [6, []])
+  })
+})
+
+describe('rollcall init kubernetes', () => {
+  const deployment = (name: string, env = '') => `apiVersion: apps/v1
+kind: Deployment
+metadata: { name: ${name}, namespace: production }
+spec:
+  selector: { matchLabels: { app.kubernetes.io/name: ${name}, tier: web } }
+  template: { spec: { containers: [{ name: ${name}, env: [${env}] }] } }
+`
+  const ENV = `{ name: RELEASE_NODE, value: shop@$(POD_IP) },
+    { name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: shop-secrets, key: erlang } } }`
+
+  it('writes the manifests of infra/kubernetes/controller as they are', async (t) => {
+    const { files } = await init(t, {}, { place: 'kubernetes' })
+    const names = await readdir(MANIFESTS)
+    const expected = ['Dockerfile', ...names].map((name) => `rollcall/${name}`)
+    assert.deepEqual(Object.keys(files).toSorted(), expected.toSorted())
+    for (const name of names) {
+      assert.equal(files[`rollcall/${name}`], await readFile(new URL(name, MANIFESTS), 'utf8'))
+    }
+  })
+
+  it('takes the labels, the names and the secret from the manifest of the release', async (t) => {
+    const project = {
+      'k8s/app.yaml': `${deployment('shop', ENV)}---\n${deployment('database')}`,
+      'chart/templates/web.yaml': deployment('web', ENV).replace('metadata:', 'labels: *labels\nmetadata:'),
+      'chart/templates/app.yaml': deployment('{{ .Values.name }}', ENV).replace(/^metadata.*/m, ''),
+    }
+    const first = await init(t, project)
+    const selector = 'app.kubernetes.io/name=shop,tier=web'
+    assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector, basename: 'shop' } })
+    assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: production$/m)
+    assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /^ +name: shop-secrets\n +key: erlang$/m)
+    assert.match(first.said, /as in k8s\/app\.yaml\.\ndocker build/)
+  })
+
+  it('takes them from libcluster too, and says what it does not know', async (t) => {
+    const config =
+      'mode: :hostname, kubernetes_service_name: "web", kubernetes_node_basename: "shop", kubernetes_selector: "app=shop"'
+    const first = await init(t, { 'config/prod.exs': libcluster('Cluster.Strategy.Kubernetes', config) })
+    const options = { resource: 'pods', selector: 'app=shop', basename: 'shop', host: 'hostname', service: 'web' }
+    assert.deepEqual(sourceOf(first), { kubernetes: options })
+    const two = await init(t, { 'a.yml': deployment('one'), 'b.yml': deployment('two') })
+    assert.match(two.said, /Write the label of your pods into rollcall\/rollcall\.yaml/)
+  })
+})
+
+describe('rollcall init fly', () => {
+  it('writes a small app beside the one in fly.toml', async (t) => {
+    const toml = `\uFEFF# app = "old"\r\napp = 'shop-prod'\r\nprimary_region = "ams"\r\n[env]\r\n  app = "no"\r\n`
+    const first = await init(t, { ...PHOENIX, 'fly.toml': toml }, { env: { DNS_CLUSTER_QUERY: 'x.internal' } })
+    assert.deepEqual(Object.keys(first.files), ['rollcall/fly.toml', 'rollcall/Dockerfile', 'rollcall/rollcall.yaml'])
+    assert.deepEqual(sourceOf(first), { dns: { query: 'shop-prod.internal', basename: 'shop-prod' } })
+    assert.equal(modeOf(first), 'controller')
+    assert.match(first.files['rollcall/fly.toml'] ?? '', /^app = "shop-prod-rollcall"\nprimary_region = "ams"$/m)
+  })
+
+  it('says what to write if no fly.toml names the app', async (t) => {
+    const unnamed = { ...PHOENIX, 'fly.toml': '[processes]\n  app = "server"\n' }
+    const { said } = await init(t, unnamed, { place: 'fly' })
+    assert.match(said, /^No fly\.toml here names your app: write its name for shop, in fly\.toml and rollcall\.yaml/)
+  })
+})

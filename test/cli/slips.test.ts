@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import { TEXTS as DESCRIPTIONS } from '../../cli/config/schema-texts.ts'
+import { parseConfig } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { textOptions } from './text-options.ts'
+
+type Mapping = Record<string, unknown>
+type Path = readonly (string | number)[]
+
+const url = 'https://api.test'
+const database = 'postgres://me:secret@db.test/app'
+const sha256 = 'a1'.repeat(32)
+const program = ['run', 'it']
+
+// A text that an option takes, by the end of its path.
+const TEXTS: readonly (readonly [RegExp, string])[] = [
+  [/(postgres|registry)\.url$/, database],
+  [/url$|endpoint$|server$|^cors/, url],
+  [/until$/, '2027-03-31'],
+  [/http\.(host|node|id)$/, '{name}@{ip}'],
+  [/node$|beam\.name$|nodes\.1$/, 'b@10.0.0.2'],
+  [/port$/, '4370'],
+  [/agent\.listen$/, '127.0.0.1:8788'],
+  [/sha256$/, sha256],
+  [/group$/, '239.0.0.2'],
+  [/bind$/, '10.0.0.2'],
+  [/region$/, 'eu-west-1'],
+  [/sources\.1$/, 'none'],
+  [/(timeout|ttl|interval|heartbeat|policy\.\w+)$/, '10s'],
+  [/channel$/, 'shop'],
+  [/./, 'web-of-the-shop-2'],
+]
+// What an option needs beside it, by its path.
+const BESIDE: readonly (readonly [RegExp, Mapping])[] = [
+  [/cloudmap/, { namespace: 'prod', service: 'web' }],
+  [/consul/, { service: 'web', url }],
+  [/dns/, { query: 'web.test', server: url }],
+  [/exec/, { command: program }],
+  [/function/, { url }],
+  [/http\.(?!host|node)/, { host: '{ip}' }],
+  [/http/, { url }],
+  [/http\.token/, { token: { url } }],
+  [/kubernetes/, { selector: 'app=web', server: url }],
+  [/postgres/, { url: database }],
+  [/rancher/, { url, service: 'web' }],
+  [/registry\.(table|region|endpoint)/, { store: 'dynamodb', table: 'leases' }],
+  [/registry\.(url|caFile)/, { store: 'postgres', url: database }],
+  [/static/, { nodes: ['a@h', 'a@h'] }],
+  [/nodes\.1\./, { nodes: ['a@h', { node: 'b@h' }] }],
+  [/nodes\.1\.address/, { nodes: ['a@h', { node: 'b@h', address: { host: 'h', port: 1 } }] }],
+]
+// Other programs or people read these texts, so each character counts.
+const EXACT = /cookie$|gossip\.secret$|\.meta\.|^distribution\.\w+\.(connect|disconnect|list)\.|exec\.command\./
+
+/** Sets the value at a path, and makes the mappings and lists on the way. A list gets a first entry too. */
+function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
+  if (key === 1) target[0] ??= typeof value === 'string' && rest.length === 0 ? 'first' : { ...(target[1] as Mapping) }
+  if (rest.length === 0) target[key] = value
+  else {
+    if (typeof target[key] !== 'object') target[key] = typeof rest[0] === 'number' ? [] : {}
+    put(target[key] as Mapping, rest, value)
+  }
+}
+
+/** Makes a config with a text at a path of {@link textOptions}, and with all that belongs to it. */
+function configWith(path: Path, text: string): Mapping {
+  const name = path.join('.')
+  const [part, , list, , kind] = path
+  const beside = Object.assign({}, ...BESIDE.flatMap(([form, options]) => (form.test(name) ? options : []))) as Mapping
+  const sources = list === 'sources' ? ['none', { [kind ?? 'none']: structuredClone(beside) }] : []
+  const config: Mapping = { topologies: { any: { sources } }, cors: [url] }
+  if (name.startsWith('distribution.beam')) {
+    const tls = name.includes('tls') && { tls: { ca: 'ca.pem' } }
+    const mode = /listen|allow/.test(name) ? 'member' : 'sidecar'
+    config['distribution'] = { beam: { mode, cookie: 'c'.repeat(20), ...tls } }
+  }
+  if (name.startsWith('distribution.exec')) {
+    config['distribution'] = { exec: { connect: [...program], disconnect: [...program], list: [...program] } }
+  }
+  if (part === 'auth')
+    config['auth'] = [
+      { name: 'ci', sha256 },
+      { name: 'agents', sha256 },
+    ]
+  put(config, path, text)
+  return config
+}
+
+/** Reads the config, or gives the message of its mistake. */
+function read(raw: Mapping, env = {}): unknown {
+  try {
+    return parseConfig(raw, { file: 'rollcall.yaml', env })
+  } catch (error) {
+    assert.ok(error instanceof RollcallError, String(error))
+    return error.message
+  }
+}
+
+// What was written in place of a text, and how a message names it.
+const SLIPS: Readonly<Record<string, readonly [(text: string) => string, RegExp]>> = {
+  'a zero-width space at the start': [(text) => `\u200b${text}`, /a zero-width space/],
+  'a no-break space at the end': [(text) => `${text}\u00a0`, /a no-break space/],
+  'a direction mark inside': [(text) => `${text.slice(0, 3)}\u200e${text.slice(3)}`, /a direction mark/],
+  'typographic quotes': [(text) => `“${text}”`, /a typographic quote/],
+  'a line break at the end': [(text) => `${text}\n`, /a line break/],
+  'a variable without braces': [() => '$NAME', /a variable without braces/],
+  'a template': [() => '{{ .Values.name }}', /a template/],
+}
+
+describe('a text that looks right and is not', () => {
+  const options = textOptions().map((path) => {
+    const name = path.join('.')
+    const usual = TEXTS.find(([form]) => form.test(name))?.[1] ?? ''
+    // So a new option needs no line here: it takes the example in its description, or the text of another option.
+    const key = name.replace(/^topologies\.any\.sources\.1\.|\.(any|1)\b/g, '')
+    const [, example = usual] = / like (\S+?)[,.]?(?: |$)/.exec(DESCRIPTIONS[key] ?? '') ?? []
+    const texts = [usual, example, ...TEXTS.map(([, text]) => text)]
+    return { path, name, text: texts.find((text) => typeof read(configWith(path, text)) !== 'string') ?? usual }
+  })
+
+  it('is compared with a right one for each option that takes text', () => {
+    const wrong = options.flatMap(({ path, name, text }) => {
+      const found = read(configWith(path, text))
+      return typeof found === 'string' ? `${name}: ${found}` : []
+    })
+    assert.deepEqual(wrong, [], `expected the required options of each source in BESIDE, got ${wrong.join('; ')}`)
+    assert.ok(options.length > 150)
+  })
+
+  /**
+   * Lists the options where a slip is neither understood nor named. In those that match `exact` the text must stay as it is. `write` gives what is
+   * written in place of a text, and the value of `${NAME}`.
+   */
+  function takenInSilence(
+    write: (text: string) => { readonly written: string; readonly value?: string },
+    { named, exact = EXACT }: { readonly named: RegExp; readonly exact?: RegExp },
+  ): string[] {
+    return options.flatMap(({ path, name, text }) => {
+      const { written, value = written } = write(text)
+      const found = read(configWith(path, written), { NAME: value })
+      if (typeof found === 'string') return named.test(found) ? [] : `${name}: ${found}`
+      const isRight = exact.test(name)
+        ? JSON.stringify(found).includes(JSON.stringify(value))
+        : isDeepStrictEqual(found, read(configWith(path, text)))
+      return isRight ? [] : `${name}: ${JSON.stringify(found)}`
+    })
+  }
+
+  for (const [what, [spoil, named]] of Object.entries(SLIPS)) {
+    it(`is understood or named in each option: ${what}`, () => {
+      assert.deepEqual(
+        takenInSilence((text) => ({ written: spoil(text) }), { named }),
+        [],
+      )
+    })
+  }
+
+  it('is understood in a variable with the quotes that docker run --env-file keeps', () => {
+    const write = (text: string) => ({ written: '${NAME}', value: `"${text}"` })
+    assert.deepEqual(takenInSilence(write, { named: /never/ }), [])
+  })
+
+  it('is understood in a variable with the line break of echo, which stays only in a cookie and in the secret of gossip', () => {
+    const write = (text: string) => ({ written: '${NAME}', value: `${text}\n` })
+    assert.deepEqual(takenInSilence(write, { named: /never/, exact: /cookie$|gossip\.secret$/ }), [])
+  })
+})

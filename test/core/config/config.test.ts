@@ -1,0 +1,685 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { parseConfig } from '../../../core/config/config.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import { parseServedConfig } from '../../../core/config/served.ts'
+
+const FILE = 'rollcall.yaml'
+const COOKIE = 'a-cookie-that-nobody-may-read'
+
+function parse(raw: unknown, env: Record<string, string> = {}) {
+  return parseConfig(raw, { file: FILE, env })
+}
+
+function topology(web: object): object {
+  return { topologies: { web: { sources: [], ...web } } }
+}
+
+function sources(...entries: unknown[]): object {
+  return topology({ sources: entries })
+}
+
+function mistake(raw: unknown, env: Record<string, string> = {}): string {
+  try {
+    parse(raw, env)
+  } catch (error) {
+    assert.ok(error instanceof RollcallError, String(error))
+    assert.equal(error.code, 'config')
+    assert.doesNotMatch(error.message, /\n/)
+    return error.message
+  }
+  return assert.fail(`no mistake found in ${JSON.stringify(raw)}`)
+}
+
+describe('a config', () => {
+  it('has every default filled in and every duration in ms', () => {
+    const raw = topology({ sources: [{ dns: { query: 'web.internal', timeout: '1.5s' } }], policy: { grace: '2m' } })
+    assert.deepEqual(parse(raw), {
+      topologies: {
+        web: {
+          intervalMs: 5_000,
+          sources: [
+            {
+              id: 'dns',
+              kind: 'dns',
+              options: { query: 'web.internal', timeout: 1_500 },
+              takesBasename: true,
+            },
+          ],
+          policy: { ...defaultPolicy, grace: 120_000 },
+        },
+      },
+      agent: { leaveOnExit: false },
+      log: { level: 'info' },
+    })
+  })
+
+  it('accepts durations like 250ms, 5s, 2m or 1h, and never as 0', () => {
+    const written = { '250ms': 250, '5s': 5_000, '2m': 120_000, '1h': 3_600_000, never: 0 }
+    for (const [interval, expected] of Object.entries(written)) {
+      assert.equal(parse(topology({ interval })).topologies['web']?.intervalMs, expected)
+    }
+  })
+
+  it('takes a plain number for ms, from the smallest value of the option on', () => {
+    const { web } = parse(topology({ interval: 100, policy: { drain: 0, halfLife: 1_000 } })).topologies
+    assert.deepEqual([web?.intervalMs, web?.policy.drain, web?.policy.halfLife], [100, 0, 1_000])
+    assert.match(mistake(topology({ interval: 99 })), /interval: 99 has no unit: 99s or 99ms\?$/)
+    assert.match(mistake(topology({ policy: { halfLife: 60 } })), /halfLife: 60 has no unit: 60s or 60ms\?$/)
+  })
+
+  it('may contain the address of its JSON Schema', () => {
+    const raw = { $schema: './rollcall.schema.json', ...topology({}) }
+    assert.deepEqual(parse(raw), parse(topology({})))
+    assert.deepEqual(parseServedConfig(raw, { file: FILE, env: {} }).topologies, parse(raw).topologies)
+    assert.match(mistake({ ...raw, schema: 1 }), /unknown key schema; known: node, /)
+  })
+
+  it('gives a source its name as id, else its kind, and removes the name from its options', () => {
+    const { web } = parse(sources({ dns: { query: 'a' } }, { dns: { query: 'b', name: 'second' } })).topologies
+    assert.deepEqual(
+      web?.sources.map(({ id, kind }) => ({ id, kind })),
+      [
+        { id: 'dns', kind: 'dns' },
+        { id: 'second', kind: 'dns' },
+      ],
+    )
+    assert.equal(web?.sources[1]?.options['name'], undefined)
+  })
+
+  it('drops the source none in all its forms', () => {
+    const raw = sources('none', { none: null }, { none: {} }, { none: { name: 'off' } })
+    assert.deepEqual(parse(raw).topologies['web']?.sources, [])
+  })
+
+  it('writes IPv6 hosts of node names as RFC 5952 does', () => {
+    const raw = { node: 'app@[FE80::0:1]', ...sources({ static: { nodes: ['a@0:0::1', { node: 'b@[::1]' }] } }) }
+    const config = parse(raw)
+    assert.equal(config.node, 'app@fe80::1')
+    assert.deepEqual(config.topologies['web']?.sources[0]?.options['nodes'], ['a@::1', { node: 'b@::1', status: 'up' }])
+  })
+
+  it('has one distribution, with its defaults', () => {
+    const raw = { ...topology({}), distribution: { beam: { cookie: 'c' } } }
+    assert.deepEqual(parse(raw).distribution, { beam: { mode: 'sidecar', cookie: 'c' } })
+  })
+
+  it('accepts allow for a member, and refuses it for a sidecar', () => {
+    const topologies = { web: { sources: [] } }
+    const beam = (mode: string) => ({ mode, cookie: 'c', allow: ['app@10.*'] })
+    const config = parse({ topologies, distribution: { beam: beam('member') } })
+    assert.deepEqual(config.distribution, { beam: beam('member') })
+    assert.throws(() => parse({ topologies, distribution: { beam: beam('sidecar') } }), {
+      code: 'config',
+      message: /expected no listen, hidden or allow without mode member/,
+    })
+  })
+
+  it('replaces ${NAME} inside text, also if a port is expected, but not in keys', () => {
+    const raw = {
+      ...sources({ dns: { query: ['a.${ZONE}', '${ZONE}'], timeout: '${TIMEOUT}' } }),
+      distribution: { beam: { cookie: '${RELEASE_COOKIE}', epmd: { port: '${PORT}' } } },
+    }
+    const env = { ZONE: 'web.internal', TIMEOUT: '2s', RELEASE_COOKIE: '$&${ZONE}', PORT: '4370' }
+    const config = parse(raw, env)
+    assert.deepEqual(config.distribution, { beam: { mode: 'sidecar', cookie: '$&${ZONE}', epmd: { port: 4370 } } })
+    const options = config.topologies['web']?.sources[0]?.options
+    assert.deepEqual(options?.['query'], ['a.web.internal', 'web.internal'])
+    assert.equal(options?.['timeout'], 2_000)
+    assert.match(mistake({ ...topology({}), '${ZONE}': 1 }, env), /unknown key "\$\{ZONE\}"/)
+  })
+})
+
+describe('a node name in a config', () => {
+  const nodesOf = (...nodes: unknown[]) =>
+    parse(sources({ static: { nodes } })).topologies['web']?.sources[0]?.options['nodes']
+
+  it('may be an atom, in quotes, or have a comma after it, as in the place where it was copied', () => {
+    assert.deepEqual(nodesOf(':"a@10.0.0.1"', "'b@h',", { node: ':"c@h"' }), [
+      'a@10.0.0.1',
+      'b@h',
+      { node: 'c@h', status: 'up' },
+    ])
+  })
+
+  it('has no port, and the message says so', () => {
+    const expected = 'expected a host without a port, got "a@10.0.0.1:9100"'
+    for (const entry of ['a@10.0.0.1:9100', { node: 'a@10.0.0.1:9100' }]) {
+      assert.ok(mistake(sources({ static: { nodes: [entry] } })).endsWith(expected))
+    }
+    assert.match(mistake(sources({ epmd: { hosts: '10.0.0.1:4369' } })), /expected a host without a port, got "10/)
+  })
+})
+
+it('a port in quotes is accepted in every option', () => {
+  const port = '4370'
+  const raw = {
+    ...sources(
+      { gossip: { port } },
+      { epmd: { port } },
+      { static: { nodes: [{ node: 'a@h', address: { host: 'h', port } }] } },
+    ),
+    distribution: { beam: { cookie: 'c', port, epmd: { port } } },
+  }
+  const ports: unknown[] = []
+  JSON.stringify(parse(raw), (key, value: unknown) => {
+    if (key === 'port') ports.push(value)
+    return value
+  })
+  assert.deepEqual(ports, [4370, 4370, 4370, 4370, 4370])
+  for (const wrong of ['70000', '4370x', '']) {
+    assert.match(mistake(sources({ gossip: { port: wrong } })), /gossip\.port: expected (at most 65535|a number)/)
+  }
+})
+
+describe('an address in a config', () => {
+  const options: [string, (url: string) => object][] = [
+    ['of a function', (url) => ({ function: { url } })],
+    ['of Consul', (url) => ({ consul: { url, service: 'web' } })],
+    ['of Rancher', (url) => ({ rancher: { url } })],
+    ['of AWS', (endpoint) => ({ ec2: { endpoint } })],
+    ['of a Kubernetes API server', (server) => ({ kubernetes: { server, service: 'web' } })],
+  ]
+  for (const [whose, source] of options) {
+    it(`${whose} has no credentials and no query, because messages show it; neither is repeated`, () => {
+      assert.ok(parse(sources(source('https://api.test/path'))))
+      for (const url of ['https://me:hunter2@api.test/path', 'https://api.test/path?key=hunter2']) {
+        const message = mistake(sources(source(url)))
+        assert.match(message, /expected .*https/)
+        assert.doesNotMatch(message, /hunter2/)
+      }
+    })
+  }
+})
+
+describe('a DNS query that can be no name is refused with advice', () => {
+  for (const query of [
+    'web.internal:4369',
+    'http://web.internal/',
+    'a.internal b.internal',
+    '10.0.0.1',
+    'fd00::1',
+    'a..b',
+  ]) {
+    it(`like ${query}`, () => {
+      const expected = 'expected a DNS name alone like web.internal (no URL, port or address; several are a list)'
+      for (const written of [query, ['web.internal', query]]) {
+        const message = mistake(sources({ dns: { query: written } }))
+        assert.ok(message.includes(expected), message)
+        assert.ok(message.endsWith(`got ${JSON.stringify(query)}`), message)
+      }
+    })
+  }
+  it('but accepts names with underscores, and several in a list', () => {
+    assert.ok(parse(sources({ dns: { query: ['_epmd._tcp.web.internal.', 'web-1.internal'] } })))
+    assert.match(mistake(sources({ dns: { query: 'a.internal,b.internal' } })), /several|list/)
+  })
+})
+
+describe('a mistake in a config gives one sentence with the file, the path, what was expected and what was found', () => {
+  const SOURCE = 'topologies.web.sources[0]'
+  const duration = 'expected a duration like 250ms, 5s, 2m or 1h'
+  const nodeName = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
+  const someTopology = 'topologies: expected at least one topology: a name, and under it its sources'
+  const kinds = 'static, dns'
+  const web = topology({})
+  const cases: [string, unknown, string][] = [
+    ['an empty file', null, 'expected a mapping with the key topologies, got nothing'],
+    ['no mapping', ['web'], 'expected a mapping with the key topologies, got a list of 1'],
+    ['no topologies', {}, `${someTopology}, got nothing`],
+    ['none of them', { topologies: {} }, `${someTopology}, got an empty mapping`],
+    [
+      'a nameless one',
+      { topologies: { '': {} } },
+      'topologies[""]: expected a name for the topology, got an empty mapping',
+    ],
+    ['no sources', { topologies: { web: {} } }, 'topologies.web.sources: expected a list, got nothing'],
+    ['a near key', { ...web, topologys: {} }, 'topologys: unknown key topologys, did you mean topologies?'],
+    [
+      'another spelling',
+      { ...web, agent: { leave_on_exit: true } },
+      'agent.leave_on_exit: unknown key leave_on_exit, did you mean leaveOnExit?',
+    ],
+    [
+      'a key near nothing',
+      { ...web, agent: { port: 1 } },
+      'agent.port: unknown key port; known: listen, token, control, state, leaveOnExit',
+    ],
+    [
+      'a key in a policy',
+      topology({ policy: { graze: 1 } }),
+      'topologies.web.policy.graze: unknown key graze, did you mean grace?',
+    ],
+    [
+      'a misspelt required key',
+      sources({ dns: { querry: 'x' } }),
+      `${SOURCE}.dns.querry: unknown key querry, did you mean query?`,
+    ],
+    [
+      'a key in a list within alternatives',
+      { ...web, auth: [{ nam: 'ci', sha256: 'f' }] },
+      'auth[0].nam: unknown key nam, did you mean name?',
+    ],
+    [
+      'a topology whose name is no identifier',
+      { topologies: { 'a b': 1 } },
+      'topologies["a b"]: expected a mapping, got 1',
+    ],
+    ['a bad interval', topology({ interval: '5 sec' }), `topologies.web.interval: ${duration}, or never, got "5 sec"`],
+    ['an interval without a unit', topology({ interval: 5 }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
+    ['a text without a unit', topology({ interval: '5' }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
+    ['an interval of 0', topology({ interval: 0 }), 'topologies.web.interval: 0 has no unit: 0s or 0ms?'],
+    [
+      'an interval of 0s',
+      topology({ interval: '0s' }),
+      'topologies.web.interval: expected at least 100ms, or never, got "0s"',
+    ],
+    [
+      'an interval below the floor',
+      topology({ interval: '99ms' }),
+      'topologies.web.interval: expected at least 100ms, or never, got "99ms"',
+    ],
+    [
+      'a longest wait of 0',
+      topology({ policy: { maxWait: '0s' } }),
+      'topologies.web.policy.maxWait: expected at least 100ms, got "0s"',
+    ],
+    [
+      'a half-life below the floor',
+      topology({ policy: { halfLife: '999ms' } }),
+      'topologies.web.policy.halfLife: expected at least 1s, got "999ms"',
+    ],
+    [
+      'no time to answer in',
+      sources({ dns: { query: 'x', timeout: '0s' } }),
+      `${SOURCE}.dns.timeout: expected at least 1ms, got "0s"`,
+    ],
+    [
+      'a timeout without a unit',
+      sources({ exec: { command: ['x'], timeout: 0.5 } }),
+      `${SOURCE}.exec.timeout: 0.5 has no unit: 0.5s or 0.5ms?`,
+    ],
+    [
+      'a lease without a unit',
+      sources({ function: { url: 'http://h', register: { ttl: 30 } } }),
+      `${SOURCE}.function.register.ttl: 30 has no unit: 30s or 30ms?`,
+    ],
+    [
+      'two hosts in one text',
+      sources({ epmd: { hosts: 'a.internal,b.internal' } }),
+      `${SOURCE}.epmd.hosts: expected one, or several as a list like [a, b], got "a.internal,b.internal"`,
+    ],
+    [
+      'a bad timeout',
+      sources({ dns: { query: 'x', timeout: '5 sec' } }),
+      `${SOURCE}.dns.timeout: ${duration}, got "5 sec"`,
+    ],
+    [
+      'a mapping that is no text, whatever its keys are',
+      topology({ interval: { toString: 5 } }),
+      `topologies.web.interval: ${duration}, or never, got a mapping with toString`,
+    ],
+    ['a negative grace', topology({ policy: { grace: -1 } }), `topologies.web.policy.grace: ${duration}, got -1`],
+    [
+      'a grace that is none',
+      topology({ policy: { grace: [] } }),
+      `topologies.web.policy.grace: ${duration}, got an empty list`,
+    ],
+    ['a share above 1', topology({ policy: { budget: 2 } }), 'topologies.web.policy.budget: expected at most 1, got 2'],
+    [
+      'half a miss',
+      topology({ policy: { misses: 1.5 } }),
+      'topologies.web.policy.misses: expected a whole number, got 1.5',
+    ],
+    [
+      'another word',
+      topology({ policy: { disconnect: 'always' } }),
+      'topologies.web.policy.disconnect: expected absent or never, got "always"',
+    ],
+    [
+      'an unknown source far from all',
+      sources({ zookeeper: {} }),
+      `${SOURCE}.zookeeper: unknown source zookeeper; known: ${kinds}`,
+    ],
+    ['an unknown source', sources({ statik: {} }), `${SOURCE}.statik: unknown source statik, did you mean static?`],
+    [
+      'a source without options',
+      sources('dns'),
+      `${SOURCE}: expected none or a kind of source and its options, got "dns"`,
+    ],
+    ['a source with nothing under it', sources({ dns: null }), `${SOURCE}.dns: expected a mapping, got nothing`],
+    [
+      'two kinds in one entry',
+      sources({ exec: { command: ['x'] }, static: { nodes: [] } }),
+      `${SOURCE}: expected exactly one kind of source in an entry of the list, got a mapping with exec, static`,
+    ],
+    [
+      'no kind in an entry',
+      sources({}),
+      `${SOURCE}: expected exactly one kind of source in an entry of the list, got an empty mapping`,
+    ],
+    [
+      'two equal ids',
+      sources({ dns: { query: 'a' } }, { dns: { query: 'b' } }),
+      'topologies.web.sources[1].dns: expected a name of its own, got a second source dns: add name: …',
+    ],
+    ['a query of another type', sources({ dns: { query: 3 } }), `${SOURCE}.dns.query: expected text or a list, got 3`],
+    [
+      'an empty list of queries',
+      sources({ dns: { query: [] } }),
+      `${SOURCE}.dns.query: expected at least one entry, got an empty list`,
+    ],
+    [
+      'a type of record',
+      sources({ dns: { query: 'x', types: ['MX'] } }),
+      `${SOURCE}.dns.types[0]: expected A, AAAA or SRV, got "MX"`,
+    ],
+    ['a node without @', sources({ static: { nodes: ['app'] } }), `${SOURCE}.static.nodes[0]: ${nodeName}, got "app"`],
+    [
+      'a member without @',
+      sources({ static: { nodes: [{ node: 'app' }] } }),
+      `${SOURCE}.static.nodes[0].node: ${nodeName}, got "app"`,
+    ],
+    ['an empty name', sources({ dns: { query: 'x', name: '' } }), `${SOURCE}.dns.name: expected some text, got ""`],
+    [
+      'an endless key',
+      sources({ static: { nodes: [{ node: 'a@h', meta: { ['k'.repeat(256)]: 'v' } }] } }),
+      `${SOURCE}.static.nodes[0].meta.${'k'.repeat(256)}: expected at most 255 characters in the key, got "v"`,
+    ],
+    ['a self without @', { ...web, node: 'app' }, `node: ${nodeName}, got "app"`],
+    ['no transport', { ...web, distribution: {} }, 'distribution: expected either beam or exec, got an empty mapping'],
+    [
+      'two transports',
+      { ...web, distribution: { beam: { cookie: COOKIE }, exec: { connect: ['a'], disconnect: ['b'], list: ['c'] } } },
+      'distribution: expected either beam or exec, got a mapping with beam, exec',
+    ],
+    ['no cookie', { ...web, distribution: { beam: {} } }, 'distribution.beam.cookie: expected text, got nothing'],
+    [
+      'a port beyond all',
+      { ...web, distribution: { beam: { cookie: 'c', port: 70_000 } } },
+      'distribution.beam.port: expected at most 65535, got 70000',
+    ],
+    [
+      'a port alone',
+      { ...web, agent: { listen: '8788' } },
+      'agent.listen: expected host:port like 127.0.0.1:8788, got "8788"',
+    ],
+    [
+      'a hash',
+      { ...web, auth: [{ name: 'ci', sha256: 'f' }] },
+      'auth[0].sha256: expected 64 hexadecimal digits: rollcall token prints them, got "f"',
+    ],
+    ['auth by another word', { ...web, auth: 'off' }, 'auth: expected none or a list, got "off"'],
+    [
+      'a level',
+      { ...web, log: { level: 'loud' } },
+      'log.level: expected debug, info, warn, error or silent, got "loud"',
+    ],
+  ]
+  for (const [what, raw, sentence] of cases) {
+    it(what, () => {
+      const message = mistake(raw)
+      // Sources are added over time, so the list may get more entries at its end.
+      const stable = sentence.endsWith(kinds) ? message.slice(0, `[config] ${FILE}: ${sentence}`.length) : message
+      assert.equal(stable, `[config] ${FILE}: ${sentence}`)
+    })
+  }
+})
+
+describe('the part of a config that a function uses', () => {
+  const served = (raw: unknown) => parseServedConfig(raw, { file: FILE, env: {} })
+  const sentenceOf = (raw: unknown) => {
+    try {
+      served(raw)
+    } catch (error) {
+      return error instanceof RollcallError
+        ? error.message.replace(`[config] ${FILE}: `, '')
+        : assert.fail(String(error))
+    }
+    return assert.fail('no mistake found')
+  }
+
+  it('is the same as topologies, auth and log in the whole config', () => {
+    const auth = [{ name: 'ci', sha256: 'f'.repeat(64) }]
+    const raw = {
+      ...sources({ static: { nodes: ['a@[::1]', { node: 'b@h', address: { host: 'h', port: 1 } }] } }),
+      auth,
+    }
+    const { topologies, auth: entries, log } = parse(raw)
+    assert.deepEqual(served(raw), { topologies, auth: entries, log })
+  })
+
+  it('ignores the keys for agents, so that one config can serve both', () => {
+    const raw = { ...topology({}), node: 3, distribution: { beam: {} }, agent: { listen: false } }
+    assert.deepEqual(Object.keys(served(raw)), ['topologies', 'auth', 'log'])
+  })
+
+  it('has a message for every mistake, with the known keys for an unknown one', () => {
+    const known = 'known: topologies, auth, cors, log, node, distribution, agent'
+    const near = 'topologys: unknown key topologys, did you mean topologies?'
+    assert.equal(sentenceOf({ ...topology({}), topologys: {} }), near)
+    assert.equal(sentenceOf({ ...topology({}), zebra: {} }), `zebra: unknown key zebra; ${known}`)
+    const path = 'topologies.web.sources[0]'
+    assert.match(sentenceOf(sources({ statik: {} })), /statik: unknown source statik, did you mean static\?/)
+    assert.match(sentenceOf(sources({ exec: { command: ['x'] } })), /exec: unknown source exec; known: static, dns/)
+    assert.equal(sentenceOf(sources({ dns: { query: 3 } })), `${path}.dns.query: expected text or a list, got 3`)
+    assert.equal(sentenceOf(['web']), 'expected a mapping with the key topologies, got a list of 1')
+    const twice = `${path.replace('0', '1')}.dns: expected a name of its own, got a second source dns: add name: …`
+    assert.equal(sentenceOf(sources({ dns: { query: 'a' } }, { dns: { query: 'b' } })), twice)
+  })
+})
+
+describe('a variable in a config', () => {
+  const raw = { ...topology({}), distribution: { beam: { cookie: '${RELEASE_COOKIE}' } } }
+  const path = `[config] ${FILE}: distribution.beam.cookie: `
+
+  it('that is not set is an error with its name and the path', () => {
+    assert.equal(mistake(raw), `${path}expected the environment variable RELEASE_COOKIE, got nothing: it is not set`)
+  })
+
+  it('that is empty is refused as a secret, with and without a default', () => {
+    const empty = (reference: string) => `expected a value in ${reference}, got nothing: it is empty`
+    assert.equal(mistake(raw, { RELEASE_COOKIE: '' }), path + empty('${RELEASE_COOKIE}'))
+    const secrets = {
+      function: { url: 'http://h', token: '${T:-}' },
+      gossip: { secret: '${T:-}' },
+      consul: { service: 'web', token: '${T:-}' },
+      './own.ts': { password: '${T:-}' },
+    }
+    for (const [kind, options] of Object.entries(secrets)) {
+      assert.ok(mistake(sources({ [kind]: options })).endsWith(empty('${T:-}')), kind)
+    }
+  })
+
+  it('may have a default, which is used if it is unset or empty', () => {
+    const node = (env: Record<string, string>) => parse({ ...topology({}), node: 'app@${HOST:-10.0.0.5}' }, env).node
+    assert.equal(node({}), 'app@10.0.0.5')
+    assert.equal(node({ HOST: '' }), 'app@10.0.0.5')
+    assert.equal(node({ HOST: 'box' }), 'app@box')
+  })
+
+  it('has no other forms of shells, and a possible secret in it is not shown', () => {
+    for (const reference of ['${NODE-20407}', '${NODE:?20407}', '${NODE:-${OTHER}}', '${NODE 20407}']) {
+      const message = mistake({ ...topology({}), node: reference }, { NODE: 'a@b', OTHER: 'c@d' })
+      assert.match(message, /: node: expected \$\{NAME\} or \$\{NAME:-default\}, got another form after \$\{NODE$/)
+    }
+  })
+
+  it('is shown by its name, and never by its value, if the value is wrong', () => {
+    const message = mistake({ ...topology({}), node: '${NODE}' }, { NODE: COOKIE })
+    assert.match(message, /expected a node name .*, got another value from the environment variable NODE$/)
+  })
+
+  it('as the whole value becomes the type of its option: a number, true or false, a duration', () => {
+    const config = {
+      ...topology({
+        interval: '${POLL_MS}',
+        sources: [
+          { kubernetes: { service: 'web', watch: '${W}' } },
+          { function: { url: 'http://h', register: '${R}' } },
+        ],
+        policy: { minPeers: '${MIN}', budget: '${BUDGET:-0.5}' },
+      }),
+      distribution: { beam: { cookie: '${MIN}', port: '${PORT}' } },
+      agent: { leaveOnExit: '${R}' },
+    }
+    const env = { POLL_MS: '5000ms', MIN: '2', W: 'false', R: 'true', PORT: '9100' }
+    const { topologies, distribution, agent } = parse(config, env)
+    const { web } = topologies
+    assert.equal(web?.intervalMs, 5_000)
+    assert.deepEqual([web?.policy.minPeers, web?.policy.budget], [2, 0.5])
+    assert.deepEqual([web?.sources[0]?.options['watch'], web?.sources[1]?.options['register']], [false, true])
+    assert.deepEqual(distribution, { beam: { mode: 'sidecar', cookie: '2', port: 9100 } })
+    assert.equal(agent.leaveOnExit, true)
+  })
+
+  it('as the whole value becomes a list, with commas or white space between the entries', () => {
+    const env = {
+      NODES: ' a@h, b@h\nc@h,',
+      HOSTS: 'one,two',
+      ONE: 'web.internal',
+      TYPES: 'A',
+      COMMAND: './who --all',
+      NONE: '',
+    }
+    const raw = sources(
+      { static: { nodes: '${NODES}' } },
+      { static: { name: 'nobody', nodes: '${NONE}' } },
+      { epmd: { hosts: '${HOSTS}', match: '${ONE}' } },
+      { dns: { query: '${HOSTS}', types: '${TYPES}' } },
+      { dns: { name: 'one', query: '${ONE}' } },
+      { exec: { command: '${COMMAND}' } },
+    )
+    const options = parse(raw, env).topologies['web']?.sources.map(({ options }) => options)
+    const lists = options?.map(({ nodes, hosts, query, command }) => nodes ?? hosts ?? query ?? command)
+    assert.deepEqual(lists, [
+      ['a@h', 'b@h', 'c@h'],
+      [],
+      ['one', 'two'],
+      ['one', 'two'],
+      'web.internal',
+      ['./who', '--all'],
+    ])
+    assert.deepEqual([options?.[2]?.['match'], options?.[3]?.['types']], ['web.internal', ['A']])
+  })
+
+  it('as the whole value is understood in the quotes that docker run --env-file keeps, and as JSON', () => {
+    const raw = { ...sources({ static: { nodes: '${NODES}' } }), node: '${NODE}' }
+    for (const NODES of ['"a@h,b@h"', '["a@h", "b@h"]', '[:"a@h", :"b@h"]', 'a@h; b@h']) {
+      const { node, topologies } = parse(raw, { NODES, NODE: '"a@h"' })
+      assert.deepEqual([node, topologies['web']?.sources[0]?.options['nodes']], ['a@h', ['a@h', 'b@h']], NODES)
+    }
+  })
+
+  it('of the wrong type gives an error with its name and what was expected, and never its value', () => {
+    const policy = (minPeers: string) => topology({ policy: { minPeers } })
+    const cases: [object, RegExp][] = [
+      [policy('${X}'), /minPeers: expected a number, got another value from the environment variable X$/],
+      [topology({ interval: '${X}' }), /interval: expected a duration like .* got .* variable X$/],
+      [topology({ interval: '${N}' }), /interval: \$\{N\} has no unit: \$\{N\}s or \$\{N\}ms\?$/],
+      [sources({ kubernetes: { service: 'a', watch: '${X}' } }), /watch: expected true or false, got .* variable X$/],
+      [sources({ static: { nodes: '${X}' } }), /nodes\[0\]: expected a node name .* got .* variable X$/],
+      [policy('${MINUS}'), /minPeers: expected at least 0, got another value from the environment variable MINUS$/],
+      [policy('${EMPTY}'), /minPeers: expected a number, got another value from the environment variable EMPTY$/],
+    ]
+    const env = { X: '20407x', N: '20407', MINUS: '-20407', EMPTY: '' }
+    for (const [raw, sentence] of cases) {
+      const message = mistake(raw, env)
+      assert.match(message, sentence)
+      assert.doesNotMatch(message, /20407/)
+    }
+  })
+
+  it('that is empty as the query of dns turns the source off, so that the config also works in development', () => {
+    const raw = sources({ dns: { query: '${DNS_CLUSTER_QUERY:-}' } })
+    assert.deepEqual(parse(raw).topologies['web']?.sources, [])
+    assert.deepEqual(parse(raw, { DNS_CLUSTER_QUERY: '' }).topologies['web']?.sources, [])
+    const [dns] = parse(raw, { DNS_CLUSTER_QUERY: 'web.internal' }).topologies['web']?.sources ?? []
+    assert.equal(dns?.options['query'], 'web.internal')
+    assert.deepEqual(parseServedConfig(raw, { file: FILE, env: {} }).topologies['web']?.sources, [])
+  })
+})
+
+describe('a secret is never shown', () => {
+  const cases: [string, unknown][] = [
+    ['of another type', { ...topology({}), distribution: { beam: { cookie: 20_407 } } }],
+    ['under an unknown key', { ...topology({}), distribution: { beam: { cooky: '20407' } } }],
+    ['inside an address', sources({ function: { url: 'ftp://user:20407@host' } })],
+    ['of a function', sources({ function: { url: 'https://host', token: { is: '20407' } } })],
+  ]
+  for (const [what, raw] of cases) {
+    it(what, () => assert.doesNotMatch(mistake(raw), /20407/))
+  }
+})
+
+describe('any value in a config', () => {
+  const KEYS = [
+    'topologies',
+    'web',
+    'sources',
+    'dns',
+    'static',
+    'nodes',
+    'meta',
+    'policy',
+    'grace',
+    'auth',
+    'beam',
+    'distribution',
+    'address',
+    'node',
+  ]
+  const scalar = fc.oneof(
+    fc.string(),
+    fc.integer(),
+    fc.double(),
+    fc.boolean(),
+    fc.constantFrom(null, 'a@h', '5s', 'none', '${X}', '${'),
+  )
+  const { value } = fc.letrec((tie) => ({
+    value: fc.oneof({ maxDepth: 5 }, scalar, fc.array(tie('value'), { maxLength: 3 }), tie('mapping')),
+    mapping: fc.dictionary(
+      fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...KEYS) }, { weight: 1, arbitrary: fc.string() }),
+      tie('value'),
+      { maxKeys: 4 },
+    ),
+  }))
+  const places: ((value: unknown) => unknown)[] = [
+    (value) => value,
+    (value) => ({ topologies: value }),
+    (value) => topology({ policy: value }),
+    (value) => topology({ interval: value }),
+    (value) => sources(value),
+    (value) => sources({ static: { nodes: [value] } }),
+    (value) => sources({ static: { nodes: [{ node: 'a@h', meta: value }] } }),
+    (value) => ({ ...topology({}), distribution: value }),
+    (value) => ({ ...topology({}), auth: value }),
+  ]
+
+  it('is accepted, or refused in one sentence that says what was expected', () => {
+    fc.assert(
+      fc.property(fc.constantFrom(...places), value, (place, value) => {
+        try {
+          parse(place(value), { X: '1' })
+        } catch (error) {
+          assert.ok(error instanceof RollcallError, String(error))
+          assert.match(
+            error.message,
+            /^\[config\] rollcall\.yaml: .*(expected .+, got |unknown (key|source) |has no unit).*$/,
+          )
+          assert.doesNotMatch(error.message, /something else|\[object|Invalid/)
+        }
+      }),
+      { numRuns: 500, seed: 20_261_120 },
+    )
+  })
+})
+
+it('a JSON source needs either host or node', () => {
+  for (const paths of [{}, { host: '{ip}', node: '{name}' }]) {
+    const sources = [{ http: { url: 'http://127.0.0.1/nodes', basename: 'app', ...paths } }]
+    assert.throws(() => parseConfig({ topologies: { web: { sources } } }, { file: '', env: {} }), /host or node/)
+  }
+})

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseConfig } from '../../../core/config/config.ts'
+
+const parse = (source: object, more: object = {}, beam: object = {}) =>
+  parseConfig(
+    {
+      distribution: { beam: { mode: 'controller', cookie: 'c', ...beam } },
+      topologies: { web: { sources: [source], ...more } },
+    },
+    { file: 'rollcall.yaml', env: {} },
+  )
+
+/** Two separate clusters with one cookie: a controller would connect them to each other. */
+const parseMeshes = () => {
+  const [shop, blog] = ['10.0.0.1', '10.0.0.2'].map((host) => ({ sources: [{ static: { nodes: [`app@${host}`] } }] }))
+  return parseConfig(
+    { distribution: { beam: { mode: 'controller', cookie: 'c' } }, topologies: { shop, blog } },
+    { file: 'rollcall.yaml', env: {} },
+  )
+}
+
+test('a controller dials all nodes at once, and gives them a minute', () => {
+  const { policy } = parse({ dns: { query: 'app.internal', basename: 'app' } }).topologies.web ?? {}
+  assert.deepEqual([policy?.dialsPerRound, policy?.dialTimeout], [Infinity, 60_000])
+})
+
+test('what only a node can do is refused for a controller, with what to write', () => {
+  const good = { static: { nodes: ['app@10.0.0.1'] } }
+  for (const [given, message] of [
+    [() => parse({ dns: { query: 'app.internal' } }), /sources\[0\]\.dns\.basename: .*write basename: app/],
+    [() => parse({ consul: { service: 'web', basename: 'app', register: true } }), /consul\.register: .*remove it/],
+    [() => parse({ function: { url: 'https://host', register: true } }), /function\.register: .*remove it/],
+    [() => parse({ epmd: {} }), /epmd\.hosts: .*write hosts: \[127\.0\.0\.1\]/],
+    [() => parse({ epmd: { hosts: ['10.0.0.1', 'localhost'] } }), /epmd\.hosts: /],
+    [() => parse(good, { mesh: { degree: 8 } }), /topologies\.web\.mesh: expected full/],
+    [() => parse(good, {}, { epmd: { host: '10.0.0.1' } }), /distribution\.beam\.epmd\.host: expected none/],
+    [() => parseMeshes(), /topologies\.blog: expected one topology .*run a controller for each mesh/],
+    [() => parse(good, {}, { allow: ['app@*'] }), /expected no listen, hidden or allow/],
+  ] as const) {
+    assert.throws(given, { code: 'config', message })
+  }
+  assert.ok(parse({ epmd: { hosts: ['127.0.0.1'] } }))
+  assert.ok(parse(good))
+})

@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { agent, names } from '../../support/rounds.ts'
+
+const CONTROLLER = 'rollcall@h'
+
+describe('for a controller, a mesh', () => {
+  const isFormed = (listed: string[], alive: string[]) => {
+    const mesh = agent({ isController: true })
+    for (const node of alive) mesh.alive.add(node)
+    mesh.rounds(3, listed)
+    return mesh.plan.topologies.web?.formed
+  }
+
+  test('is formed when two nodes are connected, or the only one that is listed', () => {
+    assert.equal(isFormed(names(3), names(2)), true)
+    assert.equal(isFormed(names(1), names(1)), true)
+  })
+
+  test('is not formed with one node of several, or with none', () => {
+    assert.equal(isFormed(names(3), names(1)), false)
+    assert.equal(isFormed(names(1), []), false)
+    assert.equal(isFormed([], []), false)
+  })
+})
+
+test('a controller does not expect its own name in a list, and skips it there', () => {
+  const mesh = agent({ isController: true })
+  mesh.form(names(3))
+  assert.ok(!mesh.eventTypes().includes('self_not_listed'))
+  mesh.alive.add(CONTROLLER)
+  mesh.rounds(3, [...names(3), CONTROLLER])
+  assert.deepEqual(new Set(mesh.dials), new Set(names(3)))
+  assert.ok(mesh.eventTypes().includes('members_skipped'))
+})
+
+test('a controller does not count itself: it removes one of three nodes after confirm, and never three of five', () => {
+  const small = agent({ isController: true })
+  small.form(names(3))
+  small.rounds(59, names(2))
+  assert.deepEqual(small.cuts, [])
+  small.rounds(5, names(2))
+  assert.deepEqual(small.cuts, ['n3@h'])
+
+  const large = agent({ isController: true })
+  large.form(names(5))
+  large.rounds(500, names(2))
+  assert.deepEqual(large.cuts, [])
+})
+
+test('a node that answers again is dialled without the wait', () => {
+  const mesh = agent({ isController: true })
+  mesh.form(names(3))
+  mesh.alive.delete('n3@h')
+  const isWaiting = () => mesh.plan.hold.some(({ reason }) => reason === 'backoff')
+  for (let left = 100; left > 0 && !isWaiting(); left--) mesh.round(names(3))
+  assert.ok(isWaiting())
+  mesh.awake.add('n3@h')
+  const { connect } = mesh.round(names(3), 0)
+  assert.deepEqual(
+    connect.map(({ node }) => node),
+    ['n3@h'],
+  )
+})

@@ -1,0 +1,212 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import type { Plan, PlanInput } from '../../../core/plan/types.ts'
+import { plan } from '../../../core/plan/plan.ts'
+import { defaultPolicy, type Policy } from '../../../core/model/policy.ts'
+import type { State } from '../../../core/plan/state.ts'
+import { agent, names, observation } from '../../support/rounds.ts'
+
+const SECOND = 1_000
+const MINUTE = 60 * SECOND
+
+type Outcome = { ok: boolean; code?: string; afterMs: number }
+
+/**
+ * One agent in virtual time whose dials all end as `dial` says. It plans when a dial ends, when the plan asks for it, and at each interval.
+ */
+function dialler(
+  listed: (now: number) => readonly string[],
+  dial: (node: string, now: number) => Outcome,
+  policy: Partial<Policy> = {},
+) {
+  const whole = { ...defaultPolicy, ...policy }
+  const links = new Set<string>()
+  const ending: { at: number; node: string; ok: boolean; code?: string }[] = []
+  const dials: { node: string; at: number }[] = []
+  let state: State | undefined
+  let [now, askedAt, plans] = [1_700_000_000_000, -Infinity, 0]
+  let made: Plan | undefined
+
+  return {
+    links,
+    dials,
+    plans: () => plans,
+    run(forMs: number) {
+      for (const end = now + forMs; now < end; ) {
+        const outcomes: NonNullable<PlanInput['outcomes']>[number][] = []
+        for (const ended of ending.filter(({ at }) => at <= now)) {
+          ending.splice(ending.indexOf(ended), 1)
+          outcomes.push(ended)
+          if (ended.ok && ended.code === undefined) links.add(ended.node)
+        }
+        const isDue = now - askedAt >= 5 * SECOND
+        if (isDue) askedAt = now
+        const observations = isDue ? [observation('dns', now, listed(now))] : []
+        const web = { sources: ['dns'], intervalMs: 5 * SECOND, policy: whole, observations }
+        made = plan(state, { self: 'n1@h', now, links: [...links], topologies: { web }, outcomes })
+        plans++
+        state = made.state
+        for (const { node } of made.connect) {
+          const { afterMs, ...outcome } = dial(node, now)
+          dials.push({ node, at: now })
+          ending.push({ at: now + afterMs, node, ...outcome })
+        }
+        const next = Math.min(made.recheckAt, askedAt + 5 * SECOND, ...ending.map(({ at }) => at))
+        assert.ok(next > now, 'time goes on')
+        // An agent makes at most 50 plans per second.
+        now = Math.max(now + 20, next)
+      }
+    },
+  }
+}
+
+const unanswered: Outcome = { ok: false, code: 'timeout', afterMs: 7 * SECOND }
+const connected: Outcome = { ok: true, afterMs: 5 }
+
+describe('more unreachable hosts than dials at once', () => {
+  for (const [dead, slots] of [
+    [200, 64],
+    [20, 4],
+    [100, 16],
+  ] as const) {
+    test(`${dead} of them and ${slots} dials at once delay no healthy node`, () => {
+      const alive = names(10)
+      const agents = dialler(
+        () => [...alive, ...names(dead, 1_000)],
+        (node) => (alive.includes(node) ? connected : unanswered),
+        { dialsPerRound: slots },
+      )
+      agents.run(Math.ceil(dead / slots) * 10 * SECOND + 20 * SECOND)
+      assert.equal(agents.links.size, 9)
+    })
+  }
+
+  test('a healthy node that is listed later gets its turn, whatever new names come with each answer', () => {
+    let answers = 0
+    let isThere = false
+    const agents = dialler(
+      () => [...names(10), ...(isThere ? ['late@h'] : []), ...names(16, 1_000 + 16 * answers++)],
+      (node) => (names(10).includes(node) || (node === 'late@h' && isThere) ? connected : unanswered),
+      { dialsPerRound: 4 },
+    )
+    agents.run(2 * MINUTE)
+    isThere = true
+    agents.run(2 * MINUTE)
+    assert.ok(agents.links.has('late@h'))
+  })
+
+  test('each of them is dialled again: none waits for ever', () => {
+    const agents = dialler(
+      () => ['n1@h', ...names(40, 1_000)],
+      () => unanswered,
+      { dialsPerRound: 4 },
+    )
+    agents.run(10 * MINUTE)
+    const counts = names(40, 1_000).map((node) => agents.dials.filter((dial) => dial.node === node).length)
+    assert.ok(Math.min(...counts) >= Math.max(...counts) / 2, `${Math.min(...counts)} to ${Math.max(...counts)} dials`)
+  })
+})
+
+describe('a peer that refuses for a lasting reason', () => {
+  for (const code of ['cookie_rejected', 'not_allowed', 'wrong_node', 'name_kind_mismatch', 'tls_failed']) {
+    test(`is not dialled for minutes after a while: ${code}`, () => {
+      const agents = dialler(
+        () => names(2),
+        () => ({ ok: false, code, afterMs: 10 }),
+      )
+      agents.run(60 * MINUTE)
+      const first = agents.dials.length
+      agents.run(60 * MINUTE)
+      assert.ok(agents.dials.length - first <= 24, `${agents.dials.length - first} dials in the second hour`)
+    })
+  }
+
+  test('is dialled within 45 s after a fault of 2 min is repaired', () => {
+    for (const self of names(10)) {
+      const begin = 1_700_000_000_000
+      const agents = dialler(
+        () => [self, 'n1@h', 'peer@h'],
+        (_node, now) => (now - begin < 2 * MINUTE ? { ok: false, code: 'cookie_rejected', afterMs: 10 } : connected),
+      )
+      agents.run(2 * MINUTE + 45 * SECOND)
+      assert.ok(agents.links.has('peer@h'))
+    }
+  })
+})
+
+test('a successful dial whose connection is gone at once counts as a lost connection', () => {
+  const mesh = agent()
+  const listed = names(2)
+  mesh.round(listed)
+  mesh.now += 300
+  const made = mesh.decide({ dns: listed }, { outcomes: [{ node: 'n2@h', ok: true }] })
+  assert.deepEqual(
+    made.hold.map(({ node, reason }) => [node, reason]),
+    [['n2@h', 'backoff']],
+  )
+  mesh.round(listed)
+  assert.equal(mesh.plan.connect[0]?.reason, 'lost')
+})
+
+test('an id that alternates does not make a new node each time', () => {
+  let answers = 0
+  const mesh = agent()
+  for (let round = 0; round < 120; round++) {
+    mesh.round([
+      { node: 'n1@h', status: 'up' },
+      { node: 'n2@h', status: 'up', id: `life ${answers++ % 2}` },
+    ])
+  }
+  assert.ok(mesh.dials.length <= 75, `${mesh.dials.length} dials in 10 minutes`)
+})
+
+test('a policy with no wait between two dials is raised to its floor', () => {
+  const agents = dialler(
+    () => names(2),
+    () => ({ ok: false, code: 'refused', afterMs: 1 }),
+    { maxWait: 0, halfLife: 0 },
+  )
+  agents.run(10 * SECOND)
+  assert.ok(agents.dials.length <= 200, `${agents.dials.length} dials in 10 s`)
+})
+
+test('without reconnect, a lost node is dialled again only if it is listed anew', () => {
+  const mesh = agent({ policy: { reconnect: false } })
+  mesh.form(names(5))
+  mesh.links.delete('n5@h')
+  mesh.dials.length = 0
+  for (let round = 0; round < 60; round++) mesh.round(names(5))
+  assert.deepEqual([mesh.dials, mesh.plan.hold], [[], [{ node: 'n5@h', reason: 'policy' }]])
+  for (let round = 0; round < 5; round++) mesh.round(names(4))
+  mesh.round(names(5))
+  assert.deepEqual(mesh.dials, ['n5@h'])
+})
+
+describe('the number of plans a minute is limited', () => {
+  for (const [what, intervalMs, answers] of [
+    ['while a source that called a node leaving fails', 5 * SECOND, 'failed'],
+    ['with the guard up and an interval of 5 min', 5 * MINUTE, ['n1@h', 'n2@h']],
+  ] as const) {
+    test(what, () => {
+      const mesh = agent({ intervalMs })
+      mesh.form(names(4))
+      mesh.round([...names(3), { node: 'n4@h', status: 'leaving' }])
+      let plans = 0
+      for (const end = mesh.now + 120 * MINUTE; mesh.now < end; plans++) {
+        const nextMs = Math.min(mesh.plan.recheckAt - mesh.now, intervalMs)
+        assert.ok(nextMs > 0, 'recheckAt is after now')
+        mesh.round({ dns: nextMs < intervalMs ? 'silent' : answers }, nextMs)
+      }
+      assert.ok(plans / 120 <= 15, `${plans / 120} plans a minute`)
+    })
+  }
+})
+
+test('a malformed record is reported once, and again if there are more', () => {
+  const mesh = agent()
+  const told = () => mesh.eventTypes().filter((type) => type === 'members_skipped').length
+  for (let round = 0; round < 100; round++) mesh.round([...names(3), 'no name'])
+  assert.equal(told(), 1)
+  for (let round = 0; round < 100; round++) mesh.round([...names(3), 'no name', 'nor this'])
+  assert.equal(told(), 2)
+})

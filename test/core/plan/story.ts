@@ -1,0 +1,199 @@
+import { parseDuration } from '../../../core/schema/duration.ts'
+import type { Member } from '../../../core/model/member.ts'
+import type { Plan } from '../../../core/plan/types.ts'
+import type { Policy } from '../../../core/model/policy.ts'
+import { type Answer, agent, type SimulatedMesh } from '../../support/rounds.ts'
+
+/**
+ * Runs a story of the decision. A story is a text with commands, which are the lines that begin with `>`, each followed by its results.
+ * Returns the same text with the current results. Lines that begin with `#` are comments. `> mesh n1..n5 sources=a,b limit=1` forms a mesh
+ * that these sources list, seen by n1, with this policy. `> 2m dns: n1..n4; gossip: hears n5` lets time pass while the sources give these
+ * answers. `> stop n5` and `> start n5` end and start a process. `> drop n5` and `> connect n5` close and open a connection from outside.
+ * With `by=controller` the agent is no node, and connects all others to each other. `> wake n5`: a node that was down answers again.
+ * `> leave n5`: the node says that it leaves, closes its connections and runs on. `> stay n5`: it connects, and says that it stays.
+ */
+export function runStory(story: string): string {
+  let narrator: Narrator | undefined
+  const told = story.split('\n').flatMap((line) => {
+    if (line === '' || line.startsWith('#')) return [line]
+    if (!line.startsWith('> ')) return []
+    const [command = '', ...words] = line.slice(2).split(' ')
+    if (command === 'mesh') narrator = createNarrator(words)
+    if (narrator === undefined) throw new Error(`expected > mesh first, got ${line}`)
+    const lines = command === 'mesh' ? narrator.take('', []) : narrator.take(command, words)
+    return [line, ...(lines.length === 0 ? ['  nothing new'] : lines)]
+  })
+  return told.join('\n')
+}
+
+interface Narrator {
+  readonly take: (command: string, words: readonly string[]) => string[]
+}
+
+function createNarrator([members = '', ...settings]: readonly string[]): Narrator {
+  const {
+    interval = '5s',
+    sources = 'dns',
+    by,
+    ...policy
+  } = Object.fromEntries(settings.map((setting) => setting.split('=')))
+  const isController = by === 'controller'
+  const mesh = agent({ isController, intervalMs: parseDuration(interval) ?? 5_000, policy: policyOf(policy) })
+  const nodes = namesOf(members)
+  for (const node of nodes) if (node !== mesh.self) mesh.alive.add(node)
+  for (let round = 0; round < 3; round++) {
+    mesh.round(Object.fromEntries(sources.split(',').map((source: string) => [source, nodes])))
+  }
+  const begin = mesh.now
+  let before: Plan = mesh.plan
+
+  function timePasses(forMs: number, said: string): string[] {
+    const lines: string[] = []
+    const connected = describeLinks(mesh)
+    const since = mesh.now
+    for (const end = since + forMs; mesh.now < end; ) {
+      const elapsedMs = Math.min(mesh.intervalMs, end - mesh.now)
+      const made = mesh.round(answersOf(said, mesh.now + elapsedMs - since), elapsedMs)
+      const news = describePlan(made, before)
+      before = made
+      lines.push(...news.map((each) => `  ${clockText(mesh.now - begin)}  ${each}`))
+    }
+    return describeLinks(mesh) === connected ? lines : [...lines, describeLinks(mesh)]
+  }
+
+  return {
+    take(command, words) {
+      const forMs = parseDuration(command)
+      if (forMs !== undefined) return timePasses(forMs, words.join(' '))
+      const nodes = words.flatMap(namesOf)
+      for (const node of nodes) act(mesh, command, node)
+      return [describeLinks(mesh)]
+    },
+  }
+}
+
+function describeLinks({ links }: SimulatedMesh): string {
+  return `  connected: ${[...links].map(short).toSorted(byNumber).join(' ') || 'nobody'}`
+}
+
+function act({ alive, links, farewells, awake, now }: SimulatedMesh, command: string, node: string): void {
+  if (!ACTIONS.includes(command)) throw new Error(`expected ${ACTIONS.join(', ')}, got ${command}`)
+  if (command === 'stop') alive.delete(node)
+  if (command === 'wake') awake.add(node)
+  if (command === 'start' || command === 'wake' || command === 'connect') alive.add(node)
+  if (command === 'leave') farewells.set(node, now)
+  if (command === 'stay') farewells.delete(node)
+  if (command === 'connect' || command === 'stay') links.add(node)
+  else if (command !== 'start' && command !== 'wake') links.delete(node)
+}
+
+const ACTIONS = ['stop', 'start', 'drop', 'connect', 'leave', 'stay', 'wake']
+
+/** The new parts of a plan, one line each. */
+function describePlan(made: Plan, before: Plan): string[] {
+  const holds = holdsOf(made)
+  const told = Map.groupBy(made.events, ({ type, source, node, message }) => {
+    return `${node === undefined && source !== undefined ? `${type} ${source}` : type}\n${message}`
+  })
+  return [
+    ...[...told].map(([text, events]) => {
+      const [head, message] = text.split('\n')
+      const nodes = events.flatMap(({ node }) => (node === undefined ? [] : ` ${short(node)}`)).toSorted(byNumber)
+      return `${head}${nodes.join('')}: ${message}`
+    }),
+    ...perReason('connect', made.connect),
+    ...perReason('disconnect', made.disconnect),
+    ...(made.leave && !before.leave ? ['leave'] : []),
+    ...(isFormed(made) === isFormed(before) ? [] : [isFormed(made) ? 'formed' : 'not formed']),
+    ...(holds === holdsOf(before) ? [] : [`hold ${holds || 'nobody'}`]),
+  ]
+}
+
+function isFormed({ topologies }: Plan): boolean {
+  return topologies.web?.formed === true
+}
+
+function perReason(what: string, orders: readonly { node: string; reason: string }[]): string[] {
+  return [...Map.groupBy(orders, ({ reason }) => reason)].map(([reason, same]) => {
+    return `${what} ${same
+      .map(({ node }) => short(node))
+      .toSorted(byNumber)
+      .join(' ')} (${reason})`
+  })
+}
+
+/** The held peers with their reasons. Peers that are being dialled, or wait for a dial, are omitted, because the story shows the dials. */
+function holdsOf({ hold }: Plan): string {
+  return perReason(
+    '',
+    hold.filter(({ reason }) => !['dialling', 'backoff', 'round_full'].includes(reason)),
+  )
+    .map((text) => text.trim())
+    .join(', ')
+}
+
+/** `dns: n1..n4; registry: fails` */
+function answersOf(text: string, elapsedMs: number): Record<string, Answer> {
+  return Object.fromEntries(
+    text.split(';').map((each) => {
+      const [source = '', said = ''] = each.split(': ').map((part) => part.trim())
+      return [source, answerOf(said, elapsedMs)]
+    }),
+  )
+}
+
+/**
+ * `n1..n4`, `nobody`, `fails`, `silent`, `some n1 n2`, `hears n1`. Options after a list: `most=8`, `holds=60s`, and `cached=2m` for one
+ * answer of a cache, which is valid for 2 min from the start of the command.
+ */
+function answerOf(said: string, elapsedMs: number): Answer {
+  if (said === 'fails') return 'failed'
+  if (said === 'silent') return 'silent'
+  const words = said.split(' ').filter((word) => word !== 'nobody')
+  const [first = '', ...rest] = words
+  if (first === 'some') return { partial: rest.flatMap(namesOf) }
+  if (first === 'hears') return { partial: rest.flatMap(namesOf), listens: true }
+  const options = Object.fromEntries(words.filter((word) => word.includes('=')).map((word) => word.split('=')))
+  const holdsMs = options.cached
+    ? Math.max(0, (parseDuration(options.cached) ?? 0) - elapsedMs)
+    : parseDuration(options.holds ?? '')
+  return {
+    names: words.filter((word) => !word.includes('=')).flatMap(membersOf),
+    ...(holdsMs !== undefined && { holdsMs }),
+    ...(options.most && { most: Number(options.most) }),
+  }
+}
+
+/** `n1..n4`, `n5/leaving`, `n5#second-life` */
+function membersOf(word: string): Member[] {
+  const [, range = word, id, leaving] = /^([^#/]+)(?:#([^/]+))?(\/leaving)?$/.exec(word) ?? []
+  return namesOf(range).map((node) => ({ node, status: leaving ? 'leaving' : 'up', ...(id !== undefined && { id }) }))
+}
+
+function namesOf(word: string): string[] {
+  const [, from, to] = /^n(\d+)\.\.n(\d+)$/.exec(word) ?? []
+  if (from === undefined) return word === '' ? [] : [`${word}@h`]
+  return Array.from({ length: Number(to) - Number(from) + 1 }, (_, index) => `n${Number(from) + index}@h`)
+}
+
+function policyOf(settings: Record<string, string>): Partial<Policy> {
+  return Object.fromEntries(
+    Object.entries(settings).map(([name, value]) => [
+      name,
+      parseDuration(value) ?? (value === 'false' ? false : Number(value)),
+    ]),
+  )
+}
+
+function short(node: string): string {
+  return node.replace('@h', '')
+}
+
+function byNumber(a: string, b: string): number {
+  return a.localeCompare(b, 'en', { numeric: true })
+}
+
+function clockText(ms: number): string {
+  const seconds = Math.round(ms / 1_000)
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`
+}

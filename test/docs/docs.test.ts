@@ -1,0 +1,278 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { describe, test, type TestContext } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { parse } from 'yaml'
+import { binary, textOf } from '../../beam/etf/term.ts'
+import { startMember } from '../../beam/member.ts'
+import { configJsonSchema } from '../../cli/config/schema.ts'
+import { createEvents } from '../../agent/loop/events.ts'
+import { metricsOf } from '../../agent/status/metrics.ts'
+import { openSource, allSources } from '../../agent/plugins/open.ts'
+import { parseConfig } from '../../core/config/config.ts'
+import { createClient } from '../../clients/typescript/client.ts'
+import { serve } from '../../functions/node.ts'
+import { createFakeLog, createFakeView } from '../support/fakes.ts'
+import { runCli } from '../support/cli-process.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { freePort } from '../peers/erlang/erlang.ts'
+import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
+import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
+import { invariants } from '../lab/sim/invariants/all.ts'
+
+const ROOT = new URL('../..', import.meta.url)
+
+describe('the documents', () => {
+  test('list the invariants that the simulator checks, in the same words', async () => {
+    const text = await readFile(new URL('docs/architecture.md', ROOT), 'utf8')
+    const listed = [...text.matchAll(/^- (\([a-z]\) .*(?:\n {2}.*)*)/gm)].map(([, rule = '']) => {
+      return rule.replaceAll(/\n */g, ' ').replaceAll(/\[(.*?)\]\(.*?\)/g, '$1')
+    })
+    assert.deepEqual(
+      invariants.map(({ name }) => name),
+      listed,
+    )
+  })
+
+  test('every config in them is one', async () => {
+    const examples = (await documents()).flatMap(configsIn)
+    assert.ok(examples.length > 20, `${examples.length} configs`)
+    for (const { path, raw } of examples) parseConfig(raw, { file: path, env })
+  })
+
+  test('every link leads to a file of the repository, and to a heading in it', async () => {
+    const all = await documents()
+    const repository = 'https://github.com/rollcall-mesh/rollcall/blob/main/'
+    const links = all.flatMap(({ path, text }) =>
+      [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => {
+        const isOurs = link.startsWith(repository)
+        const [file = '', heading] = link.replace(repository, '').split('#')
+        return { from: path, link, isOurs, heading, to: file === '' ? path : join(isOurs ? '.' : dirname(path), file) }
+      }),
+    )
+    const inside = links.filter(({ link, isOurs }) => isOurs || !/^https?:/.test(link))
+    assert.ok(inside.length > 50, `${inside.length} links`)
+    const broken = inside.filter(({ to, heading }) => {
+      if (!existsSync(new URL(to, ROOT))) return true
+      const target = all.find(({ path }) => path === to)
+      return heading !== undefined && !headingsOf(target?.text ?? '').includes(heading)
+    })
+    assert.deepEqual(
+      broken.map(({ from, link }) => `${from}: ${link}`),
+      [],
+    )
+  })
+
+  test('each page installs rollcall before it runs npx rollcall, which otherwise runs a stranger’s package', async () => {
+    const pages = (await documents()).filter(({ text }) => text.includes('npx rollcall'))
+    assert.ok(pages.length > 5, `${pages.length} pages`)
+    const early = pages.filter(({ text }) => {
+      const [before = ''] = text.split('npx rollcall')
+      return !/npm install .*rollcall-mesh\/rollcall|README\.md#install-it/.test(before)
+    })
+    assert.deepEqual(
+      early.map(({ path }) => path),
+      [],
+    )
+  })
+
+  test('the migration guide names only options that exist', async () => {
+    const schema = JSON.stringify(configJsonSchema())
+    const page = await readFile(new URL('docs/migrating.md', ROOT), 'utf8')
+    const cells = [...page.matchAll(/^\|.*\| (.+?) \|$/gm)].map(([, right = '']) => right)
+    const options = cells.flatMap((cell) => [...cell.matchAll(/`([\w.]+)(?=`|: )/g)].map(([, option = '']) => option))
+    const known = options
+      .flatMap((option) => option.split('.'))
+      .filter((word) => !/_|^(\d|Elixir$|MyApp$|Mesh$)/.test(word))
+    assert.ok(known.length > 60, `${known.length} options`)
+    assert.deepEqual(
+      known.filter((word) => !schema.includes(`"${word}"`)),
+      [],
+    )
+  })
+
+  test('docs/configuration.md describes the options as they are', async () => {
+    const page = await readFile(new URL('docs/configuration.md', ROOT), 'utf8')
+    assert.ok(page === configurationPage(), 'docs/configuration.md is out of date: run npm run reference')
+  })
+
+  test('docs/sources.md has a line to paste for every source', async () => {
+    const page = (await documents()).find(({ path }) => path === 'docs/sources.md') ?? assert.fail('expected the page')
+    const { path, raw } = configsIn(page)[0] ?? assert.fail('expected an example')
+    const { web } = parseConfig(raw, { file: path, env }).topologies
+    const kinds = web?.sources.map(({ kind }) => kind) ?? []
+    assert.deepEqual(kinds.toSorted(), [...Object.keys(allSources), './my-source.ts'].toSorted())
+  })
+
+  test('no hash in a document opens a function: what stands for one is refused, with how to make one', async () => {
+    const samples = ['rollcall.yaml', 'wrangler.toml'].map((file) => readFile(new URL(file, ROOT), 'utf8'))
+    const texts = [...(await documents()).map(({ text }) => text), ...(await Promise.all(samples))]
+    assert.ok(texts.join('').split(PLACEHOLDER).length > 4)
+    assert.doesNotMatch(texts.join('\n'), /\b[0-9a-f]{64}\b/i)
+    const raw = { topologies: { web: { sources: [] } }, auth: [{ name: 'agents', sha256: PLACEHOLDER }] }
+    assert.throws(
+      () => parseConfig(raw, { file: 'README.md', env }),
+      /expected 64 hexadecimal digits: rollcall token prints/,
+    )
+  })
+
+  test('the table in docs/sources.md has every source as it is', async () => {
+    const page = await readFile(new URL('docs/sources.md', ROOT), 'utf8')
+    assert.ok(page === sourcesPage(page), 'docs/sources.md is out of date: run npm run reference')
+    for (const kind of Object.keys(allSources)) assert.ok(page.includes(`\n| \`${kind}\` |`), kind)
+  })
+
+  test('the reference has what a source requires before its appendix, and the fine tuning in it', () => {
+    const [common = '', appendix = ''] = configurationPage().split('## Appendix')
+    const placesOf = (text: string) => [common.includes(text), appendix.includes(text)]
+    for (const text of ['`dns` | `query`', '`basename`', 'policy.grace`'])
+      assert.deepEqual(placesOf(text), [true, false], text)
+    for (const text of ['`http` | `token.url`', 'policy.halfLife`'])
+      assert.deepEqual(placesOf(text), [false, true], text)
+  })
+
+  test('the source of one’s own in docs/sources.md lists who is in its inventory, and refuses what it does not know', async (t) => {
+    const examples = blocks(await readFile(new URL('docs/sources.md', ROOT), 'utf8'), 'ts')
+    const example = examples.find((text) => text.startsWith('// my-source.ts')) ?? assert.fail('expected the example')
+    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
+    t.after(() => rm(folder, { recursive: true }))
+    await writeFile(join(folder, 'my-source.ts'), example)
+    let status = 200
+    const { url } = await serveLoopback(t, (_request, response) => {
+      response.writeHead(status).end(JSON.stringify(['10.0.0.5', '10.0.0.6']))
+    })
+    const open = async (options: object) => {
+      const raw = { topologies: { web: { sources: [{ './my-source.ts': options }] } } }
+      const { web } = parseConfig(raw, { file: join(folder, 'rollcall.yaml'), env: {} }).topologies
+      const [source = assert.fail('expected a source')] = web?.sources ?? []
+      const log = { debug() {}, info() {}, warn() {}, error() {} }
+      return await openSource(source, { topology: 'web', intervalMs: 5_000, log })
+    }
+    const { signal } = new AbortController()
+    const { look } = await open({ url })
+    const { outcome, members } = await look(signal)
+    assert.equal(outcome, 'complete')
+    assert.deepEqual(
+      members?.map(({ node }) => node),
+      ['app@10.0.0.5', 'app@10.0.0.6'],
+    )
+    status = 500
+    const failed = await look(signal)
+    assert.equal(failed.outcome === 'failed' && failed.error.code, 'inventory_down')
+    await assert.rejects(open({}), { code: 'config', message: /my-source\.ts"\]: .*expected url/ })
+  })
+
+  test('the sample rollcall.yaml is a config', async () => {
+    const text = await readFile(new URL('rollcall.yaml', ROOT), 'utf8')
+    assert.deepEqual(Object.keys(parseConfig(parse(text), { file: 'rollcall.yaml', env }).topologies), ['web'])
+  })
+
+  /** A function with a registry that lists another node, and the page with the examples that call it. */
+  async function serveRegistry(t: TestContext) {
+    const raw = { topologies: { web: { interval: '1s', sources: [{ registry: { store: 'memory', ttl: '3m' } }] } } }
+    const config = parseConfig(raw, { file: 'README.md', env: {} })
+    const log = { debug() {}, info() {}, warn() {}, error() {} }
+    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
+    t.after(() => rm(folder, { recursive: true }))
+    const { url, close } = await serve({ config, log, port: 0, folder })
+    t.after(close)
+    const client = createClient({ url, topology: 'web' })
+    await client.register({ node: 'app@10.0.0.2', id: 'other' })
+    return { url, client, folder, page: await readFile(new URL('docs/function.md', ROOT), 'utf8') }
+  }
+
+  test('the example of the client runs, and leaves', async (t) => {
+    const { url, client, folder, page } = await serveRegistry(t)
+    const example = blocks(page, 'ts').find((text) => text.includes('createClient')) ?? ''
+    await writeFile(
+      join(folder, 'client.ts'),
+      example.replace("'rollcall/client'", "'../../../clients/typescript/index.ts'"),
+    )
+    process.env['ROLLCALL_URL'] = url
+    t.after(() => delete process.env['ROLLCALL_URL'])
+    const { connect, members } = await import(pathToFileURL(join(folder, 'client.ts')).href)
+    assert.deepEqual(
+      members.map(({ node }: { node: string }) => node),
+      ['app@10.0.0.2', 'job@10.0.0.9'],
+    )
+    assert.deepEqual(connect, [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }])
+    const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
+    assert.deepEqual(listed, ['app@10.0.0.2 up', 'job@10.0.0.9 leaving'])
+  })
+
+  test('cron registers and plans with rollcall once', async (t) => {
+    const { url, client, folder } = await serveRegistry(t)
+    const asked = { url, register: { ttl: '3m', meta: { by: 'cron' } } }
+    const config = {
+      node: 'app@10.0.0.3',
+      distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['echo', 'app@10.0.0.1'] } },
+      topologies: { web: { interval: '1m', sources: [{ function: asked }] } },
+    }
+    await writeFile(join(folder, 'rollcall.yaml'), JSON.stringify(config))
+    for (let turn = 0; turn < 2; turn++) await runCli(['once', '--state', 'state.json'], { cwd: folder })
+    const { members } = await client.members()
+    const [last] = members.slice(-1)
+    assert.deepEqual(last, { node: 'app@10.0.0.3', status: 'up', id: 'once', meta: { by: 'cron' } })
+  })
+
+  test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {
+    const [example = ''] = blocks(await readFile(new URL('docs/javascript.md', ROOT), 'utf8'), 'js')
+    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
+    t.after(() => rm(folder, { recursive: true }))
+    const file = join(folder, 'cart.ts')
+    await writeFile(file, example.replaceAll(/'rollcall\/(\w+)'/g, "'../../../$1/index.ts'"))
+    const epmd = { port: await freePort(), addresses: ['127.0.0.1'] }
+    const stock = await startMember({ name: 'stock@127.0.0.1', cookie: 'correct-horse', epmd })
+    t.after(() => stock.stop())
+    stock.register('shelf', { call: () => 12 })
+    const child = spawn(process.execPath, [file], {
+      env: { ...process.env, COOKIE: 'correct-horse', ERL_EPMD_PORT: String(epmd.port) },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    t.after(() => child.kill('SIGKILL'))
+    const [printed] = (await once(child.stdout, 'data')) as [Buffer]
+    assert.equal(printed.toString(), 'stock has 12\n')
+    const cart = 'cart@127.0.0.1'
+    assert.equal(textOf(await stock.rpc(cart, 'cart', 'greet', [binary('Jane')])), 'hello Jane')
+    assert.equal(await stock.call({ node: cart, name: 'total' }, 5), 5)
+    child.kill('SIGTERM')
+    assert.deepEqual(await once(child, 'exit'), [0, null])
+  })
+
+  test('every reason and event of a plan stands in docs/events.md', async () => {
+    const [source, decision] = await Promise.all(
+      ['core/plan/types.ts', 'docs/events.md'].map((file) => readFile(new URL(file, ROOT), 'utf8')),
+    )
+    const unions = [...(source ?? '').matchAll(/(?:type \w+Reason =|^ {2}type:)\s([^\n]*(?:\n\s+\| '[a-z_]+')*)/gm)]
+    const words = unions.flatMap(([, union = '']) => [...union.matchAll(/'([a-z_]+)'/g)].map(([, word]) => word))
+    assert.ok(words.length > 25, words.join())
+    assert.deepEqual(
+      words.filter((word) => !decision?.includes(`\`${word}\``)),
+      [],
+    )
+  })
+
+  test('every event of an agent stands in docs/events.md', async () => {
+    const decision = await readFile(new URL('docs/events.md', ROOT), 'utf8')
+    const types = [...createEvents(createFakeLog).counts().keys()]
+    assert.ok(types.length > 30, types.join())
+    assert.deepEqual(
+      types.filter((type) => !decision.includes(`\`${type}\``)),
+      [],
+    )
+  })
+
+  test('every metric of an agent stands in docs/operations.md', async () => {
+    const page = await readFile(new URL('docs/operations.md', ROOT), 'utf8')
+    const names = metricsOf(createFakeView()).map(({ name }) => name)
+    assert.ok(names.length > 10, names.join())
+    assert.deepEqual(
+      names.filter((name) => !page.includes(`| \`${name}`) && !page.includes(`, \`${name}`)),
+      [],
+    )
+  })
+})

@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { parseConfig } from '../../core/config/config.ts'
+import { temporaryFolder } from '../support/cli-process.ts'
+import { blocks, documents, PLACEHOLDER } from '../support/documents.ts'
+import { missingPrograms } from '../support/programs.ts'
+
+const run = promisify(execFile)
+
+/** The text of a guide in docs/. */
+async function guide(name: string): Promise<string> {
+  return await readFile(join(import.meta.dirname, `../../docs/${name}.md`), 'utf8')
+}
+
+test('systemd accepts the units of docs/vm.md', { skip: missingPrograms('systemd-analyze') }, async (t) => {
+  const [agent = '', node = ''] = blocks(await guide('vm'), 'ini')
+  const app = '[Service]\nUser=root\nExecStart=/bin/sleep 1\n'
+  const folder = await temporaryFolder({ 'rollcall.service': agent, 'app.service': app })
+  t.after(() => folder.remove())
+  await mkdir(join(folder.path, 'app.service.d'))
+  await writeFile(join(folder.path, 'app.service.d/rollcall.conf'), node)
+  const units = ['rollcall.service', 'app.service'].map((unit) => join(folder.path, unit))
+  // It only prints what it ignores, and exits with 0.
+  const { stderr } = await run('systemd-analyze', ['verify', ...units])
+  assert.equal(stderr, '')
+})
+
+test('a shell can parse the commands of every document', async () => {
+  const commands = (await documents()).flatMap(({ path, text }) => blocks(text, 'sh').map((body) => ({ path, body })))
+  assert.ok(commands.length > 40, `${commands.length} blocks`)
+  for (const { path, body } of commands) {
+    await run('sh', ['-n', '-c', body]).catch(({ stderr }) => assert.fail(`${path}: ${stderr}\n${body}`))
+  }
+})
+
+test('each config that a guide gives a function as JSON is one', async () => {
+  const [lambda, node] = await Promise.all(['lambda', 'deno-bun'].map(guide))
+  const { Variables } = JSON.parse(blocks(lambda ?? '', 'json')[0] ?? '') as { Variables: Record<string, string> }
+  const configs = [Variables['ROLLCALL_CONFIG'], /ROLLCALL_CONFIG='(.*?)'/.exec(node ?? '')?.[1]]
+  for (const text of configs) {
+    const raw: unknown = JSON.parse((text ?? '').replace(PLACEHOLDER, 'a1'.repeat(32)))
+    assert.deepEqual(Object.keys(parseConfig(raw, { file: 'ROLLCALL_CONFIG', env: {} }).topologies), ['web'])
+  }
+})
+
+test('the server of docs/deno-bun.md registers a node, and lists it', { skip: missingPrograms('curl') }, async (t) => {
+  const page = await guide('deno-bun')
+  const [program = ''] = blocks(page, 'js')
+  const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
+  t.after(() => rm(folder, { recursive: true }))
+  const entries = program
+    .replace('rollcall/core', '../../../core/index.ts')
+    .replace('rollcall/functions', '../../../functions')
+  await writeFile(join(folder, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
+  const [, ROLLCALL_CONFIG] = /ROLLCALL_CONFIG='(.*?)'/.exec(page) ?? []
+  const child = spawn(process.execPath, [join(folder, 'server.ts')], {
+    cwd: folder,
+    env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  t.after(() => child.kill('SIGKILL'))
+  const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
+  const { url } = JSON.parse(line) as { url: string }
+  const commands = blocks(page, 'sh').at(-1)?.replaceAll('http://127.0.0.1:8787', url) ?? ''
+  const { stdout } = await run('sh', ['-ec', commands])
+  assert.match(stdout, /"members":\[\{"node":"app@10\.0\.0\.5","status":"up"/)
+})

@@ -1,0 +1,16 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { readPlanRequest } from '../../../functions/api/plan-request.ts'
+
+const requestOf = (body: object) =>
+  new Request('http://function.test', { method: 'POST', body: JSON.stringify({ self: 'a@h', connected: [], ...body }) })
+
+test('a plan request may say how long ago nodes said that they leave, whatever their names', async () => {
+  const farewells = { 'b@h': 1_500, 'no name': 1 }
+  assert.deepEqual((await readPlanRequest(requestOf({ farewells }))).farewells, farewells)
+  assert.equal((await readPlanRequest(requestOf({}))).farewells, undefined)
+})
+
+test('a farewell that is no number is refused', async () => {
+  await assert.rejects(readPlanRequest(requestOf({ farewells: { 'b@h': 'now' } })), { code: 'bad_body' })
+})

@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { describe, it } from 'node:test'
+import type { AuthEntry } from '../../../core/config/config.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { parseServedConfig } from '../../../core/config/served.ts'
+import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
+import { createGate } from '../../../functions/http/rate-limit.ts'
+
+const TOKEN = 'zB3fQ1nV0y8aVxJ5tqH6mYw2rKcE7uPdLsGiOhNbXk4'
+
+// The empty token is the first one.
+const GUESSABLE =
+  ' test token secret password changeme admin rollcall example demo default cookie agent agents user guest root dev 1234 12345 123456 ' +
+  '12345678 123456789 qwerty letmein hello foo abc abc123 change-me test123 password123'
+
+function entry(parts: Partial<AuthEntry> = {}): AuthEntry {
+  const sha256 = createHash('sha256').update(TOKEN).digest('hex')
+  return { name: 'ci', sha256, topologies: '*', verbs: ['read', 'plan'], nodes: '*', ...parts }
+}
+
+function codeOf(call: () => unknown): string | undefined {
+  try {
+    call()
+  } catch (error) {
+    assert.ok(error instanceof RollcallError)
+    return error.code
+  }
+  return undefined
+}
+
+describe('authentication', () => {
+  it('finds the entry of a token by its hash, wherever it is in the list', async () => {
+    const others = [entry({ name: 'x', sha256: '0'.repeat(64) }), entry({ name: 'y', sha256: 'f'.repeat(64) })]
+    for (const list of [
+      [entry(), ...others],
+      [...others, entry()],
+    ]) {
+      assert.equal((await createAuthenticate(list)(`Bearer ${TOKEN}`)).name, 'ci')
+    }
+    assert.equal(
+      (await createAuthenticate([entry()])(`bearer  ${TOKEN}`)).name,
+      'ci',
+      'RFC 9110: the scheme has no case',
+    )
+  })
+
+  it('refuses every other header', async () => {
+    const authenticate = createAuthenticate([entry()])
+    const headers = [
+      undefined,
+      '',
+      'Bearer',
+      'Bearer ',
+      TOKEN,
+      `Basic ${TOKEN}`,
+      `Bearer ${TOKEN.slice(0, -1)}`,
+      `Bearer ${TOKEN}x`,
+      `Bearer ${TOKEN} ${TOKEN}`,
+      `Bearer ${TOKEN}\u00e9`,
+      `Bearer ${entry().sha256}`,
+      `Bearer ${'x'.repeat(100_000)}`,
+    ]
+    for (const header of headers) {
+      await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated' }, String(header))
+    }
+  })
+
+  it('says whether a caller has no token or an unknown one', async () => {
+    const authenticate = createAuthenticate([entry()])
+    for (const [header, got] of [
+      [undefined, /got none/],
+      [TOKEN, /got none/],
+      [`Bearer ${TOKEN}x`, /got another/],
+    ] as const)
+      await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated', message: got })
+  })
+
+  it('admits no caller with an empty list, and every caller with none', async () => {
+    await assert.rejects(async () => await createAuthenticate([])(`Bearer ${TOKEN}`), { code: 'unauthenticated' })
+    assert.equal((await createAuthenticate('none')(undefined)).name, 'anyone')
+  })
+
+  it('admits no caller if the config does not say who may call', () => {
+    assert.equal(
+      codeOf(() => createAuthenticate(undefined)(`Bearer ${TOKEN}`)),
+      'auth_not_configured',
+    )
+  })
+})
+
+describe('authorization', () => {
+  it('allows only what the verb, the topology and the node pattern all allow', () => {
+    const caller = entry({ topologies: ['web'], verbs: ['plan'], nodes: 'app@10.0.*' })
+    const table: [Parameters<typeof authorize>[1], string | undefined][] = [
+      [{ verb: 'plan', topology: 'web', node: 'app@10.0.0.1' }, undefined],
+      [{ verb: 'plan', topology: 'web' }, undefined],
+      [{ verb: 'read', topology: 'web' }, 'verb_forbidden'],
+      [{ verb: 'register', topology: 'web' }, 'verb_forbidden'],
+      [{ verb: 'plan', topology: 'db' }, 'topology_forbidden'],
+      [{ verb: 'plan', topology: 'web', node: 'app@10.1.0.1' }, 'node_forbidden'],
+    ]
+    for (const [wish, code] of table)
+      assert.equal(
+        codeOf(() => authorize(caller, wish)),
+        code,
+        JSON.stringify(wish),
+      )
+  })
+})
+
+describe('the hash of a token in a config', () => {
+  const parse = (...hashes: string[]) =>
+    parseServedConfig(
+      { topologies: { web: { sources: [] } }, auth: hashes.map((sha256) => ({ name: 'ci', sha256 })) },
+      { file: 'ROLLCALL_CONFIG', env: {} },
+    )
+
+  it('is refused if the token is easy to guess', () => {
+    for (const word of GUESSABLE.split(' ')) {
+      const sha256 = createHash('sha256').update(word).digest('hex')
+      assert.throws(() => parse(sha256), /sha256: expected the hash of a random token, .*: run rollcall token/, word)
+    }
+  })
+
+  it('may have capitals, as some tools print them', () => {
+    const hash = createHash('sha256').update(TOKEN).digest('hex')
+    assert.deepEqual(parse(hash.toUpperCase()), parse(hash))
+  })
+
+  it('is accepted if the token is random', () => {
+    const tokens = Array.from({ length: 10_000 }, (_, count) => `random ${count}`)
+    parse(...tokens.map((token) => createHash('sha256').update(token).digest('hex')))
+  })
+})
+
+describe('the rate limit', () => {
+  const ours = entry()
+  let now = 0
+  const authenticate = async (authorization?: string) => {
+    if (authorization === 'ours') return ours
+    throw new RollcallError('unauthenticated', '[function] expected a token, got another')
+  }
+  /** Calls at one instant until the first that is refused. Returns how many there were before it. */
+  async function callsOf(gate: ReturnType<typeof createGate>, authorization: string): Promise<number> {
+    for (let count = 0; count < 20_000; count++) {
+      const code = await Promise.resolve(gate(authorization)).then(
+        () => undefined,
+        (error: RollcallError) => error.code,
+      )
+      if (code === 'too_many_requests') return count
+      assert.equal(code, authorization === 'ours' ? undefined : 'unauthenticated')
+    }
+    return assert.fail('expected a limit, got none')
+  }
+
+  it('lets a token make 10,000 calls at once, however long it was idle, and 5,000 a second', async () => {
+    const gate = createGate(authenticate, [ours], () => now)
+    now += 3_600_000
+    assert.equal(await callsOf(gate, 'ours'), 10_000)
+    now += 100
+    assert.equal(await callsOf(gate, 'ours'), 500)
+  })
+
+  it('lets all strangers together make 1,000 calls at once and 100 a second, and no token waits for them', async () => {
+    const gate = createGate(authenticate, [ours], () => now)
+    assert.equal(await callsOf(gate, 'wrong'), 1_000)
+    now += 1_000
+    assert.equal(await callsOf(gate, 'other'), 100)
+    assert.equal(await gate('ours'), ours)
+  })
+})

@@ -1,0 +1,143 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { RollcallError } from '../../../core/common/error.ts'
+import { createApp } from '../../../functions/api/app.ts'
+import { prefersText } from '../../../functions/http/plain-text.ts'
+import {
+  complete,
+  createClock,
+  createMemoryLog,
+  createScripted,
+  failing,
+  topologiesOf,
+} from '../../support/scripted.ts'
+
+const TEXT = { accept: 'text/plain' }
+
+function setUp(name = 'static') {
+  const clock = createClock()
+  const scripted = createScripted(complete('a@h', { node: 'b@h', status: 'leaving', id: 'i-1\nmember x@h up' }))
+  const app = createApp({
+    topologies: topologiesOf({ web: { sources: [{ static: { name, nodes: [] } }] } }),
+    auth: 'none',
+    loaders: { static: async () => scripted.source },
+    now: clock.now,
+    log: createMemoryLog(),
+  })
+
+  async function read(path: string, init?: { method: string; body: string }): Promise<string[]> {
+    const response = await app.request(path, { headers: TEXT, ...init })
+    assert.equal(response.headers.get('content-type'), 'text/plain; charset=utf-8')
+    assert.equal(response.headers.get('vary'), 'Accept')
+    const text = await response.text()
+    assert.ok(text.endsWith('\n'), text)
+    return text.slice(0, -1).split('\n')
+  }
+
+  /** Gives the lines of a plan without its last one, and the state in that. */
+  async function plan(connected: readonly string[], state: unknown = null) {
+    const body = JSON.stringify({ self: 'a@h', connected, state })
+    const lines = await read('/v1/topologies/web/plan', { method: 'POST', body })
+    const last = lines.pop() ?? ''
+    assert.match(last, /^state \{/)
+    return { lines, state: JSON.parse(last.slice('state '.length)) as unknown }
+  }
+  return { app, clock, scripted, read, plan }
+}
+
+describe('an answer as text', () => {
+  it('lists the outcome and the members, and no text from a source begins a line', async () => {
+    const { read } = setUp()
+    assert.deepEqual(await read('/v1/topologies/web/members'), [
+      'outcome complete',
+      'member a@h up',
+      'member b@h leaving i-1 member x@h up',
+    ])
+  })
+
+  it('gives a plan with one fact on each line, and its state at the end', async () => {
+    const { scripted, plan } = setUp()
+    const address = { host: 'fd00::1', port: 4370 }
+    scripted.say(complete('a@h', 'b@h', { node: 'c@h', status: 'up', address }))
+    const first = await plan([])
+    assert.deepEqual(first.lines, [
+      'formed no',
+      'source static complete',
+      'connect b@h new',
+      'connect c@h new [fd00::1]:4370',
+      'recheck 5000',
+    ])
+    assert.deepEqual((await plan(['b@h', 'c@h'], first.state)).lines, [
+      'formed yes',
+      'source static complete',
+      'recheck 60000',
+    ])
+  })
+
+  it('says whom to disconnect, and that this node is to leave', async () => {
+    const { clock, scripted, plan } = setUp()
+    const everybody = ['a@h', 'b@h', 'c@h', 'd@h', 'e@h']
+    async function linesAfterMisses(absent: string): Promise<string[]> {
+      scripted.say(complete(...everybody))
+      let { state } = await plan(everybody.slice(1))
+      scripted.say(complete(...everybody.filter((node) => node !== absent)))
+      for (let round = 0; round < 20; round++) {
+        clock.pass(5_000)
+        const answer = await plan(everybody.slice(1), state)
+        state = answer.state
+        const [recheck = ''] = answer.lines.slice(-1)
+        assert.ok(Number(recheck.slice('recheck '.length)) <= 5_000, `${recheck}, while a node is missing`)
+        const orders = answer.lines.filter((line) => /^(disconnect|leave)/.test(line))
+        if (orders.length > 0) return orders
+      }
+      return []
+    }
+    assert.deepEqual(await linesAfterMisses('e@h'), ['disconnect e@h absent'])
+    assert.deepEqual(await linesAfterMisses('a@h'), ['leave'])
+  })
+
+  it('names a source in one word, because clients split a line at its spaces', async () => {
+    const { plan } = setUp('nodes of the shop')
+    assert.deepEqual((await plan([])).lines.slice(0, 2), ['formed yes', 'source nodes_of_the_shop complete'])
+  })
+
+  it('names the error of a source that fails, and gives an error as one line', async () => {
+    const { scripted, plan, read } = setUp()
+    scripted.say(failing(new RollcallError('dns_servfail', '[dns] expected an answer, got SERVFAIL')))
+    assert.deepEqual((await plan([])).lines.slice(0, 2), ['formed no', 'source static failed dns_servfail'])
+    assert.match((await read('/v1/topologies/web/members')).join('\n'), /^no_answer_yet \[function\] expected .*$/)
+    assert.match((await read('/nowhere')).join('\n'), /^not_found \[function\] expected .*$/)
+    assert.match((await read('/v1/topologies/web/plan')).join('\n'), /^method_not_allowed .* POST, got another$/)
+    const body = JSON.stringify({ self: 'a@h', connected: [], state: 'x' })
+    assert.match((await read('/v1/topologies/web/plan', { method: 'POST', body })).join('\n'), /^bad_state .*$/)
+  })
+
+  it('has the revision of its members, from which a caller can wait for the next change', async () => {
+    const { app } = setUp()
+    const body = '{"self":"a@h","connected":[]}'
+    const answer = await app.request('/v1/topologies/web/plan', { method: 'POST', body, headers: TEXT })
+    const revision = answer.headers.get('rollcall-revision')
+    const headers = { ...TEXT, 'if-none-match': `W/"${revision}"` }
+    assert.equal((await app.request('/v1/topologies/web/members', { headers })).status, 304)
+  })
+
+  it('is for callers that prefer text/plain to JSON, and for no others', () => {
+    const table: [string | undefined, boolean][] = [
+      ['text/plain', true],
+      ['text/*', true],
+      ['text/plain, */*', true],
+      ['text/plain;charset=utf-8', true],
+      ['application/json;q=0.5, text/plain', true],
+      ['text/html, text/plain;q=0.9, */*;q=0.8', true],
+      [undefined, false],
+      ['', false],
+      ['*/*', false],
+      ['application/json, text/plain, */*', false],
+      ['text/plain;q=0.5, application/json', false],
+      ['text/plain;q=0', false],
+      ['text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8', false],
+      ['text/html', false],
+    ]
+    for (const [accept, wanted] of table) assert.equal(prefersText(accept), wanted, accept)
+  })
+})

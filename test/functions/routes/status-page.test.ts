@@ -1,0 +1,133 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { test } from 'node:test'
+import type { Config } from '../../../core/config/config.ts'
+import { up } from '../../../core/model/member.ts'
+import { defaultPolicy } from '../../../core/model/policy.ts'
+import { createApp } from '../../../functions/api/app.ts'
+import { pageRoutes } from '../../../functions/routes/host-routes.ts'
+import { ASSETS } from '../../../runtime/page/assets.ts'
+import { statusPage } from '../../../functions/routes/status-page.ts'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
+import { createFakeLog, looking } from '../../support/fakes.ts'
+import { topologiesOf } from '../../support/scripted.ts'
+
+const TOKEN = 'reader'
+const EVIL = '<script>alert(1)</script>@h'
+
+const strange = looking(async (_options, { now }) => {
+  const members = [up(EVIL), up('b@h')]
+  return { source: 'dns', at: now(), outcome: 'partial', reason: '<b>cut</b>', members }
+})
+
+function appWith(auth: Config['auth'], source = strange) {
+  const topology = {
+    intervalMs: 5_000,
+    policy: { ...defaultPolicy },
+    sources: [{ id: 'dns', kind: 'static', options: {} }],
+  }
+  return createApp({
+    topologies: { web: topology, secret: topology },
+    auth,
+    loaders: { static: async () => source },
+    log: createFakeLog(),
+    routes: pageRoutes,
+  })
+}
+
+test('the page of a function shows each topology with its sources and members, and escapes all of them', async () => {
+  const response = await appWith('none').request('/')
+  const body = await response.text()
+  assert.equal(response.status, 200)
+  assert.match(
+    response.headers.get('content-security-policy') ?? '',
+    /^default-src 'none'; style-src 'self'; script-src 'self'/,
+  )
+  for (const part of [
+    'web',
+    'secret',
+    '2 members',
+    '&#60;script&#62;alert(1)&#60;/script&#62;@h',
+    '&#60;b&#62;cut&#60;/b&#62;',
+  ])
+    assert.ok(body.includes(part), part)
+  assert.doesNotMatch(body, /<script>|<b>cut/)
+})
+
+test('of a large topology the page lists 100 members, and the search finds the others', async () => {
+  const members = Array.from({ length: 507 }, (_, index) => up(`n${index}@h`))
+  const source = looking(async (_options, { now }) => ({ source: 'dns', at: now(), outcome: 'complete', members }))
+  const body = await (await appWith('none', source).request('/')).text()
+  assert.match(body, /507 members.*and 407 more/s)
+  assert.equal(body.match(/<b>n\d+@h/g)?.length, 2 * 100)
+  assert.doesNotMatch(body, /n99@h/)
+  assert.match(await (await appWith('none', source).request('/?q=N99')).text(), /<b>n99@h/)
+})
+
+test('a member has its age and its meta, and the search finds it by them', async () => {
+  const app = createApp({
+    topologies: topologiesOf({ web: { sources: [{ registry: {} }] } }),
+    auth: 'none',
+    loaders: {},
+    log: createFakeLog(),
+    stores: { memory: openMemoryStore },
+    routes: { '/': statusPage },
+    now: () => Date.now() - 3 * 3_600_000,
+  })
+  for (const [node, meta] of [
+    ['a@h', { zone: '<a>' }],
+    ['b@h', {}],
+  ] as const) {
+    await app.request(`/v1/topologies/web/members/${node}`, { method: 'PUT', body: JSON.stringify({ id: '1', meta }) })
+  }
+  const body = await (await app.request('/?q=zone%3D')).text()
+  assert.match(body, /a@h.*listed for 3 h.*zone=&#60;a&#62;/)
+  assert.doesNotMatch(body, /b@h/)
+})
+
+test('a topology without a registry has no command to register', async () => {
+  const source = looking(async (_options, { now }) => ({ source: 'dns', at: now(), outcome: 'complete', members: [] }))
+  assert.match(await (await appWith('none', source).request('/')).text(), /0 members(?!.*curl)/s)
+})
+
+test('one member is no plural', async () => {
+  const source = looking(async (_options, { now }) => ({
+    source: 'dns',
+    at: now(),
+    outcome: 'complete',
+    members: [up('b@h')],
+  }))
+  assert.match(await (await appWith('none', source).request('/')).text(), /1 member,/)
+})
+
+test('with auth the page asks for a token, and shows only the topologies of that token', async () => {
+  const sha256 = createHash('sha256').update(TOKEN).digest('hex')
+  const app = appWith([{ name: 'web', sha256, topologies: ['web'], verbs: ['read'], nodes: '*' }])
+  const ask = async (authorization?: string) => {
+    const response = await app.request('/', { headers: authorization === undefined ? {} : { authorization } })
+    return [response.status, await response.text()] as const
+  }
+  const [stranger, form] = await ask()
+  assert.equal(stranger, 401)
+  assert.match(form, /type="password"/)
+  assert.doesNotMatch(form, /web|role="alert"/)
+  assert.match((await ask('Bearer wrong')).join(), /^401,.*role="alert">\[auth\] expected a token that auth/s)
+  const [status, page] = await ask(`Bearer ${TOKEN}`)
+  assert.equal(status, 200)
+  assert.match(page, /<h2>web</)
+  assert.doesNotMatch(page, /secret/)
+})
+
+test('without auth in the config the page says so', async () => {
+  const response = await appWith(undefined).request('/')
+  assert.equal(response.status, 503)
+  assert.match(await response.text(), /expected auth in the config/)
+})
+
+test('a Worker serves the same files of the page as every other host: npm run build writes them', async () => {
+  for (const [path, { body }] of Object.entries(ASSETS)) {
+    assert.equal(await readFile(new URL(`../../../functions/public${path}`, import.meta.url), 'utf8'), body, path)
+    assert.equal(await (await appWith('none').request(path)).text(), body)
+  }
+})

@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict'
+import { readdir, stat } from 'node:fs/promises'
+import { after, before, it } from 'node:test'
+import { membersDocumentSchema } from '../../../core/api/documents.ts'
+import { type Running, startCli, temporaryFolder } from '../../support/cli-process.ts'
+
+const CONFIG = 'topologies: { web: { sources: [{ registry: { ttl: 10m } }] } }'
+const CLIENTS = 20
+const REGISTRATIONS = 400
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>
+
+before(async () => {
+  folder = await temporaryFolder({ 'rollcall.yaml': CONFIG, 'named.yaml': CONFIG.replace('ttl', 'store: sqlite, ttl') })
+})
+after(async () => await folder?.remove())
+
+/** Starts `rollcall serve` in the folder. */
+async function start(): Promise<Running & { url: string }> {
+  const running = startCli(['serve', '--port', '0'], { cwd: folder.path })
+  const [, url = ''] = await running.says(/curl (http:\S+\/v1\/topologies\/web\/members)$/m)
+  return { ...running, url }
+}
+
+it('the function loses no acknowledged registration when it is killed while many nodes register, and only its user may read them', async () => {
+  const first = await start()
+  const acknowledged = new Set<string>()
+  let count = 0
+
+  async function registerUntilKilled(): Promise<void> {
+    for (;;) {
+      const node = `n${count++}@h`
+      const { status } = await fetch(`${first.url}/${node}`, { method: 'PUT', body: '{"id":"1"}' })
+      assert.equal(status, 200)
+      acknowledged.add(node)
+      if (acknowledged.size === REGISTRATIONS) first.child.kill('SIGKILL')
+    }
+  }
+  const ends = await Promise.allSettled(Array.from({ length: CLIENTS }, registerUntilKilled))
+  for (const end of ends) assert.ok(end.status === 'rejected' && end.reason instanceof TypeError, 'fetch failed')
+  const { signal, stderr } = await first.ended
+  assert.equal(signal, 'SIGKILL')
+  assert.doesNotMatch(stderr, /warn/i, 'neither of rollcall nor of Node, whose module is experimental')
+
+  const second = await start()
+  const { members, outcome } = membersDocumentSchema.parse(await (await fetch(second.url)).json())
+  const listed = new Set(members.map(({ node }) => node))
+  assert.deepEqual(
+    [...acknowledged].filter((node) => !listed.has(node)),
+    [],
+  )
+  assert.equal(outcome, 'partial', 'it may not know every node yet')
+
+  const file = `${folder.path}/rollcall.db`
+  const locked = `[registry] expected no other process to use ${file}, got process ${second.child.pid}: `
+  const third = await startCli(['serve', '--port', '0', '--config', 'named.yaml'], { cwd: folder.path }).ended
+  assert.equal(third.code, 1)
+  assert.ok(third.stderr.startsWith(locked), third.stderr)
+  // A config that names no store is served nevertheless, with a registry of its own.
+  const fourth = await start()
+  assert.equal((await fetch(`${fourth.url}/own@h`, { method: 'PUT', body: '{"id":"1"}' })).status, 200)
+  const own = membersDocumentSchema.parse(await (await fetch(fourth.url)).json())
+  assert.deepEqual(
+    own.members.map(({ node }) => node),
+    ['own@h'],
+  )
+  fourth.child.kill('SIGTERM')
+  const { code, stderr: warned } = await fourth.ended
+  assert.equal(code, 0)
+  assert.ok(warned.includes(locked), warned)
+  second.child.kill('SIGTERM')
+  assert.equal((await second.ended).code, 0)
+  assert.deepEqual((await readdir(folder.path)).toSorted(), ['named.yaml', 'rollcall.db', 'rollcall.yaml'])
+  assert.equal((await stat(file)).mode & 0o777, 0o600)
+})

@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test, type TestContext } from 'node:test'
+import { serve } from '../../../functions/node.ts'
+import { createClient } from '../../../clients/typescript/client.ts'
+import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
+
+async function folderOf(t: TestContext): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-file-'))
+  t.after(() => rm(folder, { recursive: true }))
+  return folder
+}
+
+/** Serves topologies that have a registry with these options, and gives a client for each. */
+async function start(t: TestContext, folder: string, registries: Record<string, object>) {
+  const log = createMemoryLog()
+  const topologies = Object.entries(registries).map(([name, registry]) => [name, { sources: [{ registry }] }])
+  const config = { topologies: topologiesOf(Object.fromEntries(topologies)), log: { level: 'info' as const } }
+  const { url, close } = await serve({ config, log, port: 0, folder })
+  t.after(close)
+  const clients = Object.keys(registries).map((topology) => createClient({ url, topology }))
+  const warnings = () => log.lines.filter(({ level }) => level === 'warn')
+  return { clients, close, warnings }
+}
+
+async function nodesOf(client: ReturnType<typeof createClient>): Promise<string[]> {
+  return (await client.members()).members.map(({ node }) => node)
+}
+
+test('topologies share a file, and each keeps its own nodes, even if only the case of their names differs', async (t) => {
+  const folder = await folderOf(t)
+  const names = { web: {}, Web: {}, '^web': {}, 'a "b"; --': {} }
+  const { clients, close } = await start(t, folder, names)
+  for (const [index, client] of clients.entries()) await client.register({ node: `n${index}@h`, id: '1' })
+  await close()
+  const again = await start(t, folder, names)
+  assert.deepEqual(await Promise.all(again.clients.map(nodesOf)), [['n0@h'], ['n1@h'], ['n2@h'], ['n3@h']])
+})
+
+test('a damaged file is set aside with a warning, and the new registry does not claim to know every node', async (t) => {
+  const folder = await folderOf(t)
+  const file = join(folder, 'rollcall.db')
+  const first = await start(t, folder, { web: {} })
+  const meta = { pad: 'x'.repeat(1_000) }
+  for (let index = 0; index < 20; index++) await first.clients[0]?.register({ node: `n${index}@h`, id: '1', meta })
+  await first.close()
+  const intact = await readFile(file)
+  const damages: Record<string, Buffer> = {
+    'a page of zeros': Buffer.concat([intact.subarray(0, 8_192), Buffer.alloc(4_096), intact.subarray(12_288)]),
+    'a missing end': intact.subarray(0, 12_288),
+    'another byte in a lease': Buffer.from(intact.toString('latin1').replaceAll('"member"', '"member\0'), 'latin1'),
+  }
+  for (const [damage, bytes] of Object.entries(damages)) {
+    await writeFile(file, bytes)
+    const { clients, close, warnings } = await start(t, folder, { web: {} })
+    const listing = await clients[0]?.members()
+    assert.deepEqual([listing?.outcome, listing?.members.length], ['partial', 0], damage)
+    assert.deepEqual(
+      warnings().map(({ fields }) => fields['type']),
+      ['store_damaged'],
+    )
+    assert.deepEqual(await readFile(`${file}.damaged`), bytes)
+    await close()
+  }
+})
+
+test('without a file that can be written, the registry uses memory with one warning, unless the config names the store', async (t) => {
+  const folder = await folderOf(t)
+  const other = join(folder, 'rollcall.db')
+  await writeFile(other, 'a file of another program\n'.repeat(100))
+  for (const [place, got] of [
+    [join(folder, 'missing'), /got ENOENT/],
+    [folder, /got file is not a database/],
+  ] as const) {
+    const { clients, warnings } = await start(t, place, { web: {}, data: {} })
+    await clients[0]?.register({ node: 'a@h', id: '1' })
+    assert.deepEqual(await Promise.all(clients.map(nodesOf)), [['a@h'], []])
+    const [warning, ...more] = warnings()
+    assert.match(warning?.message ?? '', got)
+    assert.match(warning?.message ?? '', /set file .*, or store: memory\. .* in memory, and a restart loses them$/)
+    assert.deepEqual(more, [])
+    for (const registry of [{ store: 'sqlite' }, { file: 'rollcall.db' }]) {
+      await assert.rejects(start(t, place, { web: registry }), { code: 'store_not_opened', message: got })
+    }
+    assert.deepEqual((await start(t, place, { web: { store: 'memory' } })).warnings(), [])
+  }
+  assert.match(await readFile(other, 'utf8'), /^a file of another program/)
+})

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import type { Discovery } from '../../../agent/run/discover.ts'
+import { bundle } from '../../../infra/aws/bundle.ts'
+import { temporaryFolder } from '../../support/cli-process.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
+import { type LambdaHost, missingLambda, startHandler } from './lambda.ts'
+import { missingPrograms } from '../../support/programs.ts'
+import { until } from '../../support/until.ts'
+
+const COOKIE = 'a-cookie-of-32-random-characters'
+const NODES = [1, 2, 3, 4, 5].map((number) => `app${number}@127.0.0.1`)
+const LATE = 'late@127.0.0.1'
+// The handler as a user writes it. It also measures each call.
+const ENTRY = `import { createHandler } from ${JSON.stringify(join(import.meta.dirname, '../../../agent/lambda.ts'))}
+const round = await createHandler()
+export async function handler(event, context) {
+  const [startedAt, before] = [Date.now(), process.cpuUsage()]
+  const result = await round(event, context)
+  const { user, system } = process.cpuUsage(before)
+  return { ...result, cost: { ms: Date.now() - startedAt, cpuMs: (user + system) / 1000, mb: process.memoryUsage.rss() >> 20 } }
+}`
+
+describe('the controller in the runtime client of Lambda', {
+  skip: missingLambda() || missingPrograms('erl', 'epmd'),
+}, () => {
+  let epmd: Epmd
+  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let lambda: LambdaHost
+  const peers: Peer[] = []
+
+  function startWith(source: object): Promise<LambdaHost> {
+    const config = {
+      distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
+      topologies: { web: { sources: [source] } },
+    }
+    return startHandler(folder.path, { ROLLCALL_CONFIG: JSON.stringify(config), RELEASE_COOKIE: COOKIE })
+  }
+  const call = (host = lambda) => host.invoke({ source: 'aws.events' }) as Promise<Discovery & { cost: object }>
+  const answers = async (code: string) =>
+    [...new Set(await Promise.all(peers.map((peer) => peer.evaluate(code))))].join()
+
+  before(async () => {
+    epmd = await startEpmd()
+    folder = await temporaryFolder({ 'entry.mjs': ENTRY })
+    await bundle(folder.path, join(folder.path, 'entry.mjs'))
+    await Promise.all(
+      NODES.map(async (name) => peers.push(await startErl({ name, cookie: COOKIE, epmdPort: epmd.port }))),
+    )
+    lambda = await startWith({ static: { nodes: [...NODES, LATE] } })
+  })
+  after(async () => {
+    await lambda?.close()
+    await Promise.all(peers.map((peer) => peer.kill()))
+    await epmd?.stop()
+    await folder?.remove()
+  })
+
+  it('connects five nodes without an agent in one call, and names a listed one that does not run', async (t) => {
+    assert.equal(await answers('nodes(connected)'), '[]')
+    const { connected, errors, cost } = await call()
+    assert.equal(await answers('length(nodes())'), '4')
+    assert.deepEqual(connected.toSorted(), NODES)
+    assert.deepEqual(
+      errors.map(({ node, code }) => [node, code]),
+      [[LATE, 'not_registered']],
+    )
+    t.diagnostic(`forms the mesh: ${JSON.stringify(cost)}, ${lambda.logs().length} bytes of log`)
+  })
+
+  it('has a fixed name, costs the nodes no atom at later calls, and leaves no connection of its own', async (t) => {
+    assert.equal(await answers('is_atom(list_to_existing_atom("rollcall@lambda"))'), 'true')
+    await call()
+    const atoms = await answers('erlang:system_info(atom_count)')
+    t.diagnostic(`finds the mesh formed: ${JSON.stringify((await call()).cost)}`)
+    assert.equal(await answers('erlang:system_info(atom_count)'), atoms)
+    await until('no hidden connection', async () => (await answers('nodes(hidden)')) === '[]')
+  })
+
+  it('takes out no node that the source omits', async (t) => {
+    const other = await startWith({ static: { nodes: NODES.slice(1) } })
+    t.after(other.close)
+    await call(other)
+    assert.equal(await answers('length(nodes())'), '4')
+  })
+
+  it('fails with the cause if a node that runs stays outside', async (t) => {
+    const late = await startErl({ name: LATE, cookie: 'another', epmdPort: epmd.port })
+    t.after(() => late.kill())
+    await assert.rejects(call(), /late@127.* to accept the cookie/)
+    assert.equal(await answers('length(nodes())'), '4')
+    assert.ok(!lambda.logs().includes(COOKIE))
+  })
+})

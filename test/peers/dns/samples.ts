@@ -1,0 +1,61 @@
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { AUTHORITATIVE_ANSWER, decode, encode } from 'dns-packet'
+import { MOST_HOSTS } from '../../../core/sources/dns.ts'
+
+/** An authoritative DNS server that answers with at most eight of its addresses. Like Route 53, it draws them again for each query. */
+export interface Samples {
+  readonly address: string
+  readonly port: number
+  /** Sets the addresses to draw from. */
+  serve(addresses: readonly string[]): void
+  /** All its answers so far. */
+  readonly answers: readonly (readonly string[])[]
+  stop(): Promise<void>
+}
+
+export interface SamplesOptions {
+  /** The name that has the addresses, without a final dot. Other names have none. */
+  readonly name: string
+  readonly ttlMs: number
+  /** Returns random numbers from 0 to below 1. */
+  readonly next: () => number
+}
+
+/** Starts a server on the loopback. */
+export async function startSamples({ name, ttlMs, next }: SamplesOptions): Promise<Samples> {
+  let served: readonly string[] = []
+  const answers: string[][] = []
+  const socket = createSocket('udp4', (bytes, { address, port }) => {
+    const { id, questions = [] } = decode(bytes)
+    // A cache also queries other names, to check that the server runs.
+    const isAsked = questions[0]?.name === name
+    const drawn = isAsked ? draw(served, next) : []
+    if (isAsked) answers.push(drawn)
+    const records = drawn.map((data) => ({ type: 'A' as const, name, ttl: ttlMs / 1_000, data }))
+    const answer = encode({ type: 'response', id, flags: AUTHORITATIVE_ANSWER, questions, answers: records })
+    socket.send(answer, port, address)
+  })
+  socket.bind(0, '127.0.0.1')
+  await once(socket, 'listening')
+  return {
+    address: '127.0.0.1',
+    port: socket.address().port,
+    serve(addresses) {
+      served = addresses
+    },
+    answers,
+    async stop() {
+      socket.close()
+      await once(socket, 'close')
+    },
+  }
+}
+
+function draw(addresses: readonly string[], next: () => number): string[] {
+  const lots = addresses.map((address) => ({ address, lot: next() }))
+  return lots
+    .toSorted((a, b) => a.lot - b.lot)
+    .slice(0, MOST_HOSTS)
+    .map(({ address }) => address)
+}

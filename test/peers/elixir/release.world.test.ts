@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import type { Plan } from '../../../core/plan/types.ts'
+import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { freePort, startEpmd } from '../erlang/erlang.ts'
+import { environmentOf, missingReleases, releases } from '../../support/otp.ts'
+import { until } from '../../support/until.ts'
+
+// Debian's Elixir 1.14 with OTP 25, and conda-forge's 1.19 with the others.
+const withElixir = releases.filter((otp) => Number(otp) >= 27)
+const MIX = `
+  defmodule App.MixProject do
+    use Mix.Project
+    def project, do: [app: :app, version: "1.0.0"]
+  end`
+
+test('releases of Elixir find each other once, also while a command runs in one', {
+  skip: missingReleases(withElixir, 'elixir'),
+  timeout: 900_000,
+}, async (t) => {
+  const epmd = await startEpmd()
+  const folder = await temporaryFolder({ 'mix.exs': MIX })
+  const children: ChildProcess[] = []
+  t.after(async () => {
+    await Promise.all(children.map(end))
+    await epmd.stop()
+    await folder.remove()
+  })
+
+  /** Builds a release and starts it, with an agent that has the variables of the release. */
+  async function start(otp: string) {
+    const place = join(folder.path, otp)
+    const env = { ...environmentOf(otp), MIX_ENV: 'prod', MIX_HOME: folder.path, MIX_BUILD_PATH: `${place}-build` }
+    await promisify(execFile)('mix', ['release', '--path', place], { cwd: folder.path, env })
+    const release = {
+      RELEASE_NODE: `otp${otp}@127.0.0.1`,
+      RELEASE_COOKIE: 'release',
+      RELEASE_DISTRIBUTION: 'name',
+      ERL_EPMD_PORT: String(epmd.port),
+      ERL_FLAGS: '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}',
+    }
+    function run(...args: string[]): ChildProcess {
+      const child = spawn(join(place, 'bin/app'), args, {
+        env: { ...process.env, ...release },
+        stdio: ['ignore', 'pipe', 'inherit'],
+      })
+      children.push(child)
+      return child
+    }
+    run('start')
+    const listen = `127.0.0.1:${await freePort()}`
+    const config = {
+      distribution: { beam: { cookie: '${RELEASE_COOKIE}' } },
+      topologies: { web: { interval: '500ms', sources: [{ epmd: {} }] } },
+      agent: { listen },
+    }
+    await writeFile(`${place}.json`, JSON.stringify(config))
+    await startCli(['agent', '--config', `${place}.json`], { cwd: folder.path, env: release }).says(/answers \/healthz/)
+    return { run, plan: async () => (await (await fetch(`http://${listen}/v1/plan`)).json()) as Plan }
+  }
+
+  const apps = []
+  for (const otp of withElixir) apps.push(await start(otp))
+  const command = apps[0]?.run('rpc', 'IO.puts("runs"); Process.sleep(:infinity)')
+  assert.ok(command?.stdout)
+  await once(command.stdout, 'data')
+  const since = Date.now()
+  for (const { plan } of apps) {
+    await until('each release to be a member once', async () => {
+      const { connect, hold, topologies } = await plan()
+      const { members, at = 0 } = topologies.web?.sources.epmd ?? {}
+      return at > since && members === apps.length && connect.length + hold.length === 0
+    })
+  }
+})
+
+async function end(child: ChildProcess): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return
+  const exited = once(child, 'exit')
+  child.kill('SIGKILL')
+  await exited
+}

@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, test, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { serveLoopback } from '../../../support/loopback.ts'
+import { createMemoryLog } from '../../../support/scripted.ts'
+import { freePort, startElixir, startEpmd } from '../erlang.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+
+const COOKIE = 'cron'
+const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
+// What the `rpc` of a release does.
+const RELEASE = `#!/bin/sh
+[ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`
+
+describe('the script for cron in docs/function.md, with curl and a shell', {
+  skip: missingPrograms('erl', 'elixir', 'curl'),
+  timeout: 300_000,
+}, () => {
+  async function serveSource(port: number, source: object) {
+    // A node that a source omits is removed at the next run.
+    const policy = { misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
+    const topologies = { web: { interval: '100ms', sources: [source], policy } }
+    return await serve({ config: parseConfig({ topologies }, { file: 'test', env: {} }), log: createMemoryLog(), port })
+  }
+
+  /** Starts the nodes. Each has a folder with its release and the script. */
+  async function startNodes(t: TestContext, url: string, edit = (script: string) => script) {
+    const page = await readFile(new URL('../../../../docs/function.md', import.meta.url), 'utf8')
+    const [, script = ''] = /^```sh\n(# cron\.sh.*?)^```$/ms.exec(page) ?? []
+    const epmd = await startEpmd()
+    t.after(() => epmd.stop())
+    return await Promise.all(
+      NODES.map(async (name) => {
+        const peer = await startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
+        t.after(() => peer.kill())
+        const folder = await temporaryFolder({ 'cron.sh': edit(script) })
+        t.after(() => folder.remove())
+        const { path } = folder
+        await mkdir(join(path, 'bin'))
+        await writeFile(join(path, 'bin/app'), RELEASE)
+        await chmod(join(path, 'bin/app'), 0o755)
+        const own = { ROLLCALL_URL: url, ROLLCALL_TOKEN: '', SELF: name, ERL_EPMD_PORT: String(epmd.port) }
+        const env = { ...process.env, ...own, ERL_FLAGS: '-start_epmd false' }
+        return {
+          path,
+          run: () => promisify(execFile)('sh', ['cron.sh'], { cwd: path, env }),
+          peers: () => peer.evaluate('Node.list() |> Enum.sort() |> Enum.join(" ")'),
+        }
+      }),
+    )
+  }
+
+  test('registers and connects the nodes, and begins anew after a damaged state', async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
+    t.after(close)
+    const nodes = await startNodes(t, url)
+    for (const { run } of nodes) await run()
+    const [first] = nodes
+    assert.ok(first)
+    assert.equal(await first.peers(), '"b@127.0.0.1 c@127.0.0.1"')
+    await writeFile(join(first.path, 'plan.txt'), 'state {}\n')
+    await assert.rejects(first.run(), { stdout: /^bad_state /m })
+    await first.run()
+  })
+
+  test('connects to a name of others, and runs no code in it', async (t) => {
+    const folder = await temporaryFolder({})
+    t.after(() => folder.remove())
+    const proof = join(folder.path, 'proof')
+    const plan = `connect x#{File.touch!("${proof}")}@127.0.0.1\nconnect b@127.0.0.1\n`
+    // No function gives such a name. The script must not depend on it.
+    const { url } = await serveLoopback(t, (_request, response) => void response.end(plan))
+    const [first] = await startNodes(t, url)
+    assert.ok(first)
+    await first.run()
+    assert.equal(await first.peers(), '"b@127.0.0.1"')
+    assert.equal(existsSync(proof), false)
+  })
+
+  test('takes its node out when the sources omit it, and changes nothing while the function is down', async (t) => {
+    const port = await freePort()
+    const before = await serveSource(port, { static: { nodes: NODES } })
+    const nodes = await startNodes(t, before.url, (script) => script.replace(/^call -X PUT.*\n/m, ''))
+    const [first] = nodes
+    assert.ok(first)
+    await first.run()
+    await first.run()
+    await before.close()
+    await assert.rejects(first.run())
+    assert.equal(await first.peers(), '"b@127.0.0.1 c@127.0.0.1"')
+    const after = await serveSource(port, { static: { nodes: NODES.slice(1) } })
+    t.after(after.close)
+    for (let turn = 0; turn < 20 && (await first.peers()) !== '""'; turn++) await first.run()
+    assert.equal(await first.peers(), '""')
+  })
+})

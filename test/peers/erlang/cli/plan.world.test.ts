@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+
+const COOKIE = 'a-cookie-of-32-random-characters'
+const NODES = ['plan1@127.0.0.1', 'plan2@127.0.0.1', 'plan3@127.0.0.1'] as const
+const TOPOLOGIES = `topologies: { web: { sources: [{ static: { nodes: [${NODES.join()}] } }] } }`
+
+describe('rollcall plan beside nodes that something else has connected', {
+  skip: missingPrograms('erl', 'epmd'),
+}, () => {
+  let epmd: Epmd
+  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let peers: Peer[] = []
+  const run = (args: string[], env: Record<string, string> = { RELEASE_COOKIE: COOKIE }) =>
+    runCli(args, { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
+
+  before(async () => {
+    epmd = await startEpmd()
+    folder = await temporaryFolder({
+      'sidecar.yaml': `node: ${NODES[0]}\ndistribution: { beam: { cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
+      'controller.yaml': `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
+    })
+    peers = await Promise.all(NODES.map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
+    // As libcluster and dns_cluster do it.
+    for (const node of NODES.slice(1))
+      assert.equal(await peers[0]?.evaluate(`net_kernel:connect_node('${node}')`), 'true')
+    assert.equal(await peers[1]?.evaluate('global:sync()'), 'ok')
+  })
+  after(async () => {
+    await Promise.all(peers.map((peer) => peer.kill()))
+    await epmd?.stop()
+    await folder?.remove()
+  })
+
+  it('has nothing to do without an agent: it asks the node, or for a controller all nodes', async () => {
+    const sidecar = await run(['plan', '--config', 'sidecar.yaml'])
+    assert.match(sidecar.stdout, /, the node says that 2 nodes are connected\nweb {2}formed\n.*\nnothing to do\n$/)
+    const controller = await run(['plan', '--config', 'controller.yaml'])
+    assert.match(
+      controller.stdout,
+      /, the nodes say that 3 nodes are connected to each other\n.*\n.*\nnothing to do\n$/,
+    )
+  })
+
+  it('has nothing to do beside an agent, and asks that', async () => {
+    const env = { RELEASE_COOKIE: COOKIE, ERL_EPMD_PORT: String(epmd.port) }
+    const agent = startCli(['agent', '--config', 'sidecar.yaml'], { cwd: folder.path, env })
+    await agent.says(/"type":"formed"/)
+    const { stdout } = await run(['plan', '--config', 'sidecar.yaml'])
+    assert.match(stdout, /, its agent says that 2 nodes are connected\nweb {2}formed\n.*\nnothing to do\n$/)
+    agent.child.kill('SIGTERM')
+    await agent.ended
+  })
+
+  it('names the one node that is not connected', async () => {
+    await peers[2]?.evaluate('global:disconnect()')
+    const { stdout } = await run(['plan', '--config', 'sidecar.yaml'])
+    assert.match(stdout, /, the node says that 1 node is connected\n.*\n.*\nconnect {5}plan3@127\.0\.0\.1 .*\n$/)
+  })
+
+  it('says so if nobody answers, and look needs no cookie', async () => {
+    for (const [config, who] of [
+      ['sidecar.yaml', 'the node'],
+      ['controller.yaml', 'a listed node'],
+    ] as const) {
+      const { stdout } = await run(['plan', '--config', config], { RELEASE_COOKIE: 'another' })
+      assert.match(stdout, new RegExp(`assuming no links, because neither its agent nor ${who} answers: .* the cookie`))
+      const looked = await run(['look', '--config', config], {})
+      assert.deepEqual([looked.code, looked.stderr], [0, ''])
+    }
+  })
+})

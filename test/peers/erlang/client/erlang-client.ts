@@ -1,0 +1,57 @@
+import { execFile } from 'node:child_process'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { NODEDOWNS, type Peer } from '../erlang.ts'
+import { environmentOf } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+
+const SOURCES = fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url))
+
+/** The client for Erlang, compiled into `folder`. `flags` make its modules known to `erl`. */
+export interface CompiledClient {
+  readonly flags: readonly string[]
+  readonly folder: string
+  readonly remove: () => Promise<void>
+}
+
+/** Compiles the client with the compiler of an OTP release. */
+export async function compileClient(otp: string): Promise<CompiledClient> {
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
+  const files = (await readdir(SOURCES)).filter((name) => name.endsWith('.erl')).map((name) => join(SOURCES, name))
+  await compile(otp, folder, ...files)
+  return { flags: ['-pa', folder], folder, remove: () => rm(folder, { recursive: true }) }
+}
+
+/** Compiles files with the compiler of an OTP release. A warning is an error. */
+export async function compile(otp: string, folder: string, ...files: readonly string[]): Promise<void> {
+  await promisify(execFile)('erlc', ['-Werror', '+debug_info', '-o', folder, ...files], { env: environmentOf(otp) })
+}
+
+/** Starts the client on a node, in a supervisor. `options` are the entries of an Erlang map. */
+export async function startClient(peer: Peer, options: string): Promise<void> {
+  await peer.evaluate(`{ok, _} = supervisor:start_child(kernel_safe_sup, rollcall:child_spec(#{${options}}))`)
+}
+
+/** Waits until each node is connected to all others, and to no other node, and until `global` has told all that it knows. */
+export async function meshOf(peers: readonly Peer[]): Promise<void> {
+  const nodes = peers.map(({ node }) => node).toSorted()
+  const isComplete = async ({ node, evaluate }: Peer) => {
+    const text = await evaluate('lists:sort(nodes())')
+    return text.replaceAll("'", '') === `[${nodes.filter((other) => other !== node).join()}]`
+  }
+  await until(`a mesh of ${nodes.join()}`, async () => (await Promise.all(peers.map(isComplete))).every(Boolean), {
+    timeoutMs: 90_000,
+    hint: () => peers.map(({ node, output }) => `${node}\n${output()}`).join('\n'),
+  })
+  // Its later messages would connect a node again that has just left.
+  await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
+}
+
+/** The connections that all these nodes have lost since {@link COUNT_NODEDOWN} ran on them. */
+export async function lossesOf(peers: readonly Peer[]): Promise<number> {
+  const counts = await Promise.all(peers.map(({ evaluate }) => evaluate(NODEDOWNS)))
+  return counts.reduce((sum, count) => sum + Number(count), 0)
+}

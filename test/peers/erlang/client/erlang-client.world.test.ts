@@ -1,0 +1,114 @@
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { COUNT_NODEDOWN, type Epmd, freePort, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+
+for (const otp of releases) {
+  describe(`the client for Erlang on OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => {
+    const all: Peer[] = []
+    const peers: Peer[] = []
+    let epmd: Epmd
+    let client: CompiledClient
+    let folder: Awaited<ReturnType<typeof temporaryFolder>>
+    let port = 0
+    let serving: ReturnType<typeof startCli>
+
+    before(async () => {
+      epmd = await startEpmd()
+      client = await compileClient(otp)
+      const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
+      folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+      port = await freePort()
+      await startFunction()
+    })
+
+    after(async () => {
+      await Promise.all(all.map((peer) => peer.kill()))
+      await folder?.remove()
+      await client?.remove()
+      await epmd?.stop()
+    })
+
+    async function startFunction(): Promise<void> {
+      serving = startCli(['serve', '--port', String(port)], { cwd: folder.path })
+      await serving.says(/serving/)
+    }
+
+    async function start(name: string): Promise<Peer> {
+      const peer = await startErl({ name, cookie: 'client', epmdPort: epmd.port, otp, flags: client.flags })
+      all.push(peer)
+      await startClient(peer, `url => "http://127.0.0.1:${port}", topology => web, register => true`)
+      return peer
+    }
+
+    /** Counts the lost connections of these nodes while `work` runs. */
+    async function lossesDuring(watched: readonly Peer[], work: () => Promise<void>): Promise<number> {
+      for (const { evaluate } of watched)
+        if ((await evaluate('ets:info(losses)')) === 'undefined') await evaluate(COUNT_NODEDOWN)
+      const earlier = await lossesOf(watched)
+      await work()
+      return (await lossesOf(watched)) - earlier
+    }
+
+    it('connects five nodes that have nothing but a function, and a sixth that comes later', async () => {
+      peers.push(...(await Promise.all([1, 2, 3, 4, 5].map((number) => start(`n${number}@127.0.0.1`)))))
+      await meshOf(peers)
+      peers.push(await start('n6@127.0.0.1'))
+      await meshOf(peers)
+      for (const { evaluate } of peers) {
+        await until('the node to be formed', async () => {
+          const status = await evaluate('[maps:get(Key, rollcall:status()) || Key <- [formed, left, troubles]]')
+          return status === '[true,false,#{}]'
+        })
+      }
+    })
+
+    it('loses no connection while the function is killed and comes back without its leases', async () => {
+      const [first] = peers
+      const losses = await lossesDuring([...peers], async () => {
+        serving.child.kill('SIGKILL')
+        await serving.ended
+        await until('the client to notice', async () =>
+          /plan =>/.test((await first?.evaluate('rollcall:status()')) ?? ''),
+        )
+        await startFunction()
+        peers.push(await start('n7@127.0.0.1'))
+        await meshOf(peers)
+      })
+      assert.equal(losses, 0)
+    })
+
+    it('keeps the others connected while one node after the other is replaced', async () => {
+      const [first, ...rest] = peers
+      assert.ok(first)
+      for (const old of rest.slice(0, 3)) {
+        const others = peers.filter((peer) => peer !== old)
+        const losses = await lossesDuring(others, async () => {
+          await old.evaluate('spawn(fun() -> init:stop() end), ok')
+          await until(
+            `${old.node} to stop`,
+            async () => (await first.evaluate(`lists:member('${old.node}', nodes())`)) === 'false',
+          )
+          await old.kill()
+          peers[peers.indexOf(old)] = await start(old.node)
+          await meshOf(peers)
+        })
+        assert.equal(losses, others.length)
+      }
+    })
+
+    it('takes a node out when it leaves, and it stays out', async () => {
+      const leaver = peers.pop()
+      assert.ok(leaver)
+      const losses = await lossesDuring(peers, async () => {
+        assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
+        await meshOf(peers)
+      })
+      assert.equal(losses, peers.length)
+      assert.equal(await leaver.evaluate('{nodes(), maps:get(left, rollcall:status())}'), '{[],true}')
+    })
+  })
+}

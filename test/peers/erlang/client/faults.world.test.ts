@@ -1,0 +1,255 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { request, type ServerResponse } from 'node:http'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { readFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { serveLoopback } from '../../../support/loopback.ts'
+import { startUpstream, type Upstream } from '../../../support/upstream.ts'
+import { blocks } from '../../../support/documents.ts'
+import { createMemoryLog } from '../../../support/scripted.ts'
+import { makeCertificates } from '../../../support/certificates.ts'
+import { COUNT_NODEDOWN, freePort, type Peer, startElixir, startEpmd, startErl } from '../erlang.ts'
+import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
+import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+
+const COOKIE = 'faults'
+const QUERY = 'app.mesh.test'
+const [FIRST, SECOND, THIRD] = ['127.0.0.11', '127.0.0.12', '127.0.0.13'] as const
+const ALL = [FIRST, SECOND, THIRD]
+
+describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), timeout: 600_000 }, () => {
+  let client: CompiledClient
+  let upstream: Upstream
+
+  before(async () => {
+    client = await compileClient(defaultRelease)
+    upstream = await startUpstream()
+  })
+
+  after(async () => {
+    await client?.remove()
+    await upstream?.close()
+  })
+
+  async function serveWeb(t: TestContext, source: object, policy: object = {}): Promise<string> {
+    const raw = { topologies: { web: { interval: '100ms', sources: [source], policy } } }
+    const config = parseConfig(raw, { file: 'test', env: {} })
+    const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
+    t.after(close)
+    return url
+  }
+
+  /** Starts nodes that DNS can list: all have the basename `app`, and the same port at different addresses. They need no epmd. */
+  async function startNodes(t: TestContext, addresses: readonly string[]): Promise<Peer[]> {
+    const flags = ['-erl_epmd_port', String(await freePort()), ...client.flags]
+    return await Promise.all(
+      addresses.map(async (address) => {
+        const peer = await startErl({ name: `app@${address}`, cookie: COOKIE, epmdPort: await freePort(), flags })
+        t.after(() => peer.kill())
+        return peer
+      }),
+    )
+  }
+
+  const dns = () => ({
+    dns: { query: QUERY, server: upstream.server, types: ['A'], basename: 'app', timeout: '300ms' },
+  })
+
+  for (const otp of releases) {
+    it(`finds its mesh over https on OTP ${otp}, and asks no function whose certificate another CA has signed`, {
+      skip: missingReleases([otp]),
+    }, async (t) => {
+      const folder = await temporaryFolder({})
+      t.after(() => folder.remove())
+      const { tls } = makeCertificates(folder.path)
+      const url = await serveWeb(t, { registry: { store: 'memory' } })
+      const [key, cert] = await Promise.all([readFile(tls.key), readFile(tls.cert)])
+      const proxy = createServer({ key, cert }, (asked, answer) => {
+        const { method = '', headers, url: path = '' } = asked
+        const sent = request(`${url}${path}`, { method, headers }, (received) => {
+          answer.writeHead(received.statusCode ?? 500, received.headers)
+          received.pipe(answer)
+        })
+        sent.on('error', () => answer.destroy())
+        asked.pipe(sent)
+      }).listen(0, '127.0.0.1')
+      await once(proxy, 'listening')
+      t.after(() => {
+        proxy.closeAllConnections()
+        proxy.close()
+      })
+      const { flags, remove } = await compileClient(otp)
+      t.after(remove)
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const names = ['one', 'two', 'stranger'].map((name) => `${name}@127.0.0.1`)
+      const peers = await Promise.all(
+        names.map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port, flags, otp })),
+      )
+      t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+      const secure = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+      const optionsFor = (ca: string) =>
+        `url => "${secure}", topology => web, register => true, cacertfile => "${dirname(tls.ca)}/${ca}"`
+      const [one, two, stranger] = peers as [Peer, Peer, Peer]
+      await startClient(stranger, optionsFor('other.pem'))
+      for (const peer of [one, two]) await startClient(peer, optionsFor('ca.pem'))
+      await meshOf([one, two])
+      await until('the reason', () => Promise.resolve(/in cacertfile/.test(stranger.output())))
+      assert.equal(await stranger.evaluate('nodes()'), '[]')
+    })
+  }
+
+  it('cuts no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
+    upstream.say(QUERY, ALL)
+    const url = await serveWeb(t, dns(), { grace: '500ms' })
+    const peers = await startNodes(t, ALL)
+    for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
+    await meshOf(peers)
+    for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
+    // Each fault lasts for 15 queries, three times as long as `grace`.
+    const faults: Record<string, (turn: number) => Parameters<Upstream['say']>[1]> = {
+      'an error': () => 'servfail',
+      'a timeout': () => 'silence',
+      'an empty answer': () => [],
+      'more than half of the nodes left out': () => [FIRST],
+      'another part of the nodes each time': (turn) => ALL.filter((_, index) => index !== turn % 3),
+      'a record that is no node': () => ['0.0.0.0', ...ALL],
+    }
+    for (const [fault, answer] of Object.entries(faults)) {
+      for (let turn = 0; turn < 15; turn++) {
+        upstream.say(QUERY, answer(turn))
+        await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 1)
+      }
+      assert.equal(await lossesOf(peers), 0, fault)
+      upstream.say(QUERY, ALL)
+    }
+    await meshOf(peers)
+  })
+
+  it('takes out the one node that the sources omit, also one without a client, and brings it back', async (t) => {
+    const last = '127.0.0.14'
+    upstream.say(QUERY, [...ALL, last])
+    const url = await serveWeb(t, dns(), { grace: '300ms', confirm: '1s' })
+    const peers = await startNodes(t, [...ALL, last])
+    const clients = peers.slice(0, 3)
+    for (const peer of clients) await startClient(peer, `url => "${url}", topology => web`)
+    await meshOf(peers)
+    // The others may have connected a node before its own first plan. Such a node has never been listed, so it would not leave.
+    for (const { node, evaluate } of clients)
+      await until(
+        `${node} to be formed`,
+        async () => (await evaluate('maps:get(formed, rollcall:status())')) === 'true',
+      )
+    for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
+    upstream.say(QUERY, [FIRST, SECOND, last])
+    const [first, second, third, bare] = peers
+    assert.ok(first && second && third && bare)
+    await meshOf([first, second, bare])
+    assert.equal(await third.evaluate('{nodes(), maps:get(left, rollcall:status())}'), '{[],true}')
+    assert.equal(await lossesOf([first, second, bare]), 3)
+    upstream.say(QUERY, [...ALL, last])
+    await meshOf(peers)
+    upstream.say(QUERY, ALL)
+    await meshOf(clients)
+    assert.equal(await bare.evaluate('nodes()'), '[]')
+    assert.equal(await lossesOf(clients), 2 + 3 + 3)
+  })
+
+  it('stays out after it left, and costs each peer one connection, while DNS still lists it', async (t) => {
+    upstream.say(QUERY, ALL)
+    const url = await serveWeb(t, dns())
+    const peers = await startNodes(t, ALL)
+    for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
+    await meshOf(peers)
+    const [leaver, ...others] = peers
+    assert.ok(leaver)
+    for (const { evaluate } of others) await evaluate(COUNT_NODEDOWN)
+    assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
+    // Long enough for several plans of each client.
+    await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
+    await meshOf(others)
+    assert.equal(await leaver.evaluate('nodes()'), '[]')
+    assert.equal(await lossesOf(others), 2)
+  })
+
+  it('obeys only a whole answer of a rollcall function', async (t) => {
+    const order = 'formed yes\nleave\nrecheck 50\nstate {}'
+    const answers: ((response: ServerResponse) => void)[] = [
+      (response) => response.end(order),
+      (response) => response.end('formed yes\nleave\n'),
+      (response) => response.writeHead(200, { 'Content-Length': 1_000 }).write(`${order}\n`, () => response.destroy()),
+      (response) => response.writeHead(500).end(`${order}\n`),
+      (response) => response.writeHead(302, { Location: '/elsewhere' }).end(`${order}\n`),
+      (response) => response.end(`<html>${order}\n</html>\n`),
+      (response) => response.end(`${'connect a@h new\n'.repeat(10_000)}${order}\n`),
+    ]
+    let asked = 0
+    let answer = answers[0]
+    const { url } = await serveLoopback(t, (request, response) => {
+      request.resume()
+      asked++
+      response.setHeader('Content-Type', 'text/plain')
+      answer?.(response)
+    })
+    const peers = await startNodes(t, [FIRST, SECOND])
+    const [first, second] = peers
+    assert.ok(first && second)
+    await first.evaluate(`net_kernel:connect_node('${second.node}')`)
+    await startClient(first, `url => "${url}", topology => web`)
+    for (answer of answers) {
+      const before = asked
+      await first.evaluate('rollcall_agent ! plan')
+      await until('the client to ask', () => asked > before)
+      await until('the client to report it', async () => /plan =>/.test(await first.evaluate('rollcall:status()')))
+    }
+    await meshOf(peers)
+    answer = (response) => response.end(`${order}\n`)
+    await first.evaluate('rollcall_agent ! plan')
+    await until('the node to leave', async () => (await first.evaluate('nodes()')) === '[]')
+  })
+
+  it('refuses options that it cannot use, says why, and does not start without the url of a function', async (t) => {
+    const [peer] = await startNodes(t, [FIRST])
+    const start = async (options: string) =>
+      await peer?.evaluate(`process_flag(trap_exit, true), rollcall:start_link(${options})`)
+    const web = 'topology => web, url => "http://127.0.0.1:1"'
+    assert.equal(await start('#{topology => web, url => nil}'), 'ignore')
+    const table: [options: string, expected: RegExp][] = [
+      ['#{url => "http://127.0.0.1:1"}', /expected the option topology/],
+      [`#{${web}, regsiter => true}`, /expected the options url, topology, .* got regsiter/],
+      ['[{topology, web}, {url, "https://me:hunter2@a.test"}]', /expected an address like .* as the option url/],
+      [`#{${web}, register => #{meta => #{zone => 1}}}`, /expected true, false or .* as the option register/],
+      ['#{topology => web, url => "https://a.test", cacertfile => "/nowhere"}', /no such file or directory/],
+    ]
+    for (const [options, expected] of table) assert.match((await start(options)) ?? '', expected)
+  })
+
+  it('starts with the child specs of its README, in Elixir and in Erlang', async (t) => {
+    const readme = await readFile(new URL('../../../../clients/erlang/README.md', import.meta.url), 'utf8')
+    const elixir = blocks(readme, 'elixir').find((text) => text.startsWith('children')) ?? ''
+    const erlang = blocks(readme, 'erlang').find((text) => text.startsWith('Client')) ?? ''
+    const epmd = await startEpmd()
+    t.after(() => epmd.stop())
+    const url = await serveWeb(t, { registry: { store: 'memory' } })
+    const common = { cookie: COOKIE, epmdPort: epmd.port, flags: client.flags }
+    const [one, two] = await Promise.all([
+      startElixir({ name: 'elixir@127.0.0.1', ...common }),
+      startErl({ name: 'erlang@127.0.0.1', ...common }),
+    ])
+    t.after(() => Promise.all([one.kill(), two.kill()]))
+    await one.evaluate(`System.put_env("ROLLCALL_URL", "${url}")
+      spawn(fn -> (${elixir.replace(/\n\n/, ';')}); Process.sleep(:infinity) end)`)
+    await two.evaluate(`os:putenv("ROLLCALL_URL", "${url}"),
+      {ok, {_, [Spec]}} = begin ${erlang.trim().replace(/\.$/, '')} end,
+      {ok, _} = supervisor:start_child(kernel_safe_sup, Spec)`)
+    await until('a mesh of both', async () => (await two.evaluate('nodes()')) === "['elixir@127.0.0.1']")
+  })
+})

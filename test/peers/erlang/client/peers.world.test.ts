@@ -1,0 +1,188 @@
+import assert from 'node:assert/strict'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { json } from 'node:stream/consumers'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { serveLoopback } from '../../../support/loopback.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { type CompiledClient, compile, compileClient, meshOf, startClient } from './erlang-client.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { soon, until } from '../../../support/until.ts'
+
+/** What a client sends with `POST plan`. */
+interface Asked {
+  self: string
+  ended: { node: string; ok: boolean; code?: string }[]
+  farewells: Record<string, number>
+}
+
+const [FIRST, SECOND, THIRD] = ['first@127.0.0.1', 'second@127.0.0.1', 'third@127.0.0.1'] as const
+
+for (const otp of releases) {
+  describe(`the client for Erlang and its peers on OTP ${otp}`, {
+    skip: missingReleases([otp]),
+    timeout: 600_000,
+  }, () => {
+    let epmd: Epmd
+    let client: CompiledClient
+
+    before(async () => {
+      epmd = await startEpmd()
+      client = await compileClient(otp)
+    })
+
+    after(async () => {
+      await client?.remove()
+      await epmd?.stop()
+    })
+
+    async function start(t: TestContext, name: string, flags: readonly string[] = []): Promise<Peer> {
+      const all = [...client.flags, ...flags]
+      const peer = await startErl({ name, cookie: 'words', epmdPort: epmd.port, otp, flags: all })
+      t.after(() => peer.kill())
+      return peer
+    }
+
+    /** A function that gives each node its orders, again and again. As those of earlier releases it knows no farewells. */
+    async function serveOrders(t: TestContext) {
+      const orders = new Map<string, string>()
+      const waiting = new Set<(asked: Asked) => void>()
+      async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+        const asked = (await json(request)) as Asked
+        for (const tell of waiting) tell(asked)
+        const order = orders.get(asked.self)
+        response.setHeader('Content-Type', 'text/plain')
+        if (order !== 'silence') response.end(`formed yes\n${order ?? ''}recheck 100\nstate {}\n`)
+      }
+      const { url } = await serveLoopback(t, (request, response) => void answer(request, response))
+      return {
+        orders,
+        client: `url => "${url}", topology => web`,
+        /** Resolves when the client of a node sends what `fits`. */
+        when: async (what: string, node: string, fits: (asked: Asked) => boolean): Promise<void> => {
+          const { promise, resolve } = Promise.withResolvers<void>()
+          const tell = (asked: Asked) => void (asked.self === node && fits(asked) && resolve())
+          waiting.add(tell)
+          await soon(what, promise, 60_000).finally(() => waiting.delete(tell))
+        },
+      }
+    }
+
+    const statusOf = (peer: Peer, key: string) => peer.evaluate(`maps:get(${key}, rollcall:status())`)
+
+    it('takes out a node that has no client, and reports that as a success', async (t) => {
+      const { orders, client: options } = await serveOrders(t)
+      const [first, second, bare] = await Promise.all([start(t, FIRST), start(t, SECOND), start(t, THIRD)])
+      await first.evaluate(`[net_kernel:connect_node(Node) || Node <- ['${SECOND}', '${THIRD}']]`)
+      await meshOf([first, second, bare])
+      const onEvent = 'fun([_, About, End], _, _) -> persistent_term:put(About, End); (_, _, _) -> ok end'
+      await startClient(first, `${options}, on_event => ${onEvent}`)
+      orders.set(FIRST, `disconnect ${THIRD} absent\n`)
+      await until('the end of the removal', async () => {
+        return (await first.evaluate('persistent_term:get(disconnect_node, none)')) !== 'none'
+      })
+      assert.equal(await first.evaluate('persistent_term:get(disconnect_node)'), 'ok')
+      assert.equal(await statusOf(first, 'troubles'), '#{}')
+      await meshOf([first, second])
+      assert.equal(await bare.evaluate('nodes()'), '[]')
+    })
+
+    // What each module answers is all that OTP asks for.
+    const modules = {
+      by_port: `port_please(_, _) -> {port, 1, 6}.
+        address_please(_, _, _) -> {ok, {127, 0, 0, 1}}.`,
+      by_address: 'address_please(_, _, _) -> {ok, {127, 0, 0, 1}, 1, 6}.',
+    }
+    for (const [name, functions] of Object.entries(modules)) {
+      it(`says what to check after a failed dial with the discovery module ${name}`, async (t) => {
+        const source = `-module(${name}).
+          -compile([export_all, nowarn_export_all]).
+          start_link() -> ignore.
+          register_node(_, _, _) -> {ok, 1}.
+          listen_port_please(_, _) -> {ok, 0}.
+          ${functions}`
+        await writeFile(join(client.folder, `${name}.erl`), source)
+        await compile(otp, client.folder, join(client.folder, `${name}.erl`))
+        const { orders, client: options } = await serveOrders(t)
+        orders.set(FIRST, `connect ${SECOND} new\n`)
+        const first = await start(t, FIRST, ['-epmd_module', name])
+        await startClient(first, options)
+        await until('the trouble', async () => (await statusOf(first, 'troubles')) !== '#{}')
+        const sentence = new RegExp(`compare the cookies, .* that ${name} \\(-epmd_module\\) finds`)
+        assert.match(await statusOf(first, 'troubles'), sentence)
+      })
+    }
+
+    it('does not dial a node that leaves, until it has started again or a source lists it anew', async (t) => {
+      const { orders, client: options, when } = await serveOrders(t)
+      const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
+      for (const peer of [first, second]) await startClient(peer, options)
+
+      const isRefused = ({ ended }: Asked) => ended.some(({ code }) => code === 'leaving')
+      const isDialled = ({ ended }: Asked) => ended.some(({ ok }) => ok)
+
+      async function leaveFirst(node: Peer): Promise<void> {
+        orders.delete(FIRST)
+        await node.evaluate(`net_kernel:connect_node('${FIRST}')`)
+        await meshOf([first, node])
+        assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
+        orders.set(FIRST, `connect ${SECOND} lost\n`)
+        await when('a dial that is not made', FIRST, isRefused)
+        await when('the farewell', FIRST, ({ farewells }) => (farewells[SECOND] ?? -1) >= 0)
+      }
+
+      await leaveFirst(second)
+      await second.kill()
+      const again = await start(t, SECOND)
+      await startClient(again, options)
+      await again.evaluate(`net_kernel:connect_node('${FIRST}')`)
+      await when('no farewell', FIRST, ({ farewells }) => !(SECOND in farewells))
+      await when('a dial of the node that has started again', FIRST, isDialled)
+
+      await leaveFirst(again)
+      orders.set(FIRST, `connect ${SECOND} new\n`)
+      await when('a dial of the node that is listed anew', FIRST, isDialled)
+    })
+
+    it('dials a node again 5 minutes after it left', async (t) => {
+      const first = await start(t, FIRST)
+      const said = (minutes: number) => `{leaves, erlang:monotonic_time(millisecond) - ${minutes * 60_000}}`
+      const words = `#{a => ${said(4)}, b => ${said(5)}, c => stays}`
+      const left = await first.evaluate(`[Node || Node <- [a, b, c], rollcall_words:has_left(Node, ${words})]`)
+      assert.equal(left, '[a]')
+    })
+
+    it('ends its connections to hidden members when it leaves, and to no other hidden node', async (t) => {
+      const { client: options } = await serveOrders(t)
+      const [first, member, shell] = await Promise.all([
+        start(t, FIRST),
+        start(t, SECOND, ['-hidden']),
+        start(t, THIRD, ['-hidden']),
+      ])
+      await startClient(first, options)
+      await shell.evaluate(`net_kernel:connect_node('${FIRST}')`)
+      // The call returns after the client has read the word.
+      await member.evaluate(`Client = {rollcall_agent, '${FIRST}'},
+        Client ! {says, node(), stays, self()},
+        gen_server:call(Client, status)`)
+      assert.equal(await first.evaluate('rollcall:leave()'), 'ok')
+      await until('the end of one connection', async () => {
+        return (await first.evaluate('nodes(connected)')) === `['${THIRD}']`
+      })
+    })
+
+    it('leaves again as soon as a node that connects it has heard that it leaves', async (t) => {
+      const { orders, client: options, when } = await serveOrders(t)
+      const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
+      for (const peer of [first, second]) await startClient(peer, options)
+      orders.set(SECOND, 'leave\n')
+      await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')
+      // Without an answer of the function, only the word of the other node is left.
+      orders.set(SECOND, 'silence')
+      await when('a request without an answer', SECOND, () => true)
+      await first.evaluate(`net_kernel:connect_node('${SECOND}')`)
+      await until('the node to leave again', async () => (await second.evaluate('nodes()')) === '[]')
+    })
+  })
+}

@@ -1,0 +1,154 @@
+import assert from 'node:assert/strict'
+import { after, before, suite, test } from 'node:test'
+import { type Controller, type ControlledMesh, COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
+import type { Peer } from '../erlang.ts'
+import { defaultRelease } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+
+// One mesh lives through all tests of a suite, in their order.
+suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }, () => {
+  let mesh: ControlledMesh
+  let controller: Controller
+  let nodes: Peer[]
+
+  before(async () => {
+    mesh = await openControlledMesh({ otp: defaultRelease })
+    nodes = await Promise.all([2, 3, 4, 5, 6].map((last) => mesh.start(`n${last}@127.0.0.${last}`)))
+  })
+  after(() => mesh.end())
+
+  const listed = (...peers: readonly Peer[]) => mesh.list(peers.map(({ node }) => node))
+  const without = (peer: Peer) => nodes.filter((other) => other !== peer)
+
+  test('connects five nodes that run alone, and no connection is made twice', async () => {
+    controller = await mesh.control()
+    await listed(...nodes)
+    await mesh.whole(nodes)
+    assert.deepEqual(await seen(nodes), Array(5).fill('{4,0,0}'))
+    await controller.emits('nodeup', 5)
+    assert.deepEqual(controller.events('dial_failed'), [])
+  })
+
+  test('lets a node in again that has restarted', async () => {
+    const [, second = assert.fail()] = nodes
+    const others = without(second)
+    await second.kill()
+    await mesh.whole(others)
+    nodes = [...others, await mesh.start(second.node)]
+    await mesh.whole(nodes)
+    assert.deepEqual((await seen(nodes)).slice(0, -1), Array(4).fill('{1,1,0}'))
+  })
+
+  test('takes out a node that left the list, and lets it in again when it is listed', async () => {
+    const [first = assert.fail()] = nodes
+    const others = without(first)
+    await listed(...others)
+    await mesh.whole(others)
+    await mesh.whole([first])
+    assert.deepEqual(await seen(others), Array(4).fill('{0,1,0}'))
+    await listed(...nodes)
+    await mesh.whole(nodes)
+    assert.deepEqual(await seen(others), Array(4).fill('{1,0,0}'))
+  })
+
+  test('names a node with another cookie, and the others do not notice it', async () => {
+    const stranger = await mesh.start('n7@127.0.0.7', { cookie: 'another' })
+    await seen(nodes)
+    await listed(...nodes, stranger)
+    const refusal = await controller.emits('dial_failed', ({ node }) => node === stranger.node)
+    assert.equal(refusal.code, 'cookie_rejected')
+    await stranger.kill()
+    await listed(...nodes)
+    await mesh.whole(nodes)
+    assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
+  })
+
+  test('keeps out one of two nodes that cannot meet, names both, and the others do not notice it', async () => {
+    const [, , third = assert.fail()] = nodes
+    const last = await mesh.start('n8@127.0.0.8')
+    await last.evaluate(`erlang:set_cookie('${third.node}', 'another')`)
+    await third.evaluate(`erlang:set_cookie('${last.node}', 'other')`)
+    await seen(nodes)
+    await listed(...nodes, last)
+    const error = await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
+    assert.match(JSON.stringify(error), new RegExp(`expected ${last.node} and ${third.node} to connect`))
+    await mesh.whole(nodes)
+    assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
+    await last.evaluate(`erlang:set_cookie('${third.node}', '${COOKIE}')`)
+    await third.evaluate(`erlang:set_cookie('${last.node}', '${COOKIE}')`)
+    nodes = [...nodes, last]
+    await mesh.whole(nodes)
+  })
+
+  test('lets a node in while a member hangs, and that member too when it goes on', async () => {
+    const [hanging = assert.fail()] = nodes
+    hanging.signal('SIGSTOP')
+    const added = await mesh.start('n9@127.0.0.9')
+    await listed(...nodes, added)
+    const others = [...without(hanging), added]
+    const isIn = async (peer: Peer) => {
+      const links = await peer.evaluate('nodes()')
+      return others.every(({ node }) => node === peer.node || links.includes(node))
+    }
+    await until('the others to be connected', async () => (await Promise.all(others.map(isIn))).every(Boolean))
+    hanging.signal('SIGCONT')
+    nodes = [...nodes, added]
+    await mesh.whole(nodes)
+  })
+
+  test('hands the mesh over when it is killed, and when it hangs', async () => {
+    await seen(nodes)
+    const second = await mesh.control({ name: 'second@127.0.0.1' })
+    await second.emits('nodeup', nodes.length)
+    await controller.end('SIGKILL')
+    const [first = assert.fail()] = nodes
+    await first.kill()
+    nodes = [...without(first), await mesh.start(first.node)]
+    await mesh.whole(nodes)
+    assert.deepEqual((await seen(nodes)).slice(0, -1), Array(nodes.length - 1).fill('{1,1,0}'))
+    const third = await mesh.control({ name: 'third@127.0.0.1' })
+    await third.emits('nodeup', nodes.length)
+    second.signal('SIGSTOP')
+    const added = await mesh.start('n10@127.0.0.10')
+    nodes = [...nodes, added]
+    await listed(...nodes)
+    await mesh.whole(nodes)
+    second.signal('SIGCONT')
+    await second.end()
+    await third.end()
+    await mesh.whole(nodes)
+    assert.deepEqual((await seen(nodes)).slice(0, -1), Array(nodes.length - 1).fill('{1,0,0}'))
+  })
+})
+
+suite('A rolling deploy under two controllers', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }, () => {
+  let mesh: ControlledMesh
+  before(async () => {
+    mesh = await openControlledMesh({ otp: defaultRelease })
+  })
+  after(() => mesh.end())
+
+  test('of four nodes connects each pair once, and loses no message', async () => {
+    const old = await Promise.all([2, 3, 4, 5].map((last) => mesh.start(`n${last}@127.0.0.${last}`)))
+    const nodes = [...old]
+    const list = () => mesh.list(nodes.map(({ node }) => node))
+    await list()
+    // Both start at once, and share the nodes.
+    await Promise.all(['one', 'two'].map((name) => mesh.control({ name: `${name}@127.0.0.1` })))
+    await mesh.whole(nodes)
+    const ends: string[] = []
+    for (const [index, leaving] of old.entries()) {
+      nodes.push(await mesh.start(`n${index + 12}@127.0.0.${index + 12}`))
+      await list()
+      await mesh.whole(nodes)
+      ends.push(...(await seen([leaving])))
+      nodes.shift()
+      await leaving.kill()
+      await list()
+      await mesh.whole(nodes)
+    }
+    assert.deepEqual(ends, ['{4,0,0}', '{5,1,0}', '{6,2,0}', '{7,3,0}'])
+    assert.deepEqual(await seen(nodes), ['{7,4,0}', '{6,3,0}', '{5,2,0}', '{4,1,0}'])
+  })
+})

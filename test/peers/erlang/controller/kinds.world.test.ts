@@ -1,0 +1,155 @@
+import assert from 'node:assert/strict'
+import { after, before, suite, test } from 'node:test'
+import { startMember } from '../../../../beam/member.ts'
+import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { makeCertificates } from '../../../support/certificates.ts'
+import { type ControlledMesh, COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
+import { type Epmd, freePort, type Peer, startEpmd } from '../erlang.ts'
+import { compileClient, startClient } from '../client/erlang-client.ts'
+import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
+import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+
+suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 400_000 }, () => {
+  let epmd: Epmd
+  let names = 0
+  before(async () => {
+    epmd = await startEpmd()
+  })
+  after(() => epmd.stop())
+
+  /** Starts a node for each entry: with these flags, and on this release. */
+  async function startAll(mesh: ControlledMesh, nodes: readonly { flags?: string[]; otp?: string }[]): Promise<Peer[]> {
+    const peers = await Promise.all(
+      nodes.map((options, index) => mesh.start(`n${++names}@127.0.0.${index + 2}`, options)),
+    )
+    await mesh.list(peers.map(({ node }) => node))
+    return peers
+  }
+
+  const linksOf = async ({ evaluate }: Peer, kind = 'connected') =>
+    [...(await evaluate(`lists:sort(nodes(${kind}))`)).matchAll(/n\d+@[\d.]+/g)].map(([name]) => name)
+
+  /** Waits until each node is connected to all others in some way. */
+  function linked(peers: readonly Peer[]): Promise<void> {
+    return until('all pairs to be connected', async () => {
+      const links = await Promise.all(peers.map((peer) => linksOf(peer)))
+      return links.every((own, index) => peers.every(({ node }, at) => at === index || own.includes(node)))
+    })
+  }
+
+  test('nodes of all releases of OTP in one mesh', { skip: missingReleases(releases) }, async (t) => {
+    const mesh = await openControlledMesh({ otp: releases[0] ?? defaultRelease, epmd })
+    t.after(() => mesh.end())
+    const peers = await startAll(
+      mesh,
+      releases.map((otp) => ({ otp })),
+    )
+    await mesh.control()
+    await linked(peers)
+  })
+
+  test('a hidden node, nodes that connect to nobody by themselves, and nodes that keep overlapping partitions', async (t) => {
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
+    t.after(() => mesh.end())
+    const peers = await startAll(mesh, [
+      { flags: ['-hidden'] },
+      { flags: ['-connect_all', 'false'] },
+      { flags: ['-connect_all', 'false'] },
+      { flags: ['-kernel', 'prevent_overlapping_partitions', 'false'] },
+      { flags: ['-kernel', 'prevent_overlapping_partitions', 'false'] },
+    ])
+    const controller = await mesh.control()
+    await linked(peers)
+    await controller.emits('nodeup', 5)
+    const [hidden = assert.fail(), ...others] = peers
+    assert.deepEqual(await linksOf(hidden, 'visible'), [])
+    for (const peer of others) assert.deepEqual(await linksOf(peer, 'hidden'), [hidden.node])
+  })
+
+  test('nodes over TLS', { skip: missingPrograms('openssl') }, async (t) => {
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
+    const folder = await temporaryFolder()
+    t.after(() => Promise.all([mesh.end(), folder.remove()]))
+    const { tls, flags } = makeCertificates(
+      folder.path,
+      [2, 3, 4].flatMap((last) => [`DNS:127.0.0.${last}`, `IP:127.0.0.${last}`]).join(),
+    )
+    const peers = await startAll(mesh, [{ flags }, { flags }, { flags }])
+    const controller = await mesh.control({ beam: { tls } })
+    await mesh.whole(peers)
+    assert.deepEqual(controller.events('dial_failed'), [])
+  })
+
+  test('nodes that have only IPv6', { skip: missingNamespaces() }, async (t) => {
+    const network = createNetwork(1, 6)
+    const [{ address, enter } = assert.fail()] = network.hosts
+    const own = await startEpmd({ enter })
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd: own })
+    t.after(async () => {
+      await mesh.end()
+      await own.stop()
+      network.remove()
+    })
+    const flags = ['-proto_dist', 'inet6_tcp']
+    const peers = await Promise.all(['a', 'b', 'c'].map((name) => mesh.start(`${name}@${address}`, { enter, flags })))
+    await mesh.list(peers.map(({ node }) => node))
+    await mesh.control({ enter })
+    await mesh.whole(peers)
+  })
+
+  test('nodes to those that connect by themselves, and counts these too', async (t) => {
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
+    t.after(() => mesh.end())
+    const peers = await startAll(mesh, [{}, {}, {}])
+    const [first = assert.fail()] = peers
+    const member = await startMember({ name: 'js@127.0.0.1', cookie: COOKIE, epmd: { port: epmd.port } })
+    t.after(() => member.stop())
+    const all = [...peers.map(({ node }) => node), member.name]
+    await mesh.list(all)
+    const sidecar = await mesh.control({ name: first.node, beam: { mode: 'sidecar' } })
+    await mesh.whole(peers)
+    await seen(peers)
+    const controller = await mesh.control()
+    const { msg = '' } = await controller.emits('dial_failed', ({ node }) => node === member.name)
+    assert.match(msg, /connects to the others by itself, and it has not yet/)
+    for (const { node } of peers) await member.connect(node)
+    await controller.emits('nodeup', 4)
+    await sidecar.end()
+    const added = await mesh.start('late@127.0.0.9')
+    await mesh.list([...all, added.node])
+    await mesh.whole([...peers, added])
+    assert.deepEqual(await seen(peers), Array(3).fill('{1,0,0}'))
+  })
+
+  test('a node whose client for Erlang starts later, and both leave the connections as they are', async (t) => {
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
+    const client = await compileClient(defaultRelease)
+    const port = await freePort()
+    const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } } }
+    const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+    const serving = startCli(['serve', '--port', String(port)], { cwd: folder.path })
+    t.after(async () => {
+      await mesh.end()
+      serving.child.kill()
+      await serving.ended
+      await client.remove()
+      await folder.remove()
+    })
+    await serving.says(/serving/)
+    const peers = await startAll(mesh, [{ flags: [...client.flags] }, {}, {}])
+    const [first = assert.fail()] = peers
+    await mesh.control()
+    await mesh.whole(peers)
+    await seen(peers)
+    await startClient(first, `url => "http://127.0.0.1:${port}", topology => web, register => true`)
+    await until('the client to have a plan', async () =>
+      (await first.evaluate('rollcall:status()')).includes('formed => true'),
+    )
+    const added = await mesh.start('later@127.0.0.9')
+    await mesh.list([...peers, added].map(({ node }) => node))
+    await mesh.whole([...peers, added])
+    assert.deepEqual(await seen(peers), Array(3).fill('{1,0,0}'))
+  })
+})

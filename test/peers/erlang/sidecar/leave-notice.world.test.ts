@@ -1,0 +1,148 @@
+import assert from 'node:assert/strict'
+import { after, before, suite, type TestContext, test } from 'node:test'
+import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import type { Distribution } from '../../../../agent/distributions/distribution.ts'
+import { distributionOf } from '../../../../agent/distributions/member.ts'
+import { startMember } from '../../../../beam/member.ts'
+import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+
+const cookie = 'farewell'
+const log = { debug() {}, info() {}, warn() {}, error() {} }
+const signal = new AbortController().signal
+
+for (const otp of releases) {
+  suite(`A node that leaves, on OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => {
+    let epmd: Epmd
+    let names = 0
+    before(async () => {
+      epmd = await startEpmd()
+    })
+    after(() => epmd.stop())
+
+    async function start(t: TestContext, name = `n${++names}@127.0.0.1`): Promise<Peer> {
+      const peer = await startErl({ name, cookie, epmdPort: epmd.port, otp })
+      t.after(() => peer.kill())
+      return peer
+    }
+
+    async function sidecar(t: TestContext, { node }: Peer): Promise<Distribution> {
+      const config = { mode: 'sidecar' as const, cookie, epmd: { port: epmd.port } }
+      const distribution = createBeamDistribution(config, { self: node, log, env: {} })
+      t.after(() => distribution.close())
+      await distribution.list()
+      return distribution
+    }
+
+    /** Starts a mesh of nodes with an agent each. */
+    async function mesh(t: TestContext, count: number): Promise<{ peers: Peer[]; agents: Distribution[] }> {
+      const peers = await Promise.all(Array.from({ length: count }, () => start(t)))
+      const agents = await Promise.all(peers.map((peer) => sidecar(t, peer)))
+      for (const { node } of peers.slice(1)) await agents[0]?.connect(node, { signal })
+      for (const peer of peers) await linked(peer, peers.length - 1)
+      return { peers, agents }
+    }
+
+    async function linked(peer: Peer, count: number): Promise<void> {
+      await until(
+        `${count} connections of ${peer.node}`,
+        async () => (await peer.evaluate('length(nodes())')) === `${count}`,
+      )
+    }
+
+    const leftOf = (agent: Distribution | undefined) => Object.keys(agent?.farewells?.() ?? {})
+
+    test('says so to all peers that it has, and to each that connects later', async (t) => {
+      const { peers, agents } = await mesh(t, 3)
+      const [a, b, c] = peers as [Peer, Peer, Peer]
+      const [ofA, ofB, ofC] = agents as [Distribution, Distribution, Distribution]
+      const later = await start(t)
+      const ofLater = await sidecar(t, later)
+      await ofA.leave()
+      await linked(a, 0)
+      await until('the farewells', () => [ofB, ofC].every((agent) => leftOf(agent).join() === a.node))
+      await linked(b, 1)
+      await later.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await until('the farewell', () => leftOf(ofLater).join() === a.node)
+      await linked(a, 0)
+      await ofA.connect(c.node, { signal })
+      await until('its return', () => [ofB, ofC].every((agent) => leftOf(agent).length === 0))
+    })
+
+    test('leaves again before `global` connects it to the others', async (t) => {
+      const { peers, agents } = await mesh(t, 3)
+      const [a, b, c] = peers as [Peer, Peer, Peer]
+      await agents[0]?.leave()
+      await linked(a, 0)
+      await c.evaluate(COUNT_NODEDOWN)
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(a, 0)
+      await linked(b, 1)
+      assert.equal(await c.evaluate(NODEDOWNS), '0')
+    })
+
+    test('leaves again for a peer that hears it for the first time, while it still waits for another one', async (t) => {
+      const [a, b, c] = await Promise.all([start(t), start(t), start(t)])
+      const [agent] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
+      await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
+      await agent.leave()
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(a, 0)
+      // From now on the wait of the process that leaves never ends.
+      await a.evaluate(`
+        {dictionary, Own} = process_info(persistent_term:get(watcher), dictionary), Test = self(),
+        spawn(fun() -> Test ! (catch erlang:suspend_process(proplists:get_value(leaver, Own))), timer:sleep(infinity) end),
+        receive _ -> ok end`)
+      await c.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await linked(c, 0)
+    })
+
+    test('keeps the connection of a node without an agent, as of one with an older agent', async (t) => {
+      const [a, b] = [await start(t), await start(t)]
+      const agent = await sidecar(t, a)
+      await agent.leave()
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await agent.list()
+      await linked(a, 1)
+    })
+
+    test('stays when it has started again beside the same agent', async (t) => {
+      const [a, b] = [await start(t), await start(t)]
+      const [agent, other] = [await sidecar(t, a), await sidecar(t, b)]
+      await agent.connect(b.node, { signal })
+      await agent.leave()
+      const life = agent.life?.()
+      await a.kill()
+      await start(t, a.node)
+      await until('the new node', async () => (await agent.list()).length === 0)
+      assert.notEqual(agent.life?.(), life)
+      await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await until('its word', () => leftOf(other).length === 0)
+      assert.deepEqual(await agent.list(), [b.node])
+    })
+
+    test('and a member in JavaScript understand each other', async (t) => {
+      const a = await start(t)
+      const agent = await sidecar(t, a)
+      const member = await startMember({ name: `js${++names}@127.0.0.1`, cookie, epmd: { port: epmd.port }, env: {} })
+      const distribution = distributionOf(member)
+      const stop = new AbortController()
+      const changes = distribution.changes?.(stop.signal)[Symbol.asyncIterator]()
+      const first = changes?.next()
+      t.after(async () => {
+        stop.abort()
+        await changes?.return?.()
+        await member.stop()
+      })
+      await agent.connect(member.name, { signal })
+      await first
+      await agent.leave([member.name])
+      await until('the farewell of the node', () => leftOf(distribution).join() === a.node)
+      await agent.connect(member.name, { signal })
+      await until('its return', () => leftOf(distribution).length === 0)
+      await distribution.leave()
+      await until('the farewell of the member', () => leftOf(agent).join() === member.name)
+    })
+  })
+}

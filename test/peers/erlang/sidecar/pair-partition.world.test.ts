@@ -1,0 +1,135 @@
+import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { suite, type TestContext, test } from 'node:test'
+import { type Agent, createAgent } from '../../../../agent/agent.ts'
+import { examine } from '../../../../cli/doctor/doctor.ts'
+import { describeStatus } from '../../../../cli/commands/status.ts'
+import type { AgentStatus } from '../../../../agent/status/status.ts'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { COUNT_NODEDOWN, type Epmd, freePort, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+
+const cookie = 'apart'
+const log = { debug() {}, info() {}, warn() {}, error() {} }
+
+const linksOf = async ({ evaluate }: Peer) => (await evaluate('lists:sort(nodes())')).replaceAll("'", '')
+
+/** Waits until these nodes are connected to each other, and to no other node. */
+function whole(peers: readonly Peer[]): Promise<void> {
+  const expected = (peer: Peer) => peers.flatMap(({ node }) => (node === peer.node ? [] : [node])).toSorted()
+  return until(`a mesh of ${peers.map(({ node }) => node).join()}`, async () => {
+    const links = await Promise.all(peers.map(linksOf))
+    return peers.every((peer, index) => links[index] === `[${expected(peer).join()}]`)
+  })
+}
+
+/** Gives each of two nodes another cookie for the other one. */
+async function separate(a: Peer, b: Peer): Promise<void> {
+  await a.evaluate(`erlang:set_cookie('${b.node}', one)`)
+  await b.evaluate(`erlang:set_cookie('${a.node}', another)`)
+}
+
+/** An agent, with its config file and the address of its page. */
+type Sidecar = Agent & { file: string; url: string }
+
+/** What the page, `rollcall status` and `rollcall doctor` say beside a node, without the last events. */
+async function reportsBeside({ file, url }: Sidecar): Promise<string[]> {
+  const [page = ''] = (await (await fetch(url)).text()).split('Last events')
+  const status = (await (await fetch(`${url}/v1/status`)).json()) as AgentStatus
+  const checks = []
+  for await (const group of examine({ config: file }, () => undefined)) checks.push(group)
+  return [page, describeStatus({ ...status, events: [] }).join('\n'), JSON.stringify(checks)]
+}
+
+for (const otp of releases) {
+  suite(`Two nodes that cannot connect to each other, on OTP ${otp}`, {
+    skip: missingReleases([otp]) || missingPrograms('erl', 'epmd'),
+    timeout: 600_000,
+  }, () => {
+    async function startFour(t: TestContext, { port }: Epmd) {
+      const names = ['a', 'b', 'c', 'd'].map((name, index) => `${name}@127.0.0.${index + 2}`)
+      const peers = await Promise.all(names.map((name) => startErl({ name, cookie, epmdPort: port, otp })))
+      t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+      return peers as [Peer, Peer, Peer, Peer]
+    }
+
+    /** Starts an agent beside each node. */
+    async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd): Promise<Sidecar[]> {
+      const nodes = peers.map(({ node }) => node)
+      const folder = await temporaryFolder()
+      const agents: Sidecar[] = []
+      for (const node of nodes) {
+        const listen = `127.0.0.1:${await freePort()}`
+        const raw = {
+          node,
+          distribution: { beam: { cookie, epmd: { port } } },
+          agent: { control: join(folder.path, node), listen },
+          topologies: { web: { sources: [{ static: { nodes } }] } },
+        }
+        const file = join(folder.path, `${node}.json`)
+        await writeFile(file, JSON.stringify(raw))
+        const agent = createAgent(parseConfig(raw, { file, env: {} }), { log })
+        agents.push(Object.assign(agent, { file, url: `http://${listen}` }))
+      }
+      t.after(async () => {
+        await Promise.all(agents.map((agent) => agent.stop()))
+        await folder.remove()
+      })
+      await Promise.all(agents.map((agent) => agent.start()))
+      return agents
+    }
+
+    test('one of them stays out and names both, the others lose nothing, and it comes back when they can', async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const peers = await startFour(t, epmd)
+      const [a, b, c, d] = peers
+      await separate(a, b)
+      const [ofA, ofB, ofC, ofD] = (await control(t, peers, epmd)) as [Sidecar, Sidecar, Agent, Agent]
+      await new Promise((resolve) => void ofB.on('left', resolve))
+      // A peer that was not connected to it then connects it once more, and hears it.
+      const hasHeard = (agent: Agent) => {
+        const { connect = [], hold = [] } = agent.plan() ?? {}
+        return ![...connect, ...hold].some(({ node }) => node === b.node)
+      }
+      await until('the others to hear that it leaves', () => [ofC, ofD].every(hasHeard))
+      assert.match(ofB.missing().join(), new RegExp(`${b.node} and ${a.node} .* ${b.node} stays out`))
+      await whole([a, c, d])
+      await whole([b])
+      for (const { evaluate } of [a, c, d]) await evaluate(COUNT_NODEDOWN)
+      const attempts = () => ofA.plan()?.hold.find(({ node }) => node === b.node)?.lastError?.attempt ?? 0
+      const before = attempts()
+      await until('more dials between them', () => attempts() > before + 1)
+      for (const { evaluate } of [a, c, d]) assert.equal(await evaluate(NODEDOWNS), '0')
+      // Beside the node that stays, the name of the pair comes with a failed dial, and may go once while the other one leaves.
+      await until('the reports beside the other node to name the pair', async () => {
+        if (!JSON.stringify(ofA.plan()?.hold).includes('pair_apart')) return false
+        return (await reportsBeside(ofA)).every((report) => report.includes(`${a.node} and ${b.node} to connect`))
+      })
+      for (const report of await reportsBeside(ofB)) {
+        assert.match(report, /expected b@\S+ and a@\S+ to connect to each other, got a refusal: b@\S+ stays out/)
+        assert.doesNotMatch(report, /dials it soon|3 nodes do not answer/)
+      }
+      await a.evaluate(`erlang:set_cookie('${b.node}', ${cookie})`)
+      await b.evaluate(`erlang:set_cookie('${a.node}', ${cookie})`)
+      // The other node can connect it for a moment before its agent looks again.
+      await until('it to come back', () => ofB.missing().length === 0)
+      await whole(peers)
+    })
+
+    test('a node that is apart from two members asks both over the only witness, and stays out for both', async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const peers = await startFour(t, epmd)
+      const [a, b, c, d] = peers
+      for (const peer of [a, b]) await separate(peer, d)
+      const [, , , ofD] = await control(t, peers, epmd)
+      await until('it to name both', () => ofD?.missing().filter((why) => why.includes('stays out')).length === 2)
+      await whole([a, b, c])
+    })
+  })
+}

@@ -1,0 +1,227 @@
+import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { after, before, describe, type TestContext, test } from 'node:test'
+import type { Observation } from '../../../core/model/member.ts'
+import { kubernetesOptionsSchema, type KubernetesResource } from '../../../core/sources/kubernetes.ts'
+import { systemClock } from '../../../runtime/clock.ts'
+import { createApi } from '../../../agent/plugins/kubernetes/api.ts'
+import { createKubernetesSource } from '../../../agent/plugins/kubernetes/source.ts'
+import { observe } from '../../../sources/source.ts'
+import { temporaryFolder } from '../../support/cli-process.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+import { type ControlPlane, createControlPlane } from './control-plane.ts'
+import { createNamespace, type Namespace } from './namespace.ts'
+import { missingPrograms } from '../../support/programs.ts'
+import { until } from '../../support/until.ts'
+
+const skip = missingPrograms('kube-apiserver', 'openssl')
+const RECOVERY_MS = 5_000
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let plane: ControlPlane
+
+before(async () => {
+  if (skip) return
+  folder = await temporaryFolder()
+  plane = await createControlPlane(folder.path)
+  await plane.start()
+  await createWorker()
+})
+
+after(async () => {
+  await plane?.kill()
+  await folder?.remove()
+})
+
+/** The controller lists no pod of a node that there is not. */
+async function createWorker(): Promise<void> {
+  await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
+}
+
+function contextOf(self: string, signal: AbortSignal) {
+  return { source: 'kubernetes', self, signal, now: Date.now, intervalMs: 5_000, log: createFakeLog(), fetch }
+}
+
+/** An observation as one line: the outcome, then the hosts or the error code. */
+function outline(observation: Observation | undefined): string {
+  if (observation === undefined) return ''
+  if (observation.outcome === 'failed') return `failed ${observation.error.code}`
+  const hosts = observation.members.map(
+    ({ node, status }) => node.replace('app@', '') + (status === 'up' ? '' : ' leaving'),
+  )
+  return [observation.outcome, ...hosts].join(', ')
+}
+
+/** A running watch. */
+function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
+  const ended = new AbortController()
+  const context = contextOf('app@10.77.0.1', ended.signal)
+  const source = createKubernetesSource({ inCluster })
+  const told: Observation[] = []
+  const done = (async () => {
+    const given = kubernetesOptionsSchema.parse({ service: 'app', ...options })
+    for await (const observation of source.watch?.(given, context) ?? []) told.push(observation)
+  })()
+  t.after(async () => {
+    ended.abort()
+    await done
+  })
+  /** Waits until the last observation has this outline. Returns how long that took, in ms. */
+  async function shows(line: string): Promise<number> {
+    const begin = performance.now()
+    await until(line, () => outline(told.at(-1)) === line, { hint: () => told.slice(-5).map(outline).join('\n') })
+    return performance.now() - begin
+  }
+  return { told, log: context.log, shows }
+}
+
+describe('a real API server', { skip, timeout: 1_200_000 }, () => {
+  test('gives the same nodes by every resource and in every form of names', async () => {
+    const namespace = await createNamespace(plane, 'forms', folder.path)
+    await namespace.pod('app-0', { ips: ['10.77.0.10', 'fd77::10'] })
+    await namespace.pod('app-1', { ips: ['10.77.0.11', 'fd77::11'], ready: false })
+    await namespace.pod('app-2', { ips: ['10.77.0.12', 'fd77::12'] })
+    await namespace.pod('app-3', { ips: ['10.77.0.13', 'fd77::13'], phase: 'Failed' })
+    await namespace.terminate('app-2')
+    const { signal } = new AbortController()
+    const look = (resource: KubernetesResource, host: string, self: string) => {
+      const by = resource === 'pods' ? { selector: 'app=app' } : { service: 'app' }
+      const options = kubernetesOptionsSchema.parse({ resource, host, ...by })
+      // It also tries the watch.
+      const context = { ...contextOf(self, signal), listenOnly: true }
+      return observe(createKubernetesSource({ inCluster: namespace.inCluster }), options, context)
+    }
+    const hosts = {
+      ip: [(index: number) => `10.77.0.1${index}`, (index: number) => `fd77::1${index}`],
+      dns: [
+        (index: number) => `10-77-0-1${index}.forms.pod.cluster.local`,
+        (index: number) => `fd77--1${index}.forms.pod.cluster.local`,
+      ],
+      hostname: Array(2).fill((index: number) => `app-${index}.app.forms.svc.cluster.local`),
+    }
+    for (const resource of ['endpointslices', 'pods', 'endpoints'] as const) {
+      for (const [host, byFamily] of Object.entries(hosts)) {
+        for (const [index, self] of ['app@10.77.0.1', 'app@fd77::1'].entries()) {
+          // Endpoints have the first address family of the service only, and do not show that a pod is terminating.
+          const isEndpoints = resource === 'endpoints'
+          const of = byFamily[isEndpoints ? 0 : index] ?? assert.fail()
+          const wanted = `complete, ${of(0)}, ${of(1)}, ${of(2)}${isEndpoints ? '' : ' leaving'}`
+          let said = ''
+          const isRight = async () => (said = outline(await look(resource, host, self))) === wanted
+          await until(`${resource} ${host} for ${self}: ${wanted}`, isRight, { timeoutMs: 30_000, hint: () => said })
+        }
+      }
+    }
+  })
+
+  test('shows a pod that comes, terminates, and is replaced under its name and address', async (t) => {
+    const namespace = await createNamespace(plane, 'lives', folder.path)
+    await namespace.pod('app-0', { ips: ['10.77.1.10', 'fd77:1::10'] })
+    const { shows, told } = watch(t, namespace)
+    await shows('complete, 10.77.1.10')
+    const [first] = told.at(-1)?.members ?? []
+    await namespace.pod('app-1', { ips: ['10.77.1.11', 'fd77:1::11'] })
+    await shows('complete, 10.77.1.10, 10.77.1.11')
+    await namespace.terminate('app-0')
+    await shows('complete, 10.77.1.10 leaving, 10.77.1.11')
+    await namespace.remove('app-0')
+    await shows('complete, 10.77.1.11')
+    await namespace.pod('app-0', { ips: ['10.77.1.10', 'fd77:1::10'] })
+    await shows('complete, 10.77.1.10, 10.77.1.11')
+    const [second] = told.at(-1)?.members ?? []
+    assert.notEqual(first?.id, second?.id)
+  })
+
+  test('accepts a watch from a version that it has forgotten, and says so in the first event', async (t) => {
+    const { inCluster, name } = await createNamespace(plane, 'old', folder.path)
+    await plane.compact()
+    // A server that has just started knows no older versions.
+    await plane.kill()
+    await plane.start()
+    const { signal } = new AbortController()
+    const options = kubernetesOptionsSchema.parse({ service: 'app' })
+    const context = contextOf('app@10.77.0.1', signal)
+    const api = createApi({ options, namespace: name, context, inCluster, clock: systemClock })
+    t.after(() => api.close())
+    for await (const event of await api.watch({ resourceVersion: '1' }, signal)) {
+      assert.deepEqual([event.type, event.type === 'error' && event.status], ['error', 410])
+    }
+  })
+
+  test('gets two requests at the start, and at most one a minute at rest', async (t) => {
+    const namespace = await createNamespace(plane, 'rest', folder.path)
+    const requests = () => plane.requests('rest')
+    await namespace.pod('app-0', { ips: ['10.77.2.10'] })
+    const begin = performance.now()
+    const { shows, told } = watch(t, namespace)
+    await shows('complete, 10.77.2.10')
+    await until('the watch', () => requests().length >= 2)
+    assert.deepEqual(requests(), ['list', 'watch'])
+    const { length } = told
+    await until('two more proofs', () => told.length >= length + 2, { timeoutMs: 600_000 })
+    const minutes = (performance.now() - begin) / 60_000
+    t.diagnostic(`${requests().length - 2} requests in ${minutes.toFixed(1)} minutes at rest: ${requests().join()}`)
+    assert.ok(requests().length - 2 <= minutes, requests().join())
+  })
+
+  test('is listed again within 5 s after a refused token, a missing permission and an outage', async (t) => {
+    const namespace = await createNamespace(plane, 'refusals', folder.path)
+    await namespace.pod('app-0', { ips: ['10.77.3.10'] })
+    await writeFile(join(namespace.inCluster.serviceAccount, 'token'), 'a-wrong-token')
+    const { shows } = watch(t, namespace)
+    const took: Record<string, number> = {}
+    await shows('failed http_401')
+    await namespace.renewToken()
+    took.token = await shows('complete, 10.77.3.10')
+
+    // A watch is authorized at its start only, so the loss shows after the next outage.
+    await namespace.forbid()
+    await plane.kill()
+    await shows('failed unreachable')
+    await plane.start()
+    await shows('failed http_403')
+    await namespace.allow()
+    took.permission = await shows('complete, 10.77.3.10')
+
+    await plane.kill()
+    await shows('failed unreachable')
+    await plane.start()
+    took.outage = await shows('complete, 10.77.3.10')
+    t.diagnostic(JSON.stringify(took))
+    assert.ok(Math.max(...Object.values(took)) <= RECOVERY_MS, JSON.stringify(took))
+  })
+
+  test('that was restored from a backup, or lost everything, is read again', async (t) => {
+    const namespace = await createNamespace(plane, 'backup', folder.path)
+    await namespace.pod('app-0', { ips: ['10.77.4.10'] })
+    const { shows, log } = watch(t, namespace)
+    await shows('complete, 10.77.4.10')
+    await plane.kill()
+    plane.backup()
+    await plane.start()
+    await shows('complete, 10.77.4.10')
+    // The server writes some objects at its start. The old version must be ahead of them.
+    for (let count = 0; count < 300; count++) {
+      await plane.call('PATCH', '/api/v1/namespaces/backup', { metadata: { labels: { count: String(count) } } })
+    }
+    await namespace.pod('app-1', { ips: ['10.77.4.11'] })
+    await shows('complete, 10.77.4.10, 10.77.4.11')
+    await plane.kill()
+    plane.restore('backup')
+    await plane.start()
+    await shows('complete, 10.77.4.10')
+    const wentBack = () => log.lines.filter((line) => line.includes('source_went_back')).length
+    assert.equal(wentBack(), 1, log.lines.join('\n'))
+
+    await plane.kill()
+    plane.restore('nothing')
+    await plane.start()
+    await shows('failed http_401')
+    await createWorker()
+    const next = await createNamespace(plane, 'backup', folder.path)
+    await next.pod('app-0', { ips: ['10.77.4.20'] })
+    await shows('complete, 10.77.4.20')
+    assert.equal(wentBack(), 2, log.lines.join('\n'))
+  })
+})

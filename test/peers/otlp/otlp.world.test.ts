@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { test } from 'node:test'
+import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { missingPrograms } from '../../support/programs.ts'
+
+// Reads a request with the definitions of OpenTelemetry itself, and prints it as JSON.
+const READER = `
+import sys
+from google.protobuf.json_format import MessageToJson
+from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
+print(MessageToJson(ExportMetricsServiceRequest.FromString(sys.stdin.buffer.read())))`
+
+const CONFIG = JSON.stringify({
+  node: 'one@127.0.0.1',
+  distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } },
+  topologies: { web: { sources: [{ static: { nodes: ['one@127.0.0.1'] } }] } },
+})
+
+interface Metric {
+  readonly name: string
+  readonly gauge?: { dataPoints: { asDouble: number }[] }
+  readonly sum?: { aggregationTemporality: string }
+}
+
+interface Received {
+  readonly resourceMetrics: {
+    readonly resource: { readonly attributes: { key: string; value: { stringValue: string } }[] }
+    readonly scopeMetrics: { readonly metrics: Metric[] }[]
+  }[]
+}
+
+test('rollcall agent sends its metrics to an OpenTelemetry collector, and says when that fails', {
+  skip: missingPrograms('opentelemetry-proto'),
+  timeout: 60_000,
+}, async (t) => {
+  const received = Promise.withResolvers<{ path: string | undefined; token: string | undefined; body: Uint8Array }>()
+  let refused = false
+  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const body = await buffer(request)
+    // A collector that is not ready yet must not end the agent.
+    response.writeHead(refused ? 200 : 400).end()
+    if (refused) received.resolve({ path: request.url, token: request.headers['x-token'] as string, body })
+    refused = true
+  }
+  const collector = createServer((request, response) => void answer(request, response)).listen(0, '127.0.0.1')
+  await once(collector, 'listening')
+  const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
+  t.after(async () => {
+    collector.close()
+    collector.closeAllConnections()
+    await folder.remove()
+  })
+  const env = {
+    OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
+    OTEL_EXPORTER_OTLP_HEADERS: 'x-token=hidden',
+    OTEL_RESOURCE_ATTRIBUTES: 'deployment.environment.name=test',
+    OTEL_METRIC_EXPORT_INTERVAL: '500',
+    OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE: 'delta',
+  }
+  const agent = startCli(['agent'], { cwd: folder.path, env })
+  await agent.says(/expected the collector to take the metrics, got/)
+  const { path, token, body } = await received.promise
+  await agent.says(/the collector takes the metrics again/)
+  agent.child.kill('SIGTERM')
+  assert.equal((await agent.ended).code, 0)
+  assert.deepEqual([path, token], ['/v1/metrics', 'hidden'])
+
+  const { resourceMetrics } = JSON.parse(
+    execFileSync('python3', ['-c', READER], { input: body, encoding: 'utf8' }),
+  ) as Received
+  const [{ resource, scopeMetrics } = assert.fail('no metrics')] = resourceMetrics
+  const about = Object.fromEntries(resource.attributes.map(({ key, value }) => [key, value.stringValue]))
+  assert.deepEqual(about, {
+    'service.name': 'rollcall',
+    'service.instance.id': 'one@127.0.0.1',
+    'deployment.environment.name': 'test',
+  })
+  const metrics = new Map(scopeMetrics[0]?.metrics.map((metric) => [metric.name, metric]))
+  assert.equal(metrics.get('rollcall_formed')?.gauge?.dataPoints[0]?.asDouble, 1)
+  assert.equal(metrics.get('rollcall_events_total')?.sum?.aggregationTemporality, 'AGGREGATION_TEMPORALITY_DELTA')
+})

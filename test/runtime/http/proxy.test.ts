@@ -1,0 +1,161 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, request } from 'node:http'
+import { type AddressInfo, connect, type Socket } from 'node:net'
+import { describe, it, type TestContext } from 'node:test'
+import { send } from '../../../runtime/http/request.ts'
+import { fetchTrusting } from '../../../runtime/http/node-fetch.ts'
+import { proxyFor } from '../../../runtime/http/proxy.ts'
+import { transports } from '../../../sources/shared/transports.ts'
+import { setVariable } from '../../support/environment.ts'
+import { serveLoopback } from '../../support/loopback.ts'
+import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
+
+const ENV = { HTTP_PROXY: 'http://plain:3128', HTTPS_PROXY: 'secure:3128' }
+
+/** The host of the proxy for a URL; `direct` if there is none. */
+function through(url: string, env: Record<string, string> = ENV): string {
+  return proxyFor(new URL(url), env)?.url.host ?? 'direct'
+}
+
+describe('the proxy of the environment', () => {
+  it('is that of the scheme, in lower case first', () => {
+    assert.equal(through('http://api.test/x'), 'plain:3128')
+    assert.equal(through('https://api.test/x'), 'secure:3128')
+    assert.equal(through('https://api.test/x', { ...ENV, https_proxy: 'https://other' }), 'other')
+    assert.equal(through('https://api.test/x', { HTTP_PROXY: 'http://plain:3128', https_proxy: '' }), 'direct')
+  })
+
+  it('is not used for this machine, its link and the own cluster, whatever NO_PROXY says', () => {
+    const env = { ...ENV, KUBERNETES_SERVICE_HOST: '10.96.0.1' }
+    const machine = ['localhost', 'db.localhost', '127.0.0.1', '127.8.0.1', '[::1]', '[::ffff:127.0.0.1]']
+    const link = ['169.254.169.254', '[fe80::1]', '[fd00:ec2::254]', 'metadata.google.internal', 'rancher-metadata']
+    const cluster = ['10.96.0.1', 'consul', 'app.default.svc', 'app.default.svc.cluster.local']
+    for (const host of [...machine, ...link, ...cluster]) {
+      assert.equal(through(`https://${host}:8443/`, env), 'direct', host)
+    }
+    assert.equal(through('https://10.96.0.2', env), 'secure:3128')
+    assert.equal(through('https://[fd00:96::1]', { ...ENV, KUBERNETES_SERVICE_HOST: 'fd00:96::1' }), 'direct')
+  })
+
+  it('is not used for what NO_PROXY names', () => {
+    const blocks = '10.0.0.0/8,192.0.2.7,fd00::/8, 10.0.0.0/99,x/y'
+    const env = { ...ENV, NO_PROXY: `a.test, .b.test,*.c.test ${blocks},d.test:8443,[2001:db8::1]:8443` }
+    const named = ['a.test', 'x.a.test', 'x.b.test', 'x.c.test', 'd.test:8443']
+    const addresses = ['10.9.9.9', '192.0.2.7', '[fd00:1::1]', '[2001:db8::1]:8443']
+    for (const host of [...named, ...addresses]) assert.equal(through(`https://${host}/`, env), 'direct', host)
+    for (const host of ['xa.test', 'd.test', '11.0.0.1', '192.0.2.70', '[2001:db8::1]']) {
+      assert.equal(through(`https://${host}/`, env), 'secure:3128', host)
+    }
+    assert.equal(through('https://a.test', { ...ENV, NO_PROXY: '*' }), 'direct')
+    assert.equal(through('https://a.test', { ...ENV, NO_PROXY: 'a.test', no_proxy: 'b.test' }), 'secure:3128')
+  })
+
+  it('must be an HTTP proxy, and an error does not show its address', () => {
+    assert.throws(() => through('https://a.test', { HTTPS_PROXY: 'socks5://me:hunter2@a' }), {
+      code: 'config',
+      message: '[proxy] HTTPS_PROXY: expected an address like http://proxy:3128, got another text',
+    })
+  })
+})
+
+/** A proxy that finds every name on the loopback. It wants a password. */
+async function startProxy(t: TestContext) {
+  const asked: string[] = []
+  const isKnown = ({ headers, method, url }: IncomingMessage) => {
+    asked.push(`${method} ${url}`)
+    return headers['proxy-authorization'] === `Basic ${btoa('me:p@ss%')}`
+  }
+  const sockets = new Set<Socket>()
+  const server = createServer((incoming, response) => {
+    if (!isKnown(incoming)) {
+      response.writeHead(407).end()
+      return
+    }
+    const { port, pathname, search } = new URL(incoming.url ?? '')
+    const { method, headers } = incoming
+    const outgoing = request({ host: '127.0.0.1', port, path: pathname + search, method, headers }, (answer) => {
+      response.writeHead(answer.statusCode ?? 0, answer.headers)
+      answer.pipe(response)
+    })
+    incoming.pipe(outgoing)
+  })
+  server.on('connection', (socket) => sockets.add(socket))
+  server.on('connect', (incoming, socket) => {
+    if (!isKnown(incoming)) {
+      socket.end('HTTP/1.1 407 Proxy Authentication Required\r\n\r\n')
+      return
+    }
+    const far = connect(Number(incoming.url?.split(':').at(-1)), '127.0.0.1', () => {
+      socket.write('HTTP/1.1 200 OK\r\n\r\n')
+      socket.pipe(far).pipe(socket)
+    })
+    for (const each of [far, socket]) each.on('error', () => each.destroy())
+    sockets.add(far)
+  })
+  server.listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.after(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  const url = (password: string) => `http://me:${password}@127.0.0.1:${(server.address() as AddressInfo).port}`
+  return { asked, url }
+}
+
+async function textOf(target: string, use: typeof fetch): Promise<string> {
+  const context = { fetch: use, signal: new AbortController().signal, now: Date.now }
+  const { status, text } = await send({ part: 'web', target, timeoutMs: 60_000, maxBytes: 1_024 }, context)
+  return `${status} ${text}`
+}
+
+describe('a request through a proxy', () => {
+  it('reaches an http:// server, by its whole address and with the password', async (t) => {
+    const { asked, url } = await startProxy(t)
+    const server = await serveLoopback(t, ({ url: path, headers }, response) => {
+      response.end(`${path} ${headers.host?.split(':')[0]} ${headers['proxy-authorization']}`)
+    })
+    setVariable(t, 'HTTP_PROXY', url('p%40ss%'))
+    const target = `${server.url.replace('127.0.0.1', 'api.test')}/servers?page=2`
+    assert.equal(await textOf(target, transports.fetch), `200 /servers?page=2 api.test Basic ${btoa('me:p@ss%')}`)
+    assert.deepEqual(asked, [`GET ${target}`])
+    assert.match(await textOf(server.url, transports.fetch), /^200 \/ 127\.0\.0\.1 undefined$/)
+    assert.equal(asked.length, 1)
+  })
+
+  it('reaches an https:// server by a tunnel, which it uses again, and checks its certificate', {
+    skip: withoutTls,
+  }, async (t) => {
+    const { asked, url } = await startProxy(t)
+    const server = await serveTls(t, 'elsewhere', (_request, response) => void response.end('[]'))
+    setVariable(t, 'https_proxy', url('p%40ss%'))
+    const target = server.url.replace('127.0.0.1', 'elsewhere.test')
+    const trusting = fetchTrusting(certificateFiles().ca)
+    assert.deepEqual([await textOf(target, trusting), await textOf(target, trusting)], ['200 []', '200 []'])
+    assert.deepEqual(asked, [`CONNECT ${new URL(target).host}`])
+    await assert.rejects(textOf(target, transports.fetch), { code: 'tls_untrusted' })
+    const other = target.replace('elsewhere.test', 'api.test')
+    await assert.rejects(textOf(other, trusting), { code: 'tls_wrong_host' })
+  })
+
+  it('that the proxy refuses, or that does not reach it, fails and names the variable', async (t) => {
+    const { url } = await startProxy(t)
+    setVariable(t, 'HTTPS_PROXY', url('wrong'))
+    await assert.rejects(
+      textOf('https://api.test', transports.fetch),
+      ({ code, message }: Error & { code: string }) => {
+        assert.equal(code, 'proxy_failed')
+        const got =
+          'lead to api.test:443, got 407 Proxy Authentication Required: check HTTPS_PROXY, or name the host in NO_PROXY'
+        assert.ok(message.endsWith(got) && !message.includes('wrong'), message)
+        return true
+      },
+    )
+    setVariable(t, 'HTTPS_PROXY', 'http://127.0.0.1:1')
+    setVariable(t, 'HTTP_PROXY', 'http://127.0.0.1:1')
+    for (const scheme of ['http', 'https']) {
+      const message = /^\[proxy\] expected 127\.0\.0\.1:1 to lead to api\.test.*, got ECONNREFUSED: check HTTPS?_PROXY/
+      await assert.rejects(textOf(`${scheme}://api.test`, transports.fetch), { code: 'proxy_failed', message })
+    }
+  })
+})

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createAwsService } from '../../../sources/aws/service.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+import { serveLoopback } from '../../support/loopback.ts'
+import { until } from '../../support/until.ts'
+
+test('a request of the SDK for credentials, which has no signal, ends in time: it would keep the process alive', async (t) => {
+  let open = 0
+  const sts = await serveLoopback(t, ({ socket }) => {
+    open++
+    socket.once('close', () => open--)
+  })
+  const { hostname, port } = new URL(sts.url)
+  const request = { method: 'POST', protocol: 'http:', hostname, port: Number(port), path: '/', headers: {} }
+  const service = createAwsService({
+    part: 'ec2',
+
+    variable: 'EC2',
+    env: {},
+    open: async ({ requestHandler }) => ({
+      config: { systemClockOffset: 0 },
+      authenticate: () => requestHandler.handle(request),
+    }),
+  })
+  const { signal } = new AbortController()
+  const context = { source: 'ec2', signal, now: () => 1_000, log: createFakeLog(), fetch }
+  const call = {
+    operation: 'DescribeInstances',
+    send: (client: { authenticate: () => Promise<object> }) => client.authenticate(),
+  }
+  const options = { region: 'eu-west-1', basename: 'app', timeout: 100 }
+  await assert.rejects(service(call, options, context), { code: 'timeout' })
+  // On a busy machine the time may be over before the server has seen the request.
+  await until('the connection to end', () => open === 0, { timeoutMs: 10_000 })
+})

@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { describe, type TestContext, test } from 'node:test'
+import { type Answer, encode, type Packet, RECURSION_AVAILABLE } from 'dns-packet'
+import { askOverHttps } from '../../../sources/dns/over-https.ts'
+
+const QUESTION = { name: 'web.test', type: 'A' } as const
+
+async function serve(t: TestContext, answer: RequestListener): Promise<string> {
+  const server = createServer(answer).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.after(() => {
+    server.close()
+    server.closeAllConnections()
+  })
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/dns-query`
+}
+
+/** Answers with a DNS message. */
+function answering(packet: Packet, headers: Record<string, string> = {}): RequestListener {
+  const message = encode({ type: 'response', id: 0, flags: RECURSION_AVAILABLE, questions: [QUESTION], ...packet })
+  return (_request, response) =>
+    void response.writeHead(200, { 'content-type': 'application/dns-message', ...headers }).end(message)
+}
+
+const web = (ttl: number): Answer => ({ ...QUESTION, ttl, data: '10.0.0.1' })
+
+test('DNS over HTTPS sends no question to the target of a redirect', async (t) => {
+  let questions = 0
+  const other = await serve(t, (request, response) => {
+    questions++
+    answering({ answers: [web(5)] })(request, response)
+  })
+  const { signal } = new AbortController()
+  assert.equal((await askOverHttps(other, QUESTION, { fetch, now: Date.now, signal })).hosts.length, 1)
+  for (const status of [301, 302, 303, 307, 308]) {
+    const server = await serve(t, (_request, response) => void response.writeHead(status, { location: other }).end())
+    await assert.rejects(askOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_http' })
+  }
+  assert.equal(questions, 1)
+})
+
+test('an answer over HTTPS has at most 65,535 bytes, as over TCP', async (t) => {
+  let size = 65_535
+  const server = await serve(t, (request, response) => {
+    const padding = (bytes: number): Packet => ({
+      additionals: [{ type: 'NULL', name: '.', data: Buffer.alloc(bytes) }],
+    })
+    const unpadded = encode({ type: 'response', questions: [QUESTION], ...padding(0) }).length
+    answering(padding(size - unpadded))(request, response)
+  })
+  const { signal } = new AbortController()
+  assert.deepEqual((await askOverHttps(server, QUESTION, { fetch, now: Date.now, signal })).hosts, [])
+  size++
+  await assert.rejects(askOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_malformed' })
+})
+
+describe('a server over HTTPS whose address has credentials and a query', () => {
+  const secretly = (server: string) => `${server.replace('://', '://app:sesam%20%C3%B6ffne%dich@')}?token=sesam`
+  const { signal } = new AbortController()
+
+  test('gets both', async (t) => {
+    const requests: (string | undefined)[] = []
+    const server = await serve(t, (request, response) => {
+      requests.push(request.url, request.headers.authorization)
+      answering({ answers: [web(5)] })(request, response)
+    })
+    assert.deepEqual((await askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })).hosts, [
+      '10.0.0.1',
+    ])
+    const credentials = Buffer.from('app:sesam öffne%dich').toString('base64')
+    assert.deepEqual(requests, ['/dns-query?token=sesam', `Basic ${credentials}`])
+  })
+
+  const answers: [string, RequestListener][] = [
+    ['status 403', (_request, response) => void response.writeHead(403).end()],
+    ['a page', (_request, response) => void response.writeHead(200, { 'content-type': 'text/html' }).end()],
+    ['no DNS message', answering({ type: 'query' })],
+    ['SERVFAIL', answering({ flags: 2 })],
+    ['a closed connection', (_request, response) => void response.destroy()],
+  ]
+  for (const [answer, handle] of answers) {
+    test(`is in the error without them after ${answer}`, async (t) => {
+      const server = await serve(t, handle)
+      await assert.rejects(
+        askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal }),
+        ({ message }: Error) => {
+          assert.ok(message.includes(server), message)
+          assert.doesNotMatch(message, /sesam|app:/)
+          return true
+        },
+      )
+    })
+  }
+
+  test('is in the reason of an empty answer without them', async (t) => {
+    const server = await serve(t, answering({ flags: 3 }))
+    const { nobody } = await askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
+    assert.deepEqual(nobody, [{ code: 'dns_nxdomain', reason: `NXDOMAIN for A web.test from ${server}` }])
+  })
+
+  test('is in the error without them after a timeout', async () => {
+    const ended = { fetch: () => Promise.reject(new Error('ended')), now: Date.now, signal: AbortSignal.abort() }
+    await assert.rejects(askOverHttps(secretly('https://dns.test/'), QUESTION, ended), {
+      message:
+        '[dns] expected an answer for A web.test from https://dns.test/ in time, got none: is it reachable from here?',
+    })
+  })
+
+  test('is in the error without them if `fetch` says which address it could not reach', async () => {
+    const failing: typeof fetch = async (input) => {
+      throw new TypeError(`error sending request for url (${new Request(input).url}): client error (Connect)`)
+    }
+    for (const server of [secretly('https://dns.test'), 'https://dns.test?token=sesam']) {
+      await assert.rejects(askOverHttps(server, QUESTION, { fetch: failing, now: Date.now, signal }), {
+        message:
+          '[dns] expected an answer from https://dns.test, got error sending request for url (https://dns.test): ' +
+          'client error (Connect): does a server listen there?',
+      })
+    }
+  })
+})
+
+test('the error for an HTTP status says what to check', async (t) => {
+  for (const [status, part] of [
+    [401, 'token or password'],
+    [403, 'token or password'],
+    [404, 'path'],
+  ] as const) {
+    const server = await serve(t, (_request, response) => void response.writeHead(status).end())
+    await assert.rejects(
+      askOverHttps(server, QUESTION, { fetch, now: Date.now, signal: new AbortController().signal }),
+      {
+        code: 'dns_http',
+        message: `[dns] expected HTTP 200 from ${server}, got ${status}: is its ${part} right?`,
+      },
+    )
+  }
+})
+
+describe('an answer over HTTPS', () => {
+  const cases: [string, number, Record<string, string>, number][] = [
+    ['from a cache holds for as long as the cache keeps it', 5, { age: '20', 'cache-control': 's-maxage=300' }, 300],
+    ['from a cache holds for its TTL, if that is longer', 300, { age: '1', 'cache-control': 'max-age=5' }, 300],
+    ['from a cache holds for its TTL, if the cache says nothing else', 5, { age: '1' }, 5],
+    ['holds for its TTL, if it comes from no cache', 5, { 'cache-control': 'max-age=300' }, 5],
+  ]
+  for (const [behaviour, ttl, headers, seconds] of cases) {
+    test(behaviour, async (t) => {
+      const server = await serve(t, answering({ answers: [web(ttl)] }, headers))
+      const { signal } = new AbortController()
+      const { holdsMs } = await askOverHttps(server, QUESTION, { fetch, now: Date.now, signal })
+      assert.equal(holdsMs, 1_000 * seconds)
+    })
+  }
+})

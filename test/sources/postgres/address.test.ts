@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { Client } from 'pg'
+import { parseConfig } from '../../../core/config/config.ts'
+import { connectPostgres } from '../../../sources/postgres/connection.ts'
+import { mistakeIn, serversOf } from '../../../core/sources/postgres.ts'
+
+/** What the client of PostgreSQL makes of the address of the first server. */
+function understood(url: string) {
+  const [server] = serversOf({ url, caFile: undefined })
+  const { user, password, host, port, database } = new Client({ connectionString: server?.url ?? assert.fail(url) })
+  return { user, password, host, port, database }
+}
+
+const place = { host: 'db.internal', port: 6_432, database: 'shop' }
+
+describe('the address of a database', () => {
+  it('takes a password as a generator makes it, with every character', () => {
+    const printable = fc.string({ unit: fc.integer({ min: 32, max: 126 }).map((code) => String.fromCharCode(code)) })
+    const password = fc.oneof(printable, fc.string({ unit: 'grapheme' })).filter((text) => text.isWellFormed())
+    fc.assert(
+      fc.property(password, (given) => {
+        const url = `postgres://app:${given}@db.internal:6432/shop`
+        // `%41` is the letter A, also in a password that was not meant so.
+        if (given.includes('%') || given === '') return
+        if (mistakeIn(url) === undefined) assert.deepEqual(understood(url), { user: 'app', password: given, ...place })
+        else assert.match(given, /@|\?[a-z]\w+[=&]/)
+      }),
+      { numRuns: 2_000, seed: 20_261_224 },
+    )
+  })
+
+  it('takes each percent-encoded password', () => {
+    fc.assert(
+      fc.property(fc.string({ unit: 'grapheme', minLength: 1 }), (given) => {
+        const url = `postgres://app:${encodeURIComponent(given)}@db.internal:6432/shop`
+        assert.deepEqual(understood(url), { user: 'app', password: given, ...place })
+      }),
+      { numRuns: 500, seed: 20_261_224 },
+    )
+  })
+
+  const read: [what: string, url: string, parts: Partial<ReturnType<typeof understood>>][] = [
+    ['a # in the password', 'postgres://app:zebra#7@h:1/db', { password: 'zebra#7', host: 'h', port: 1 }],
+    ['a / and an @ in the password', 'postgres://app:p@ss/w0rd@h/db', { password: 'p@ss/w0rd', host: 'h' }],
+    ['a % that encodes nothing', 'postgres://app:100%/x%cd@h/db', { password: '100%/x%cd', host: 'h' }],
+    ['a % beside a space that is encoded', 'postgres://app:5%%20x@h/db', { password: '5% x' }],
+    ['an @ in the name of the user', 'postgres://app@shop:secret@h/db', { user: 'app@shop', password: 'secret' }],
+    ['an @ in a parameter', 'postgres://app:pw@h/db?application_name=a@b', { password: 'pw', host: 'h' }],
+    ['a folder with a socket', 'postgres://app@/db?host=/run/postgresql', { user: 'app', host: '/run/postgresql' }],
+    ['an IPv6 address', 'postgres://app:pw@[::1]:5/db', { host: '::1', port: 5 }],
+    ['the scheme of Phoenix', 'ecto://app:pw@h:5/db', { password: 'pw', host: 'h', port: 5, database: 'db' }],
+    ['no credentials', 'postgres://h:5/db', { host: 'h', port: 5, database: 'db' }],
+  ]
+  for (const [what, url, parts] of read) {
+    it(`may have ${what}`, () => {
+      const found = understood(url)
+      assert.deepEqual({ ...found, ...parts }, found)
+    })
+  }
+
+  it('with several hosts gives one address for each, with the same password', () => {
+    const servers = serversOf({ url: 'postgres://app:ze?bra@a:1,b/db', caFile: undefined })
+    assert.deepEqual(
+      servers.map(({ host, url }) => [host, new Client({ connectionString: url }).password]),
+      [
+        ['a:1', 'ze?bra'],
+        ['b', 'ze?bra'],
+      ],
+    )
+  })
+
+  it('that can be read in two ways is refused with what to write, and without its password', () => {
+    for (const url of ['postgres://app:zebra@fish/7@h', 'postgres://app:7/zebra@h', 'postgres://app:pw@h/zebra@db']) {
+      const raw = { topologies: { web: { sources: [{ postgres: { url } }] } } }
+      assert.throws(() => parseConfig(raw, { file: 'f', env: {} }), {
+        code: 'config',
+        message: /postgres\.url: expected %40, %2F, %3F and %23 for .*, got text that is not shown here$/,
+      })
+    }
+  })
+  it('of a registry is refused when the registry opens it', async () => {
+    const { signal } = new AbortController()
+    const connecting = connectPostgres(
+      { url: 'postgres://app:7/zebra@h', caFile: undefined },
+      { part: 'registry', timeoutMs: 1, signal },
+    )
+    await assert.rejects(connecting, {
+      code: 'config',
+      message: /^\[registry\] expected %40, .* more than one @: check url$/,
+    })
+  })
+})

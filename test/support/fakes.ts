@@ -1,0 +1,150 @@
+import type { Config, SourceConfig } from '../../core/config/config.ts'
+import { AnyCodeError } from '../../core/common/error.ts'
+import { type Observation, up } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { defaultPolicy, type Policy } from '../../core/model/policy.ts'
+import type { Distribution } from '../../agent/distributions/distribution.ts'
+import { createEvents } from '../../agent/loop/events.ts'
+import type { HealthView } from '../../agent/status/metrics.ts'
+import type { MeshReport, Survey } from '../../agent/loop/survey.ts'
+import type { Source } from '../../sources/source.ts'
+import type { Log } from '../../runtime/log.ts'
+import * as z from 'zod/mini'
+
+/** A mesh in memory. It records the calls, and a test can connect and disconnect nodes. */
+export interface FakeMesh extends Distribution {
+  readonly links: Set<NodeName>
+  readonly calls: string[]
+}
+
+/** Dials succeed at once unless the test gives another behaviour. */
+export function createFakeMesh(self: NodeName, behaviour: Partial<Distribution> = {}): FakeMesh {
+  const links = new Set<NodeName>()
+  const calls: string[] = []
+  const mesh: FakeMesh = {
+    self,
+    isNode: behaviour.isNode ?? false,
+    ...(behaviour.isController && { isController: true }),
+    links,
+    calls,
+    async list() {
+      calls.push('list')
+      return behaviour.list === undefined ? [...links] : await behaviour.list()
+    },
+    async connect(node, options) {
+      calls.push(`connect ${node}`)
+      await behaviour.connect?.(node, options)
+      links.add(node)
+    },
+    async disconnect(node, options) {
+      calls.push(`disconnect ${node} ${options.reason}`)
+      await behaviour.disconnect?.(node, options)
+      links.delete(node)
+    },
+    async leave() {
+      calls.push('leave')
+      await behaviour.leave?.()
+      links.clear()
+    },
+    async close() {
+      calls.push('close')
+      await behaviour.close?.()
+    },
+  }
+  const { changes, farewells, life, stay } = behaviour
+  return {
+    ...mesh,
+    ...(changes && { changes }),
+    ...(farewells && { farewells }),
+    ...(life && { life }),
+    ...(stay && { stay }),
+  }
+}
+
+/** A log that stores its lines. */
+export function createFakeLog(): Log & { lines: string[] } {
+  const lines: string[] = []
+  const note = (level: string) => (fields: object, message: string) => {
+    lines.push(`${level} ${(fields as { type?: string }).type ?? ''} ${message}`)
+  }
+  return { lines, debug: note('debug'), info: note('info'), warn: note('warn'), error: note('error') }
+}
+
+/** A source that answers with the given function. */
+export function looking(look: NonNullable<Source<unknown>['look']>): Source<unknown> {
+  return { options: z.unknown(), look }
+}
+
+/** A source that always lists these nodes. */
+export function listing(nodes: () => readonly NodeName[]): Source<unknown> {
+  return looking(async (_options, { source, now }) => complete(source, now(), nodes()))
+}
+
+export function complete(source: string, at: number, nodes: readonly NodeName[]): Observation {
+  return { source, at, outcome: 'complete', members: nodes.map(up) }
+}
+
+export function failing(code: string): Source<unknown> {
+  return looking(async () => {
+    throw new AnyCodeError(code, `[test] expected an answer, got ${code}`)
+  })
+}
+
+/** A config with the topology `web` and the given sources, by id. `loadSource` finds them. */
+export function configOf(
+  sources: Record<string, Source<unknown>>,
+  {
+    intervalMs = 5_000,
+    policy = {},
+    agent = {},
+  }: { intervalMs?: number; policy?: Partial<Policy>; agent?: Partial<Config['agent']> } = {},
+): { config: Config; loadSource: (source: SourceConfig) => Promise<Source<unknown>> } {
+  const config: Config = {
+    node: 'a@10.0.0.1',
+    topologies: {
+      web: {
+        intervalMs,
+        sources: Object.keys(sources).map((id) => ({ id, kind: 'static', options: {} })),
+        policy: { ...defaultPolicy, ...policy },
+      },
+    },
+    agent: { leaveOnExit: false, ...agent },
+    log: { level: 'silent' },
+  }
+  return {
+    config,
+    async loadSource({ id }) {
+      const source = sources[id]
+      if (source === undefined) throw new TypeError(`no source ${id}`)
+      return source
+    },
+  }
+}
+
+/** A survey that always has this report. */
+export function createFakeSurvey(report: MeshReport): Survey {
+  return {
+    report: async () => report,
+    last: () => report,
+    missingConnections: () => report.missingConnections,
+    run: async () => undefined,
+  }
+}
+
+/** An agent as its HTTP server sees it. By default it has just started and has no problem. */
+export function createFakeView(given: Partial<HealthView> = {}): HealthView {
+  return {
+    self: 'a@10.0.0.1',
+    topologies: { web: ['dns', 'ec2'] },
+    plan: () => undefined,
+    links: () => new Set(),
+    isUp: () => true,
+    dialFailures: () => new Map(),
+    events: createEvents(createFakeLog),
+    trouble: () => undefined,
+    missing: () => [],
+    survey: createFakeSurvey({ at: 0, by: 'a@10.0.0.1', missingConnections: 0, nodes: [] }),
+    now: () => 2_000,
+    ...given,
+  }
+}

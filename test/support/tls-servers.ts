@@ -1,0 +1,82 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import type { RequestListener } from 'node:http'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { missingPrograms } from './programs.ts'
+
+/** The certificates that a server can have: one for 127.0.0.1, one that has expired, and one for another host. */
+export type ServerCertificate = 'good' | 'expired' | 'elsewhere'
+
+/** The files of the certificates. Both CAs have the same name, but only `ca` signed the others. */
+export interface CertificateFiles {
+  readonly ca: string
+  readonly otherCa: string
+  readonly key: string
+  readonly certificates: Readonly<Record<ServerCertificate, string>>
+}
+
+/** Whether to skip a test with TLS: false, or what to install. */
+export const withoutTls = missingPrograms('openssl')
+
+let made: CertificateFiles | undefined
+
+/** Makes the certificates once for each process, in a folder that goes with it. */
+export function certificateFiles(): CertificateFiles {
+  made ??= makeFiles()
+  return made
+}
+
+/** An https:// server on the loopback, for one test. It counts the requests that it gets. */
+export async function serveTls(
+  t: TestContext,
+  certificate: ServerCertificate,
+  handle: RequestListener,
+): Promise<{ readonly url: string; readonly asked: () => number }> {
+  const { key, certificates } = certificateFiles()
+  let asked = 0
+  const identity = { key: readFileSync(key), cert: readFileSync(certificates[certificate]) }
+  const server = createServer(identity, (request, response) => {
+    asked++
+    handle(request, response)
+  })
+  const { promise: listening, resolve } = Promise.withResolvers<void>()
+  server.listen(0, '127.0.0.1', resolve)
+  await listening
+  t.after(() => {
+    server.closeAllConnections()
+    server.close()
+  })
+  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, asked: () => asked }
+}
+
+function makeFiles(): CertificateFiles {
+  const folder = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' })
+  const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
+  for (const ca of ['ca', 'other']) {
+    openssl('req', '-x509', ...newKey, '-keyout', `${ca}.key`, '-out', `${ca}.pem`, '-subj', '/CN=test', '-days', '2')
+  }
+  openssl('req', ...newKey, '-keyout', 'server.key', '-out', 'server.csr', '-subj', '/CN=server')
+
+  function sign(name: ServerCertificate, host: string, days: string): string {
+    writeFileSync(join(folder, 'extensions'), `subjectAltName=${host}\n`)
+    const signed = ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-CAcreateserial', '-extfile', 'extensions', '-days', days]
+    openssl('x509', '-req', '-in', 'server.csr', ...signed, '-out', `${name}.pem`)
+    return join(folder, `${name}.pem`)
+  }
+  return {
+    ca: join(folder, 'ca.pem'),
+    otherCa: join(folder, 'other.pem'),
+    key: join(folder, 'server.key'),
+    certificates: {
+      good: sign('good', 'IP:127.0.0.1', '2'),
+      expired: sign('expired', 'IP:127.0.0.1', '-1'),
+      elsewhere: sign('elsewhere', 'DNS:elsewhere.test', '2'),
+    },
+  }
+}
