@@ -53,6 +53,21 @@ export async function serveTls(
   return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, asked: () => asked }
 }
 
+const CA_CONFIG = `[ca]
+default_ca = test
+[test]
+certificate = ca.pem
+private_key = ca.key
+database = index
+new_certs_dir = .
+rand_serial = yes
+unique_subject = no
+default_md = sha256
+policy = any
+[any]
+commonName = supplied
+`
+
 function makeFiles(): CertificateFiles {
   const folder = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
@@ -63,10 +78,14 @@ function makeFiles(): CertificateFiles {
   }
   openssl('req', ...newKey, '-keyout', 'server.key', '-out', 'server.csr', '-subj', '/CN=server')
 
-  function sign(name: ServerCertificate, host: string, days: string): string {
+  // Only `openssl ca` takes dates in the past on every version: 3.0 lacks `x509 -not_after`, and 3.6 refuses negative `-days`.
+  writeFileSync(join(folder, 'ca.conf'), CA_CONFIG)
+  writeFileSync(join(folder, 'index'), '')
+
+  function sign(name: ServerCertificate, host: string, validity = ['-days', '2']): string {
     writeFileSync(join(folder, 'extensions'), `subjectAltName=${host}\n`)
-    const signed = ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-CAcreateserial', '-extfile', 'extensions', '-days', days]
-    openssl('x509', '-req', '-in', 'server.csr', ...signed, '-out', `${name}.pem`)
+    const signed = ['-config', 'ca.conf', '-extfile', 'extensions', ...validity]
+    openssl('ca', '-batch', '-notext', '-in', 'server.csr', ...signed, '-out', `${name}.pem`)
     return join(folder, `${name}.pem`)
   }
   return {
@@ -74,9 +93,9 @@ function makeFiles(): CertificateFiles {
     otherCa: join(folder, 'other.pem'),
     key: join(folder, 'server.key'),
     certificates: {
-      good: sign('good', 'IP:127.0.0.1', '2'),
-      expired: sign('expired', 'IP:127.0.0.1', '-1'),
-      elsewhere: sign('elsewhere', 'DNS:elsewhere.test', '2'),
+      good: sign('good', 'IP:127.0.0.1'),
+      expired: sign('expired', 'IP:127.0.0.1', ['-startdate', '20200101000000Z', '-enddate', '20200102000000Z']),
+      elsewhere: sign('elsewhere', 'DNS:elsewhere.test'),
     },
   }
 }
