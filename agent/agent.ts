@@ -9,6 +9,7 @@ import { isSure } from '../core/plan/report.ts'
 import { longestGrace } from '../core/plan/node-status.ts'
 import { isKnown, knownNodes, type State } from '../core/plan/state.ts'
 import { systemClock, yieldToLoop } from '../runtime/clock.ts'
+import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { withDeadline } from '../runtime/with-timeout.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { exposureOf } from './config/security-warnings.ts'
@@ -65,6 +66,7 @@ const LIST_INTERVAL_MS = 60_000
 
 /** Creates the agent of one node. The agent does nothing before `start`, `discover` or `leave`, and then runs until `stop`. */
 export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
+  requireModernRuntime('rollcall/agent')
   const { clock = systemClock, plan = decide } = seams
   const controlsAll = seams.distribution?.isController ?? isController(config)
   const topologies = Object.entries(config.topologies)

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
+import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import type { Log } from '../runtime/log.ts'
 import { type Clock, systemClock } from '../runtime/clock.ts'
 import type { CallOptions } from './request.ts'
@@ -138,6 +139,7 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
  * `name_taken`, `epmd_unreachable` or `epmd_bind`. No socket stays open then.
  */
 export async function startMember(options: MemberOptions): Promise<MemberNode> {
+  requireModernRuntime('rollcall/beam')
   const { name, log = SILENT, clock = systemClock, hidden = true, stepTimeoutMs } = options
   const ending = new AbortController()
   const self = createNode(name, { hidden })

@@ -1,15 +1,20 @@
 #!/usr/bin/env node
-// npm installs the package on an older Node too and only warns. Without this check, the user would see a syntax error of Node.
+// The entry of the `rollcall` command. It prepares the runtime, and then loads only the code that the given command needs.
+// npm installs the package on an older Node.js too and only warns. Without this check, the user would see a syntax error.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-if (major < 22 || (major === 22 && minor < 18)) {
-  process.stderr.write(`[rollcall] expected Node 22.18 or later, got ${process.version}: install a newer Node\n`)
+if (major < 20 || (major === 20 && minor < 19)) {
+  process.stderr.write(
+    `rollcall needs Node.js 20.19 or later, but this is ${process.version}. Install a newer Node.js.\n`,
+  )
   process.exit(2)
 }
+if (major < 22) await import('./shims.ts').then(({ installShims }) => installShims())
 const [, script = '', ...args] = process.argv
 const { HOME, XDG_CACHE_HOME = HOME && `${HOME}/.cache` } = process.env
 // Node keeps its compiled code here for the next start. Its default folder is in /tmp, where other users could place their own code.
+// Node.js 20 has no such cache.
 if (XDG_CACHE_HOME && !script.endsWith('.ts')) {
-  process.getBuiltinModule('node:module').enableCompileCache(`${XDG_CACHE_HOME}/rollcall`)
+  process.getBuiltinModule('node:module').enableCompileCache?.(`${XDG_CACHE_HOME}/rollcall`)
 }
 // A pod runs `rollcall leave` in its preStop hook and has little time then, so this command loads only what it needs.
 const left = args.includes('leave')

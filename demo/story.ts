@@ -18,6 +18,8 @@ const LOOK_MS = 100
 /** Starts the nodes, has them connected, kills one and starts it again. Rejects if the others lost a connection to each other. */
 export async function playStory(stage: Stage): Promise<void> {
   const { cluster, names, screen } = stage
+  if (!cluster.isErlang)
+    screen.tell('erl is not in the PATH, so the nodes are JavaScript. Install Erlang to see Erlang nodes')
   const what = cluster.isErlang ? 'Erlang nodes. They know neither rollcall nor each other' : 'JavaScript nodes'
   screen.tell(`starts ${names.length} ${what}`)
   for (const name of names) cluster.start(name)

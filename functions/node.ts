@@ -14,6 +14,7 @@ import { metrics } from './routes/metrics.ts'
 import { problem } from './http/problem.ts'
 import { portableSources } from '../sources/portable.ts'
 import { transports } from '../sources/shared/transports.ts'
+import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import type { Log } from '../runtime/log.ts'
 import { chooseStores } from './stores/default.ts'
 import { stores } from './stores/index.ts'
@@ -55,6 +56,7 @@ const KEEP_ALIVE_MS = 75_000
  * `store_locked` or `store_not_opened`.
  */
 export async function serve(options: ServeOptions): Promise<Served> {
+  requireModernRuntime('rollcall/functions/node')
   const sqlite = createSqliteStores(options.folder)
   try {
     return await start(options, sqlite)

@@ -38,7 +38,15 @@ try {
     string,
     string,
   ]
-  const { metafile } = await build({ ...COMMAND_BUNDLE, outfile: main, format: 'cjs', plugins: [script, ...plugins] })
+  // The executable has no package around it. `init` sees that from the missing file name.
+  const define = { 'import.meta.filename': 'undefined' }
+  const { metafile } = await build({
+    ...COMMAND_BUNDLE,
+    outfile: main,
+    format: 'cjs',
+    define,
+    plugins: [script, ...plugins],
+  })
   refuseWhatFailsLater(metafile)
   // Without the code cache, Node compiles the whole bundle at each start, which takes twice as long.
   const settings = { main, output, useCodeCache: true, disableExperimentalSEAWarning: true }

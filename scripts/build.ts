@@ -1,13 +1,17 @@
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { appendFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import { COMMAND_BUNDLE, refuseWhatFailsLater } from './bundling.ts'
 
-// Bundles the command line, and replaces the plain output of tsc: its 240 module files would cost each agent 15 MB of memory.
+// node scripts/build.ts [NEW_DIRECTORY]
+// Builds the package into dist/, or into another directory. tsc compiles the library. The command line is a bundle, because its 240 module
+// files would cost each agent 15 MB of memory.
 // Modules that a command imports lazily stay chunks of their own.
 const root = join(import.meta.dirname, '..')
-const [dist = join(root, 'dist')] = process.argv.slice(2)
+const [given] = process.argv.slice(2)
+const dist = resolve(given ?? join(root, 'dist'))
 const [ENTRY] = COMMAND_BUNDLE.entryPoints
 const AGENT = 'cli/commands/agent.ts'
 
@@ -93,8 +97,12 @@ function noticesOf(packages: readonly Bundled[]): string {
   return [head, ...groups.toSorted()].join(`\n${'-'.repeat(80)}\n\n`)
 }
 
-// The name of a chunk changes with its content. Remove the old chunks, or they would be published too.
-await rm(join(dist, 'agent/chunks'), { recursive: true, force: true })
+// Files of an older build would be published too.
+if (given === undefined) await rm(dist, { recursive: true, force: true })
+await import('./public.ts')
+const tsc = [join(root, 'node_modules/typescript/bin/tsc'), '-p', join(root, 'tsconfig.build.json'), '--outDir', dist]
+execFileSync(process.execPath, tsc, { stdio: 'inherit' })
+
 const options = {
   ...COMMAND_BUNDLE,
   // Users' Dockerfiles and scripts run the command as dist/agent/cli.js.
@@ -114,12 +122,9 @@ await writeFile(join(dist, 'agent/THIRD-PARTY-NOTICES'), noticesOf(await bundled
 await cp(join(root, 'functions/public'), join(dist, 'functions/public'), { recursive: true })
 
 // The bundle.ts in every directory that `init lambda` has written looks for these modules here.
-await mkdir(join(dist, 'sources/aws'), { recursive: true })
 for (const stub of ['cloudmap-client.js', 'dynamodb-client.js', 'ec2-client.js']) {
   await writeFile(join(dist, 'sources/aws', stub), `export * from '../bundle-stubs/${stub}'\n`)
 }
 
 // The types of zod use the global type URL, which a program that uses the core may not have. This declaration merges with an existing one.
-// The file is missing when a test runs this script without tsc.
-const coreTypes = join(dist, 'core/index.d.ts')
-if (existsSync(coreTypes)) await appendFile(coreTypes, 'declare global {\n    interface URL {}\n}\n')
+await appendFile(join(dist, 'core/index.d.ts'), 'declare global {\n    interface URL {}\n}\n')

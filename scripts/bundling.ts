@@ -35,7 +35,7 @@ export const COMMAND_BUNDLE = {
   bundle: true,
   minify: true,
   platform: 'node',
-  target: 'node22.18',
+  target: 'node20.19',
   // Prefer ES modules: esbuild can omit their unused code. That is half of the client of EC2.
   mainFields: ['module', 'main'],
   // The clients of AWS import bowser only in browsers. OpenTelemetry would look for the id of this machine; rollcall does not ask for it.

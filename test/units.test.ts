@@ -1,9 +1,8 @@
 import { globSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe } from 'node:test'
+import { UNIT_TESTS } from './support/suites.ts'
 
-// The unit tests share one process: most files need less time than the start of one.
-const UNITS = '{core,runtime,sources,clients,functions,agent,cli}/**/!(*.slow|*.world).test.ts'
-
-for (const file of globSync(UNITS, { cwd: import.meta.dirname }).toSorted()) {
-  describe(`test/${file}`, async () => void (await import(`./${file}`)))
+for (const file of globSync(UNIT_TESTS, { cwd: join(import.meta.dirname, '..') }).toSorted()) {
+  describe(file, async () => void (await import(`../${file}`)))
 }

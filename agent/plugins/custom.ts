@@ -88,6 +88,13 @@ async function importSource(file: string, wrong: Wrong): Promise<unknown> {
   try {
     loaded = (await import(pathToFileURL(file).href)) as Record<string, unknown>
   } catch (cause) {
+    if (
+      (cause as NodeJS.ErrnoException | undefined)?.code === 'ERR_UNKNOWN_FILE_EXTENSION' &&
+      !process.features.typescript
+    ) {
+      const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
+      throw wrong(`${need}. Update Node.js, or compile the plugin to JavaScript`)
+    }
     throw wrong(`expected a module that loads, got ${reasonOf(cause)}`)
   }
   const exported = loaded.default ?? loaded.source

@@ -2,7 +2,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ElixirProject } from './project/project.ts'
 import { configText } from './config-text.ts'
-import { DOCKERFILE, type FirstFiles, FOLDER } from './first-files.ts'
+import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
+import type { PackageArchive } from './package-archive.ts'
 
 /** The app that a fly.toml describes. */
 export interface FlyApp {
@@ -24,11 +25,15 @@ export function readFlyApp(folder: string): FlyApp | undefined {
 }
 
 /** A small app for Fly.io that connects the machines of another one to each other. */
-export function flyFiles(app: FlyApp | undefined, { basename = 'app' }: ElixirProject): FirstFiles {
+export function flyFiles(
+  app: FlyApp | undefined,
+  { basename = 'app' }: ElixirProject,
+  archive: PackageArchive,
+): FirstFiles {
   const { name, region } = app ?? { name: basename.replaceAll('_', '-'), region: undefined }
   const own = `${name}-rollcall`
   const from = `Fly's DNS has the machines of ${name}, whose nodes are ${name}@<private address>`
-  return {
+  const first = {
     files: {
       [`${FOLDER}/fly.toml`]: `# Connects the machines of ${name} to each other. Nobody connects to this app, so it has no service.
 app = "${own}"
@@ -44,7 +49,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
   size = "shared-cpu-1x"
   memory = "256mb"
 `,
-      [`${FOLDER}/Dockerfile`]: DOCKERFILE,
+      [`${FOLDER}/Dockerfile`]: dockerfileFor(archive),
       [`${FOLDER}/rollcall.yaml`]: configText({
         kind: 'dns',
         options: { query: `${name}.internal`, basename: name },
@@ -68,4 +73,5 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       `fly deploy ${FOLDER}`,
     ],
   }
+  return withArchive(first, FOLDER, archive)
 }

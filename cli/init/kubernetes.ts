@@ -2,11 +2,15 @@ import { isNode, parseDocument } from 'yaml'
 import type { ClusterTopology, ElixirProject } from './project/project.ts'
 import type { Workload } from './project/workload.ts'
 import { inOneLine } from './config-text.ts'
-import { DOCKERFILE, type FirstFiles, FOLDER } from './first-files.ts'
+import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
 import { MANIFESTS } from './manifests.ts'
+import type { PackageArchive } from './package-archive.ts'
 
-const [IMAGE = ''] = /(?<=image: )\S+/.exec(MANIFESTS['statefulset.yaml'] ?? '') ?? []
-const SECRET = ['spec', 'template', 'spec', 'containers', 0, 'env', 0, 'valueFrom', 'secretKeyRef']
+const REPOSITORY = 'registry.example.com/rollcall'
+// Without it, Docker on a Mac builds an arm64 image, which most clusters cannot run.
+const PLATFORM = 'linux/amd64'
+const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
+const SECRET = [...CONTAINER, 'env', 0, 'valueFrom', 'secretKeyRef']
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function namesKubernetes({ strategy }: ClusterTopology): boolean {
@@ -17,7 +21,12 @@ export function namesKubernetes({ strategy }: ClusterTopology): boolean {
  * The manifests of infra/kubernetes/controller, with the labels, the names and the secret of this project, as far as its manifests and its libcluster
  * say them.
  */
-export function kubernetesFiles(workloads: readonly Workload[], { basename, topologies }: ElixirProject): FirstFiles {
+export function kubernetesFiles(
+  workloads: readonly Workload[],
+  { basename, topologies }: ElixirProject,
+  archive: PackageArchive,
+): FirstFiles {
+  const image = `${REPOSITORY}:${archive.tag}`
   const told = topologies.find(namesKubernetes)
   const option = (name: string) => {
     const value = told?.config[name]
@@ -36,19 +45,20 @@ export function kubernetesFiles(workloads: readonly Workload[], { basename, topo
     ...(host !== undefined && host !== 'ip' && { host, service: option('kubernetes_service_name') }),
   }
   const files = {
-    Dockerfile: DOCKERFILE,
+    Dockerfile: dockerfileFor(archive),
     ...MANIFESTS,
     'kustomization.yaml': edited('kustomization.yaml', [
       [['namespace'], option('kubernetes_namespace') ?? own?.namespace],
     ]),
     'rollcall.yaml': edited('rollcall.yaml', [[['topologies', 'app', 'sources', 0, 'kubernetes'], source]]),
     'statefulset.yaml': edited('statefulset.yaml', [
+      [[...CONTAINER, 'image'], image],
       [[...SECRET, 'name'], own?.secret?.name],
       [[...SECRET, 'key'], own?.secret?.key],
     ]),
   }
   const from = [own?.file, told?.file].filter((file) => file !== undefined)
-  return {
+  const first = {
     files: Object.fromEntries(Object.entries(files).map(([name, text]) => [`${FOLDER}/${name}`, text])),
     notes: [
       `Two pods of rollcall connect the pods with the label ${source.selector}${from.length === 0 ? '' : `, as in ${from.join(' and ')}`}.`,
@@ -57,9 +67,15 @@ export function kubernetesFiles(workloads: readonly Workload[], { basename, topo
       ...(own?.secret === undefined
         ? [`Their cookie must be in the secret that ${FOLDER}/statefulset.yaml names.`]
         : []),
+      `Replace ${REPOSITORY} with your own image name, below and in ${FOLDER}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
     ],
-    next: [`docker build -t ${IMAGE} ${FOLDER}`, `docker push ${IMAGE}`, `kubectl apply -k ${FOLDER}`],
+    next: [
+      `docker build --platform ${PLATFORM} -t ${image} ${FOLDER}`,
+      `docker push ${image}`,
+      `kubectl apply -k ${FOLDER}`,
+    ],
   }
+  return withArchive(first, FOLDER, archive)
 }
 
 /** The text of a manifest with other values at these paths. Everything else stays as it is written there. */

@@ -6,9 +6,18 @@ import { CONFIG, type FirstFiles } from './first-files.ts'
 import { flyFiles, readFlyApp } from './fly.ts'
 import { kubernetesFiles, namesKubernetes } from './kubernetes.ts'
 import { localFiles } from './local-nodes.ts'
+import type { PackageArchive } from './package-archive.ts'
 
 /** Where the nodes run: in Kubernetes, on Fly.io or on this machine. */
 export type InitPlace = 'kubernetes' | 'fly' | 'local'
+
+/** Where `init` runs. */
+export interface InitContext {
+  readonly folder: string
+  readonly env: NodeJS.ProcessEnv
+  /** Packs rollcall. It is called only for files that install it, because that takes seconds in a clone. */
+  readonly pack: () => Promise<PackageArchive>
+}
 
 /**
  * Makes the first files for the project in a folder. Without `place` the project decides: a fly.toml, then manifests of Kubernetes, then the config
@@ -16,15 +25,15 @@ export type InitPlace = 'kubernetes' | 'fly' | 'local'
  */
 export async function firstFiles(
   place: InitPlace | undefined,
-  { folder, env }: { readonly folder: string; readonly env: NodeJS.ProcessEnv },
+  { folder, env, pack }: InitContext,
 ): Promise<FirstFiles> {
   if (place === 'local') return await localFiles(env)
   const project = readProject(folder)
   const app = place === 'kubernetes' ? undefined : readFlyApp(folder)
-  if (place === 'fly' || app !== undefined) return flyFiles(app, project)
+  if (place === 'fly' || app !== undefined) return flyFiles(app, project, await pack())
   const workloads = findWorkloads(folder)
   if (place === 'kubernetes' || workloads.length > 0 || project.topologies.some(namesKubernetes)) {
-    return kubernetesFiles(workloads, project)
+    return kubernetesFiles(workloads, project, await pack())
   }
   const [first] = project.topologies.flatMap((topology) => sourceOfTopology(topology, project.basename) ?? [])
   const source = first ?? sourceOfQuery(project)

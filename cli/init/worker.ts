@@ -2,7 +2,7 @@ import { configForFunction } from '../config/config.ts'
 import { servedPart, variablesOf } from '../deploy/served.ts'
 import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
 import type { FirstFiles } from './first-files.ts'
-import { configOrFirst, type GivenConfig, jsonText, packageFolder } from './function-folder.ts'
+import { configOrFirst, type GivenConfig, type Installation, jsonText, packageFolder } from './function-folder.ts'
 import { TEMPLATES } from './templates.ts'
 
 const FOLDER = 'rollcall-worker'
@@ -36,7 +36,7 @@ try {
 `
 
 /** A folder for `wrangler deploy`. Throws `config` if the config cannot work on a Worker, or has a secret that is written out. */
-export function workerFiles(given: GivenConfig): FirstFiles {
+export function workerFiles(given: GivenConfig, installation: Installation): FirstFiles {
   const { raw, notes } = configOrFirst(given, { store: 'durable-object' })
   const config = variableText(servedPart(raw))
   const required = variablesOf(config)
@@ -48,8 +48,9 @@ export function workerFiles(given: GivenConfig): FirstFiles {
     .replace('functions/worker.ts', 'worker.js')
     .replace('functions/public', 'node_modules/rollcall/dist/functions/public')
     .replace(/'''.*'''/s, () => `'''\n${config}'''`)
-  return {
-    files: packageFolder(FOLDER, PACKAGES, {
+  const folder = {
+    packages: PACKAGES,
+    files: {
       'wrangler.toml': `${settings}
 # The secrets in the config. wrangler refuses to deploy while one of them is not set.
 [secrets]
@@ -62,17 +63,16 @@ watch_dir = "worker.js"
       'worker.js': WORKER,
       'check.js': CHECK,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
-    }),
+    },
     notes: [...notes, `Change the config in ${FOLDER}/wrangler.toml. Each deployment checks it first.`],
     next: [
-      `cd ${FOLDER}`,
-      'npm install',
       'npx wrangler login',
       // A Worker that does not exist yet gets its secrets only from a file.
       ...required.map((name) => `printf "${name}='%s'\\n" "$${name}" >> .dev.vars`),
       `npx wrangler deploy${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
+  return packageFolder(FOLDER, folder, installation)
 }
 
 /** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a text in TOML. */

@@ -132,7 +132,7 @@ function loadSqlite(): typeof Sqlite {
   }
   throw new RollcallError(
     'store_not_opened',
-    `[registry] expected the module node:sqlite, got none: update this runtime, or set store: memory`,
+    '[registry] The SQLite store needs node:sqlite, which came with Node.js 22.13. Update this runtime, or set store: memory',
   )
 }
 

@@ -12,8 +12,7 @@ RUN npm pack --pack-destination /tmp && tar -xzf /tmp/rollcall-*.tgz -C /tmp \
 
 # This stage runs nothing, so it is also built for processors that the building machine does not have.
 FROM node:24-alpine
-COPY --from=build /tmp/package/package.json /tmp/package/LICENSE /opt/rollcall/
-COPY --from=build /tmp/package/dist/agent /opt/rollcall/dist/agent
+COPY --from=build /tmp/package /opt/rollcall
 COPY --from=build /tmp/bin /usr/local/bin
 COPY --from=build --chown=1000:1000 /tmp/own /etc/rollcall
 COPY --from=build --chown=1000:1000 /tmp/own /var/lib/rollcall

@@ -65,7 +65,8 @@ describe('npm run demo', () => {
     const folder = await temporaryFolder()
     t.after(() => folder.remove())
     await symlink(process.execPath, join(folder.path, 'node'))
-    const story = /starts 5 JavaScript nodes.*connected after \d+ ms.*kills ada.*whole again after \d+ ms.*ended: /s
+    const story =
+      /erl is not in the PATH.*starts 5 JavaScript nodes.*connected after \d+ ms.*kills ada.*whole again after \d+ ms.*ended: /s
     await requireStory({ ...process.env, PATH: folder.path }, { story, processes: 6 })
   })
 

@@ -17,7 +17,6 @@ const SOURCES = [
   'core',
   'functions',
   'infra/aws',
-  'infra/kubernetes',
   'runtime',
   'sources',
   'scripts',
@@ -46,6 +45,7 @@ export interface Installed {
   readonly folder: string
   /** The folder of the installed package. */
   readonly root: string
+  readonly tarball: string
   /** The size of the tarball in bytes. */
   readonly size: number
   /** Whether to skip the tests: `false`, or a line that says why npm could not fetch the dependencies. */
@@ -88,7 +88,14 @@ export async function installPackage(bin: string): Promise<Installed> {
     const types = `@types/node@${manifest.devDependencies['@types/node']}`
     const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], { cwd: folder, bin })
     const missing = await installing.then(() => false as const, unreachable)
-    return { folder, root: join(folder, 'node_modules/rollcall'), size: (await stat(tarball)).size, missing, remove }
+    return {
+      folder,
+      root: join(folder, 'node_modules/rollcall'),
+      tarball,
+      size: (await stat(tarball)).size,
+      missing,
+      remove,
+    }
   } catch (error) {
     await remove()
     throw error

@@ -13,7 +13,12 @@ export interface PromisedNode {
   readonly missing: string | false
 }
 
-/** The oldest version that `engines` allows, the one that runs the tests, and the newest. With `PEERS=required` a missing one is an error. */
+/** The oldest version that `engines` allows. Only the command runs on it. */
+export function oldestNode(): PromisedNode {
+  return peer(peers.dependencies['node-20'], 'node-20')
+}
+
+/** For the libraries: the oldest version that runs TypeScript, the one that runs the tests, and the newest. With `PEERS=required` a missing one is an error. */
 export function promisedNodes(): readonly [PromisedNode, PromisedNode, PromisedNode] {
   const { 'node-22': oldest, 'node-26': newest } = peers.dependencies
   const own = { version: process.versions.node, bin: dirname(process.execPath), missing: false } as const

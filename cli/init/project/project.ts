@@ -1,5 +1,6 @@
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { listFiles, namesIn } from './list-files.ts'
 import { readTerm, withoutComments, type ElixirTerm } from './elixir.ts'
 
 /** What libcluster has been told in one topology. */
@@ -21,20 +22,26 @@ export interface ElixirProject {
 }
 
 // The config for production comes first. In an umbrella project, each application can have these files.
-const PLACES = ['config/runtime.exs', 'config/prod.exs', 'config/config.exs', 'config/dev.exs', 'lib/**/application.ex']
+const CONFIGS = ['runtime.exs', 'prod.exs', 'config.exs', 'dev.exs']
+// Deep enough for any module name, and it ends the search in a loop of symbolic links.
+const MAX_LIB_DEPTH = 8
 const NAMED_LIST = /(?:([A-Za-z_]\w*)|"([^"\n]*)"):\s*(?=\[)/g
 // As a child of the supervisor, or in the config that Phoenix makes.
 const QUERY = /(?:\bDNSCluster,\s*(?:\[\s*)?query:|:?\bdns_cluster_query[:,])(?=\s)/g
 
 /** Reads mix.exs, and the config of libcluster or dns_cluster. Code that is no plain value is left out. */
 export function readProject(folder: string): ElixirProject {
-  const read = (pattern: string) =>
-    globSync([pattern, `apps/*/${pattern}`], { cwd: folder })
+  const roots = ['', ...namesIn(join(folder, 'apps')).map((app) => `apps/${app}/`)]
+  /** The files with this name below a directory of the project, or of an application in its umbrella. */
+  const read = (directory: string, name: string, depth = 0) =>
+    roots
+      .flatMap((root) => listFiles(join(folder, root, directory), { depth }).map((file) => root + directory + file))
+      .filter((file) => file.split('/').at(-1) === name)
       .toSorted()
       .map((file) => ({ file, code: withoutComments(readFileSync(join(folder, file), 'utf8')) }))
-  const files = PLACES.flatMap(read)
+  const files = [...CONFIGS.flatMap((name) => read('config/', name)), ...read('lib/', 'application.ex', MAX_LIB_DEPTH)]
   return {
-    basename: basenameIn(read('mix.exs').map(({ code }) => code)),
+    basename: basenameIn(read('', 'mix.exs').map(({ code }) => code)),
     topologies: files.flatMap(({ file, code }) => topologiesIn(code).map((topology) => ({ file, ...topology }))),
     query: files.flatMap(({ file, code }) => queriesIn(code).map((value) => ({ file, value })))[0],
   }

@@ -1,6 +1,7 @@
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
+import { listFiles } from './list-files.ts'
 
 /** What a manifest says about the pods in which the nodes run. */
 export interface Workload {
@@ -29,13 +30,12 @@ interface Manifest {
 }
 
 // Manifests are rarely deeper, and a project can have many other files.
-const MANIFEST = '{,*/,*/*/,*/*/*/}*.{yaml,yml}'
-const FOREIGN = /(^|[/\\])(node_modules|deps|_build|vendor|rollcall)$/
+const SEARCH = { depth: 3, skip: ['node_modules', 'deps', '_build', 'vendor', 'rollcall'] }
 const WORKLOAD = /^kind:\s*["']?(Deployment|StatefulSet)\b/m
 
 /** Finds the Deployments and StatefulSets in a folder. Templates that are no YAML, as those of Helm, are left out. */
 export function findWorkloads(folder: string): Workload[] {
-  const files = globSync(MANIFEST, { cwd: folder, exclude: (path) => FOREIGN.test(path) }).toSorted()
+  const files = listFiles(folder, SEARCH).filter((file) => /\.ya?ml$/.test(file))
   return files.flatMap((file) => {
     const text = readFileSync(join(folder, file), 'utf8')
     if (!WORKLOAD.test(text)) return []

@@ -3,13 +3,18 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { checkWorker, type WorkerSettings } from '../../../cli/deploy/index.ts'
-import { lambdaFiles } from '../../../cli/init/lambda.ts'
-import { workerFiles } from '../../../cli/init/worker.ts'
+import type { GivenConfig } from '../../../cli/init/function-folder.ts'
+import { lambdaFiles as lambdaFolder } from '../../../cli/init/lambda.ts'
+import { workerFiles as workerFolder } from '../../../cli/init/worker.ts'
 import tools from '../../package.json' with { type: 'json' }
 
 const STATIC = 'static: { nodes: [a@h] }'
 const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
 const origin = { file: 'rollcall.yaml', env: {} }
+const archive = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
+const INSTALLED = { archive, runsTypeScript: true }
+const workerFiles = (config: GivenConfig, installation = INSTALLED) => workerFolder(config, installation)
+const lambdaFiles = (config: GivenConfig, installation = INSTALLED) => lambdaFolder(config, installation)
 
 function given(source: string, rest = 'auth: none') {
   return { ...origin, raw: parse(`topologies: { web: { sources: [{ ${source} }] } }\n${rest}`) }
@@ -30,6 +35,19 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
       const [, token = ''] = /ROLLCALL_TOKEN=(\S+)/.exec(notes.join('\n')) ?? []
       const written = Object.values(files).join()
       assert.ok(written.includes(createHash('sha256').update(token).digest('hex')) && !written.includes(token))
+    })
+
+    it('installs rollcall from the tarball in its directory', () => {
+      const { files, archives } = filesOf(given(STATIC))
+      const { dependencies } = JSON.parse(files[`rollcall-${host}/package.json`] ?? '')
+      assert.deepEqual([dependencies.rollcall, dependencies.node], [`file:${archive.file}`, undefined])
+      assert.deepEqual(archives, { [`rollcall-${host}/${archive.file}`]: archive.bytes })
+    })
+
+    it('brings a newer Node.js for the deployment tools where they could not run, and says so', () => {
+      const { files, notes } = filesOf(given(STATIC), { archive, runsTypeScript: false })
+      assert.match(JSON.parse(files[`rollcall-${host}/package.json`] ?? '').dependencies.node, /^24\./)
+      assert.match(notes.join('\n'), /need Node\.js 22\.18/)
     })
 
     it('leaves out the cookie of the agents', () => {

@@ -1,0 +1,93 @@
+// Packs the running rollcall, so that a directory that `init` writes installs exactly this code and needs no git host.
+// It does not call `npm pack`: in an installed package that runs `prepack`, which deletes dist/.
+import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { gzipSync } from 'node:zlib'
+import { RollcallError } from '../../core/common/error.ts'
+import { VERSION } from '../../runtime/version.ts'
+import { listFiles } from './project/list-files.ts'
+import { type TarEntry, writeTar } from './tar.ts'
+
+/** The package as a tarball that npm installs. */
+export interface PackageArchive {
+  /** The version and a hash of the content. npm and Kubernetes both keep using what they have cached under a known name. */
+  readonly tag: string
+  /** `rollcall-<tag>.tgz` */
+  readonly file: string
+  /** Absent if the command runs without the rest of its package, as the single executable does. */
+  readonly bytes?: Uint8Array
+}
+
+interface PackageManifest {
+  readonly files: readonly string[]
+  readonly bin: { readonly rollcall: string }
+  readonly [field: string]: unknown
+}
+
+const HASH_DIGITS = 12
+// Besides what it ships, a clone may contain the output of npm, Mix, rebar3 and Gleam.
+const SEARCH = { depth: Infinity, skip: ['node_modules', '_build', 'deps', 'build'] }
+// The name that `npm pack` gives the file.
+const UNAVAILABLE: PackageArchive = { tag: VERSION, file: `rollcall-${VERSION}.tgz` }
+
+/** Packs the package that this code runs from. In a clone it builds the sources first, and leaves the clone's dist/ alone. */
+export async function packRunningPackage(): Promise<PackageArchive> {
+  // Undefined in the single executable: see scripts/binary.ts.
+  const ownFile = import.meta.filename as string | undefined
+  if (ownFile === undefined) return UNAVAILABLE
+  if (ownFile.endsWith('.ts')) return await packClone(join(ownFile, '../../..'))
+  // This code is a chunk in dist/agent/chunks.
+  const root = join(ownFile, '../../../..')
+  return packDirectory(root, root)
+}
+
+/** Packs the package in `root`, with the dist/ that is in `buildRoot`. */
+export function packDirectory(root: string, buildRoot: string): PackageArchive {
+  // Users have copied dist/agent alone into their images.
+  if (!existsSync(join(root, 'package.json')) || !existsSync(join(buildRoot, 'dist/core'))) return UNAVAILABLE
+  const manifest: PackageManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  // These fields are for a clone, and name files that the package does not have.
+  const { scripts: _scripts, devDependencies: _devDependencies, allowScripts: _allowScripts, ...shipped } = manifest
+  const files = manifest.files.flatMap((name) => {
+    const base = name === 'dist' ? buildRoot : root
+    return pathsOf(base, name).map((path) => [path, readFileSync(join(base, path))] as const)
+  })
+  const entries = [['package.json', Buffer.from(`${JSON.stringify(shipped, undefined, 2)}\n`)] as const, ...files].map(
+    ([path, content]): TarEntry => ({
+      path: `package/${path}`,
+      content,
+      mode: path === manifest.bin.rollcall ? 0o755 : 0o644,
+    }),
+  )
+  const tar = writeTar(entries)
+  // The hash is taken before compression, whose output differs between versions of Node.js.
+  const tag = `${VERSION}-${createHash('sha256').update(tar).digest('hex').slice(0, HASH_DIGITS)}`
+  return { tag, file: `rollcall-${tag}.tgz`, bytes: gzipSync(tar) }
+}
+
+/** The files of one entry of `files` in package.json. None if it is missing: some images delete the documents of their packages. */
+function pathsOf(root: string, name: string): string[] {
+  const path = join(root, name)
+  if (statSync(path, { throwIfNoEntry: false })?.isFile()) return [name]
+  return listFiles(path, SEARCH).map((file) => `${name}/${file}`)
+}
+
+async function packClone(root: string): Promise<PackageArchive> {
+  process.stderr.write('Building the package from this clone...\n')
+  const buildRoot = mkdtempSync(join(tmpdir(), 'rollcall-build-'))
+  try {
+    await promisify(execFile)(process.execPath, [join(root, 'scripts/build.ts'), join(buildRoot, 'dist')]).catch(
+      (cause: Error) => {
+        const advice = `Run "npm ci" in ${root}, then run init again.`
+        throw new RollcallError('usage', `[init] Cannot build the package. ${advice}\n${cause.message}`, { cause })
+      },
+    )
+    return packDirectory(root, buildRoot)
+  } finally {
+    rmSync(buildRoot, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,24 @@
+// node scripts/run.js FILE [ARGUMENT...]
+// Runs a program of this clone, after installing what it needs. The programs in test/ need the test tools too.
+import { spawn, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { constants } from 'node:os'
+import { join } from 'node:path'
+import { environment, ROOT, setUp } from './setup.js'
+
+const args = process.argv.slice(2)
+const withTools = args[0].startsWith('test/')
+const node = setUp({ withTools })
+const options = { env: environment(), stdio: 'inherit' }
+
+// The code imports these generated files. The tests and wrangler need them to match the current code.
+if (withTools || !existsSync(join(ROOT, 'functions/public/openapi.json'))) {
+  const { status } = spawnSync(node, [join(ROOT, 'scripts/public.ts')], options)
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+const child = spawn(node, args, options)
+for (const signal of ['SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal))
+// A terminal sends Ctrl-C to the child too, and a second SIGINT would skip its graceful shutdown.
+process.on('SIGINT', () => process.stdin.isTTY || child.kill('SIGINT'))
+child.on('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal]))

@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import manifest from '../../package.json' with { type: 'json' }
+import { isFull } from '../support/suites.ts'
+import { until } from '../support/until.ts'
+import { copyClone } from './clone.ts'
+import { run } from './installed.ts'
+import { oldestNode, promisedNodes } from './nodes.ts'
+
+// Long enough for an install with an empty cache.
+const PATIENCE = { timeoutMs: 600_000 }
+
+// `npm test` in a fresh clone is what .ci/run itself does.
+for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNodes() : [])]) {
+  describe(`a fresh clone on Node ${version}`, { skip: missing }, () => {
+    let top = ''
+    let clone = ''
+    before(async () => {
+      top = await mkdtemp(join(tmpdir(), 'rollcall-clone-'))
+      clone = join(top, 'with space')
+      await copyClone(clone)
+    })
+    after(() => rm(top, { recursive: true, force: true }))
+
+    /** Starts an npm script. After the test, its process group gets a Ctrl-C, and all of it must end. */
+    function start(t: TestContext, ...args: string[]) {
+      const env = { ...process.env, PATH: [bin, process.env.PATH].join(delimiter), npm_config_prefer_offline: 'true' }
+      const child = spawn('npm', ['run', '--silent', ...args], { cwd: clone, env, detached: true })
+      const closed = once(child, 'close')
+      const output = { stdout: '', stderr: '' }
+      for (const name of ['stdout', 'stderr'] as const) child[name].on('data', (chunk) => (output[name] += chunk))
+      const isRunning = () => child.exitCode === null && child.signalCode === null
+      t.after(async () => {
+        if (isRunning()) process.kill(-(child.pid ?? assert.fail()), 'SIGINT')
+        await closed
+      })
+      async function says(pattern: RegExp): Promise<string> {
+        const all = () => output.stdout + output.stderr
+        await until(`${pattern} from npm run ${args[0]}`, () => pattern.test(all()) || !isRunning(), PATIENCE)
+        return pattern.exec(all())?.[0] ?? assert.fail(all())
+      }
+      return { output, says }
+    }
+
+    it('npm run demo says in one line what it installs, then forms and heals the cluster', async (t) => {
+      const { output, says } = start(t, 'demo')
+      await says(/connected after.*kills ada.*whole again after/s)
+      assert.match(output.stderr, /^Installing the dependencies[^\n]*\n$/)
+    })
+
+    it('npm start then serves the function, and installs nothing again', async (t) => {
+      const { output, says } = start(t, 'start', '--', '--port', '0')
+      const url = await says(/http:\/\/127\.0\.0\.1:\d+/)
+      assert.equal((await fetch(`${url}/v1/topologies/web/members`)).status, 200)
+      assert.doesNotMatch(output.stderr, /Installing/)
+    })
+
+    it('init builds a package that npm can install, and leaves no build in the clone', async () => {
+      const project = join(top, 'project')
+      await mkdir(project)
+      await run(['node', join(clone, 'scripts/run.js'), join(clone, 'cli/main.ts'), 'init', 'fly'], {
+        cwd: project,
+        bin,
+      })
+      const tarball = (await readdir(join(project, 'rollcall'))).find((name) => name.endsWith('.tgz'))
+      await run(['npm', 'install', '--prefer-offline', '--prefix=.', `./rollcall/${tarball}`], { cwd: project, bin })
+      const printed = await run([join(project, 'node_modules/.bin/rollcall'), '--version'], { cwd: project, bin })
+      assert.equal(printed, `${manifest.version}\n`)
+      assert.equal(existsSync(join(clone, 'dist')), false)
+    })
+  })
+}
