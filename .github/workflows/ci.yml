@@ -1,10 +1,15 @@
-# Runs every test, also those with real programs. The release does the same before it publishes.
+# Runs the tests, also those with real programs. The nightly and release workflows call it for the full run.
 name: ci
 on:
   pull_request:
   push:
     branches: [main]
   workflow_call:
+    inputs:
+      full:
+        description: Run .ci/run --full
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -24,5 +29,8 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
       - run: git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
-      - run: .ci/run
+      - run: .ci/run ${{ inputs.full && '--full' || '' }}

@@ -12,6 +12,8 @@ jobs:
     permissions:
       contents: read
     uses: ./.github/workflows/ci.yml
+    with:
+      full: true
 
   package:
     runs-on: ubuntu-24.04
@@ -27,6 +29,10 @@ jobs:
       - name: Check that the tag is the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci --no-fund --no-audit
+      - name: Name this repository in the package, which npm compares with the provenance
+        run: |
+          url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
+          npm pkg set repository.type=git "repository.url=git+$url.git" "homepage=$url#readme" "bugs=$url/issues"
       - run: mkdir out && npm pack --pack-destination out
       - run: npm run --silent sbom >out/rollcall-sbom.json
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
@@ -71,12 +77,13 @@ jobs:
       id-token: write
       attestations: write
     env:
-      IMAGE: ghcr.io/${{ github.repository }}
       TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - name: Name the image after this repository, in lower case
+        run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_ENV"
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
       - name: Build and push the image for both processors, with a list of what it contains
         id: push

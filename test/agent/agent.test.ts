@@ -11,7 +11,7 @@ import { plan } from '../../core/plan/plan.ts'
 import { type PlanInput } from '../../core/plan/types.ts'
 import type { Source } from '../../sources/source.ts'
 import { complete, configOf, createFakeLog, createFakeMesh, failing, listing, looking } from '../support/fakes.ts'
-import { freePort } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { createManualClock } from '../support/manual-clock.ts'
 
 const SELF = 'a@10.0.0.1'

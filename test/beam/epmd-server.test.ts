@@ -7,7 +7,7 @@ import { type EpmdServer, serveEpmd } from '../../beam/epmd/server.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { createManualClock } from '../support/manual-clock.ts'
 import { alive, ask, framed, say } from '../support/epmd-wire.ts'
-import { freePort } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { soon } from '../support/until.ts'
 
 const host = '127.0.0.1'

@@ -7,7 +7,7 @@ import { digest, encodeAck, encodeStatus } from '../../beam/handshake-message.ts
 import { type MemberNode, type MemberOptions, startMember } from '../../beam/member.ts'
 import { createFrameReader, type FrameReader } from '../../beam/socket.ts'
 import { makeCertificates } from '../support/certificates.ts'
-import { freePort } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { challengeOf, frame, startFake } from '../support/fake-node.ts'
 import { GUEST, startRelay } from './relay.ts'
 

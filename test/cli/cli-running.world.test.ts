@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { orderAgent } from '../../agent/server/control-client.ts'
-import { freePort } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
 import { type Running, runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
 

@@ -19,7 +19,7 @@ import { serve } from '../../functions/node.ts'
 import { createFakeLog, createFakeView } from '../support/fakes.ts'
 import { runCli } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
-import { freePort } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
 import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
 import { invariants } from '../lab/sim/invariants/all.ts'
@@ -46,15 +46,13 @@ describe('the documents', () => {
 
   test('every link leads to a file of the repository, and to a heading in it', async () => {
     const all = await documents()
-    const repository = 'https://github.com/rollcall-mesh/rollcall/blob/main/'
     const links = all.flatMap(({ path, text }) =>
       [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => {
-        const isOurs = link.startsWith(repository)
-        const [file = '', heading] = link.replace(repository, '').split('#')
-        return { from: path, link, isOurs, heading, to: file === '' ? path : join(isOurs ? '.' : dirname(path), file) }
+        const [file = '', heading] = link.split('#')
+        return { from: path, link, heading, to: file === '' ? path : join(dirname(path), file) }
       }),
     )
-    const inside = links.filter(({ link, isOurs }) => isOurs || !/^https?:/.test(link))
+    const inside = links.filter(({ link }) => !/^https?:/.test(link))
     assert.ok(inside.length > 50, `${inside.length} links`)
     const broken = inside.filter(({ to, heading }) => {
       if (!existsSync(new URL(to, ROOT))) return true
@@ -67,12 +65,21 @@ describe('the documents', () => {
     )
   })
 
+  test('name no address of rollcall itself, because none is published', async () => {
+    const address = /(github(\.com|:)|ghcr\.io)\S*\/rollcall\b/
+    const pages = (await documents()).filter(({ text }) => address.test(text))
+    assert.deepEqual(
+      pages.map(({ path }) => path),
+      [],
+    )
+  })
+
   test('each page installs rollcall before it runs npx rollcall, which otherwise runs a stranger’s package', async () => {
     const pages = (await documents()).filter(({ text }) => text.includes('npx rollcall'))
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
       const [before = ''] = text.split('npx rollcall')
-      return !/npm install .*rollcall-mesh\/rollcall|README\.md#install-it/.test(before)
+      return !/npm install git\+<URL|README\.md#install-it/.test(before)
     })
     assert.deepEqual(
       early.map(({ path }) => path),

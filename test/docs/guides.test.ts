@@ -35,7 +35,9 @@ test('a shell can parse the commands of every document', async () => {
   const commands = (await documents()).flatMap(({ path, text }) => blocks(text, 'sh').map((body) => ({ path, body })))
   assert.ok(commands.length > 40, `${commands.length} blocks`)
   for (const { path, body } of commands) {
-    await run('sh', ['-n', '-c', body]).catch(({ stderr }) => assert.fail(`${path}: ${stderr}\n${body}`))
+    await run('sh', ['-n', '-c', body.replaceAll('<URL of this repository>', 'https://git.test/rollcall')]).catch(
+      ({ stderr }) => assert.fail(`${path}: ${stderr}\n${body}`),
+    )
   }
 })
 

@@ -13,6 +13,8 @@ import { until } from '../support/until.ts'
 export interface Command {
   /** The program and its first arguments. Called after the command is installed. */
   readonly program: () => readonly [string, ...string[]]
+  /** Whether it runs without the rest of the package, as the single executable does. */
+  readonly isAlone?: boolean
   readonly env?: () => Readonly<Record<string, string>>
 }
 
@@ -96,8 +98,11 @@ export function checkFirstSteps(command: Command): void {
     assert.ok('topologies' in properties)
   })
 
-  it('writes the manifests for Kubernetes, which it has inside', async () => {
-    assert.match(await shell.run('init', 'kubernetes'), /^wrote rollcall\/statefulset\.yaml$/m)
+  it('writes the manifests for Kubernetes, with its package or the reason why it cannot', async () => {
+    const printed = await shell.run('init', 'kubernetes')
+    assert.match(printed, /^wrote rollcall\/statefulset\.yaml$/m)
+    const tarball = /^wrote rollcall\/rollcall-[\d.]+-[0-9a-f]{12}\.tgz$/m
+    assert.match(printed, command.isAlone ? /^Cannot write \S+\.tgz: .*single executable/m : tarball)
   })
 
   it('looks at a list and at DNS', async (t) => {

@@ -1,22 +1,23 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
-import { cp, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { cp, mkdir, mkdtemp, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import manifest from '../../package.json' with { type: 'json' }
 import { membersDocumentSchema } from '../../core/api/documents.ts'
 import type { Host } from '../contract/contract.ts'
-import { blocks } from '../support/documents.ts'
+import { blocks, documents } from '../support/documents.ts'
 import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
-import { missingLambda, missingStack, startHandler } from '../peers/aws/lambda.ts'
+import { missingLambda, startHandler } from '../peers/aws/lambda.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull } from '../support/suites.ts'
 import { serveAws } from '../support/aws-server.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { installPackage, run } from './installed.ts'
-import { promisedNodes } from './nodes.ts'
+import { oldestNode, promisedNodes } from './nodes.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -35,7 +36,7 @@ const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 
 const nodes = promisedNodes()
 const [, current] = nodes
-const { folder, missing, remove } = await installPackage(current.bin)
+const { folder, tarball, missing, remove } = await installPackage(current.bin)
 after(remove)
 
 /** Checks the health and the authentication of a host, and returns the members of its topology. */
@@ -105,96 +106,139 @@ describe('the programs of the guides, beside the installed package', { skip: mis
   })
 })
 
-describe('the folders of rollcall init, from the installed package', { skip: missing }, () => {
+// On the oldest Node, the directories bring a newer one for their tools.
+const users = [oldestNode(), ...(isFull ? [current] : [])]
+
+for (const node of users)
+  describe(`the folders of rollcall init, on Node ${node.version}`, { skip: missing || node.missing }, () => {
+    const { bin } = node
+
+    /** Runs `rollcall init` in a new project, and `npm install` in the directory that it writes. */
+    async function init(host: string, config: string): Promise<string> {
+      const cwd = await mkdtemp(join(folder, 'project-'))
+      await writeFile(join(cwd, 'rollcall.yaml'), config)
+      await run([join(folder, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
+      const made = join(cwd, `rollcall-${host}`)
+      await run(['npm', 'install', '--prefer-offline'], { cwd: made, bin })
+      return made
+    }
+
+    let worker = ''
+    before(async () => {
+      worker = await init('worker', configOf({ registry: { store: 'durable-object' } }))
+    })
+
+    /** Runs `cdk synth`. Gives the bundle and the variables of the function in the template. */
+    async function synth(cwd: string, stack: string, ...options: string[]) {
+      await run(['npx', 'cdk', 'synth', '--quiet', ...options], { cwd, bin })
+      const out = join(cwd, 'dist/cdk.out')
+      const { Resources } = JSON.parse(await readFile(join(out, `${stack}.template.json`), 'utf8'))
+      const id = Object.keys(Resources).find((each) => Resources[each].Type === 'AWS::Lambda::Function') ?? ''
+      const asset = (await readdir(out)).find((name) => name.startsWith('asset.')) ?? ''
+      return { code: join(out, asset), variables: Resources[id].Properties.Environment.Variables }
+    }
+
+    it('make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store', {
+      skip: missingLambda() || missingPrograms('erl', 'epmd'),
+    }, async (t) => {
+      const epmd = await startEpmd()
+      const peers = await Promise.all(
+        ['a', 'b'].map((name) => startErl({ name: `${name}@127.0.0.1`, cookie: 'stored', epmdPort: epmd.port })),
+      )
+      t.after(async () => {
+        await Promise.all(peers.map((peer) => peer.kill()))
+        await epmd.stop()
+      })
+      const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
+topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }] } }`
+      const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']
+      const { code, variables } = await synth(await init('lambda', config), 'rollcall-controller', ...network)
+      for (const chunk of await readdir(join(code, 'chunks'))) {
+        const text = await readFile(join(code, 'chunks', chunk), 'utf8')
+        assert.ok(!text.includes('TerminateInstancesCommand'), `${chunk} has the whole client of EC2`)
+      }
+      const { url } = await serveAws(t, () => ({
+        body: JSON.stringify({ Parameters: [{ Name: '/rollcall-controller/RELEASE_COOKIE', Value: 'stored' }] }),
+      }))
+      const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
+      const lambda = await startHandler(code, { ...variables, ...keys, AWS_ENDPOINT_URL: url })
+      t.after(lambda.close)
+      await lambda.invoke({})
+      for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '1')
+    })
+
+    it('pass wrangler deploy, and stop it at a mistake that was made later', async (t) => {
+      const deploy = () => run(['npx', 'wrangler', 'deploy', '--dry-run'], { cwd: worker, bin })
+      assert.match(await deploy(), /Total Upload/)
+      const file = join(worker, 'wrangler.toml')
+      const settings = await readFile(file, 'utf8')
+      t.after(() => writeFile(file, settings))
+      await writeFile(file, settings.replace('"durable-object"', '"memory"'))
+      await assert.rejects(deploy(), /expected a store of this host \(durable-object\), got memory/)
+    })
+
+    it('make a Worker that answers, and keeps leases', async (t) => {
+      // wrangler runs the check in the current folder.
+      process.chdir(worker)
+      t.after(() => process.chdir(ROOT))
+      const harness = createTestHarness({ root: worker, workers: [{ configPath: 'wrangler.toml' }] })
+      t.after(() => harness.close())
+      await harness.listen()
+      const host: Host = {
+        fetch: async (path, init) => await harness.fetch(path, init as never),
+        close: () => harness.close(),
+      }
+      assert.deepEqual(await membersFrom(host), [])
+      const put = { method: 'PUT', body: '{"id":"1"}' }
+      assert.equal((await host.fetch('/v1/topologies/web/members/app@10.0.0.1', put)).status, 200)
+      assert.deepEqual(await membersFrom(host), NODES.slice(0, 1))
+      for (const path of ['/openapi.json', '/', '/status.css']) assert.equal((await host.fetch(path)).status, 200, path)
+    })
+  })
+
+describe('the install step of a Dockerfile gives the command, without git', { skip: missing }, () => {
   const { bin } = current
 
-  /** Runs `rollcall init` in a new project. Links the packages that its folder asks for, in the place of a slow `npm install`. */
-  async function init(project: string, host: string, config: string): Promise<string> {
-    const cwd = join(folder, project)
-    await mkdir(cwd)
-    await writeFile(join(cwd, 'rollcall.yaml'), config)
-    await run([join(folder, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
-    const made = join(cwd, `rollcall-${host}`)
-    const { rollcall: _address, ...others } = JSON.parse(
-      await readFile(join(made, 'package.json'), 'utf8'),
-    ).dependencies
-    await cp(join(folder, 'node_modules/rollcall'), join(made, 'node_modules/rollcall'), { recursive: true })
-    for (const name of Object.keys(others)) {
-      const places = ['.', 'test', 'infra/aws'].map((place) => join(ROOT, place, 'node_modules', name))
-      const link = join(made, 'node_modules', name)
-      await mkdir(dirname(link), { recursive: true })
-      await symlink(places.find(existsSync) ?? assert.fail(`expected ${name} in the checkout`), link)
+  /** Runs the lines that copy and install the tarball, with a directory as the root of the image. */
+  async function checkInstallStep(dockerfile: string, context: string): Promise<void> {
+    const image = await mkdtemp(join(folder, 'image-'))
+    for (const name of ['tmp', 'programs']) await mkdir(join(image, name))
+    for (const name of ['node', 'npm', 'sh', 'env', 'cp']) {
+      const path = await run(['sh', '-c', `command -v ${name}`], { cwd: image, bin })
+      await symlink(path.trim(), join(image, 'programs', name))
     }
-    return made
-  }
-
-  /** Runs `cdk synth`. Gives the bundle and the variables of the function in the template. */
-  async function synth(cwd: string, stack: string, ...options: string[]) {
-    await run([join(cwd, 'node_modules/aws-cdk/bin/cdk'), 'synth', '--quiet', ...options], { cwd, bin })
-    const out = join(cwd, 'dist/cdk.out')
-    const { Resources } = JSON.parse(await readFile(join(out, `${stack}.template.json`), 'utf8'))
-    const id = Object.keys(Resources).find((each) => Resources[each].Type === 'AWS::Lambda::Function') ?? ''
-    const asset = (await readdir(out)).find((name) => name.startsWith('asset.')) ?? ''
-    return { code: join(out, asset), variables: Resources[id].Properties.Environment.Variables }
-  }
-
-  it('make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store', {
-    skip: missingStack() || missingLambda() || missingPrograms('erl', 'epmd'),
-  }, async (t) => {
-    const epmd = await startEpmd()
-    const peers = await Promise.all(
-      ['a', 'b'].map((name) => startErl({ name: `${name}@127.0.0.1`, cookie: 'stored', epmdPort: epmd.port })),
-    )
-    t.after(async () => {
-      await Promise.all(peers.map((peer) => peer.kill()))
-      await epmd.stop()
+    const lines = [...dockerfile.matchAll(/^(COPY|RUN) (.*\.tgz.*)$/gm)].map(([, instruction, rest = '']) => {
+      return `${instruction === 'COPY' ? 'cp ' : ''}${rest.replace('/tmp/', `${image}/tmp/`)}`
     })
-    const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
-topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }] } }`
-    const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']
-    const { code, variables } = await synth(
-      await init('controller', 'lambda', config),
-      'rollcall-controller',
-      ...network,
-    )
-    for (const chunk of await readdir(join(code, 'chunks'))) {
-      const text = await readFile(join(code, 'chunks', chunk), 'utf8')
-      assert.ok(!text.includes('TerminateInstancesCommand'), `${chunk} has the whole client of EC2`)
-    }
-    const { url } = await serveAws(t, () => ({
-      body: JSON.stringify({ Parameters: [{ Name: '/rollcall-controller/RELEASE_COOKIE', Value: 'stored' }] }),
-    }))
-    const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
-    const lambda = await startHandler(code, { ...variables, ...keys, AWS_ENDPOINT_URL: url })
-    t.after(lambda.close)
-    await lambda.invoke({})
-    for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '1')
+    const env = [`PATH=${image}/programs`, `npm_config_prefix=${image}`, 'npm_config_prefer_offline=true']
+    await run(['env', ...env, 'sh', '-ec', lines.join('\n')], { cwd: context, bin })
+    assert.equal(await run([join(image, 'bin/rollcall'), '--version'], { cwd: image, bin }), `${manifest.version}\n`)
+  }
+
+  /** Runs `init kubernetes` in a new project, and returns the directory that it writes. */
+  async function initKubernetes(installedIn: string): Promise<string> {
+    const cwd = await mkdtemp(join(folder, 'project-'))
+    await run([join(installedIn, 'node_modules/.bin/rollcall'), 'init', 'kubernetes'], { cwd, bin })
+    return join(cwd, 'rollcall')
+  }
+
+  it('from init, whose tarball is the same from npm and from the store of pnpm', {
+    skip: missingPrograms('pnpm'),
+  }, async () => {
+    const other = await mkdtemp(join(folder, 'pnpm-'))
+    await writeFile(join(other, 'package.json'), '{ "private": true }')
+    const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
+    await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
+    const [fromNpm, fromPnpm] = [await initKubernetes(folder), await initKubernetes(other)]
+    assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
+    await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
   })
 
-  it('stop wrangler deploy at a mistake that was made later', async () => {
-    const cwd = await init('edited', 'worker', configOf({ registry: { store: 'durable-object' } }))
-    const file = join(cwd, 'wrangler.toml')
-    await writeFile(file, (await readFile(file, 'utf8')).replace('"durable-object"', '"memory"'))
-    const deploying = run([join(cwd, 'node_modules/wrangler/bin/wrangler.js'), 'deploy', '--dry-run'], { cwd, bin })
-    await assert.rejects(deploying, /expected a store of this host \(durable-object\), got memory/)
-  })
-
-  it('make a Worker that answers, and keeps leases', async (t) => {
-    const root = await init('worker', 'worker', configOf({ registry: { store: 'durable-object' } }))
-    // wrangler runs the check in the current folder.
-    process.chdir(root)
-    t.after(() => process.chdir(ROOT))
-    const harness = createTestHarness({ root, workers: [{ configPath: 'wrangler.toml' }] })
-    t.after(() => harness.close())
-    await harness.listen()
-    const host: Host = {
-      fetch: async (path, init) => await harness.fetch(path, init as never),
-      close: () => harness.close(),
-    }
-    assert.deepEqual(await membersFrom(host), [])
-    const put = { method: 'PUT', body: '{"id":"1"}' }
-    assert.equal((await host.fetch('/v1/topologies/web/members/app@10.0.0.1', put)).status, 200)
-    assert.deepEqual(await membersFrom(host), NODES.slice(0, 1))
-    for (const path of ['/openapi.json', '/', '/status.css']) assert.equal((await host.fetch(path)).status, 200, path)
+  it('from the guides', async () => {
+    const dockerfiles = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
+    assert.ok(dockerfiles.length > 0)
+    const context = await mkdtemp(join(folder, 'context-'))
+    await cp(tarball, join(context, `rollcall-${manifest.version}.tgz`))
+    for (const dockerfile of dockerfiles) await checkInstallStep(dockerfile, context)
   })
 })

@@ -4,15 +4,16 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { startCli } from '../support/cli-process.ts'
+import { runCli, startCli } from '../support/cli-process.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull } from '../support/suites.ts'
 import { checkBundles } from './bundlers.ts'
-import { ALONE, statusUrl } from './command.ts'
+import { ALONE, checkFirstSteps, statusUrl } from './command.ts'
 import { checkCorePage } from './core-page.ts'
 import { type Image, replayDockerfile } from './image.ts'
 import { commandOf, installPackage, run } from './installed.ts'
 import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
-import { promisedNodes } from './nodes.ts'
+import { oldestNode, promisedNodes } from './nodes.ts'
 import { startSurroundings, type Surroundings } from './surroundings.ts'
 import { checkWholeCommand } from './whole-command.ts'
 
@@ -20,7 +21,8 @@ const BINARY = fileURLToPath(new URL('../../scripts/binary.ts', import.meta.url)
 
 const skip = missingPrograms('erl', 'openssl', 'moto_server', 'postgres')
 const nodes = promisedNodes()
-const [oldest, { bin }] = nodes
+const oldest = oldestNode()
+const [, { bin }] = nodes
 const installed = await installPackage(oldest.missing ? bin : oldest.bin)
 const top = await mkdtemp(join(tmpdir(), 'rollcall-everywhere-'))
 after(async () => {
@@ -48,9 +50,41 @@ describe('the packed package', { skip: installed.missing }, () => {
   for (const node of nodes) {
     describe(`on Node ${node.version}`, { skip: node.missing || skip }, () => {
       checkLibrary(installed, node)
-      checkWholeCommand(commandOf(installed, node), surroundings)
+      if (isFull || node.bin === bin) checkWholeCommand(commandOf(installed, node), surroundings)
     })
   }
+
+  describe(`on Node ${oldest.version}`, { skip: oldest.missing || skip }, () => {
+    const command = commandOf(installed, oldest)
+    checkWholeCommand(command, surroundings)
+
+    /** Runs a command that must fail because of this source, and returns its message. */
+    async function refusalOf(name: string, source: object): Promise<string> {
+      await writeFile(join(top, 'rollcall.yaml'), JSON.stringify({ topologies: { web: { sources: [source] } } }))
+      const { code, stderr } = await runCli(name.split(' '), { cwd: top, program: command.program() })
+      assert.notEqual(code, 0)
+      return stderr
+    }
+
+    it('says that the SQLite store and a plugin in TypeScript need a newer Node', async () => {
+      await writeFile(join(top, 'plugin.ts'), 'export default { look(): void {} }')
+      assert.match(await refusalOf('look', { './plugin.ts': {} }), /TypeScript needs Node\.js 22\.18/)
+      assert.match(await refusalOf('serve --port 0', { registry: { store: 'sqlite' } }), /SQLite.*Node\.js 22\.13/)
+    })
+
+    it('has libraries that change no global, and say that they need a newer Node', async () => {
+      const script = `const { createAgent, startMember } = await import('rollcall/agent')
+        const { serve } = await import('rollcall/functions/node')
+        for (const start of [createAgent, startMember, serve]) {
+          await (async () => start({}))().catch(({ message }) => console.log(message))
+        }`
+      const printed = await run(['node', '--input-type=module', '-e', script], {
+        cwd: installed.folder,
+        bin: oldest.bin,
+      })
+      assert.equal(printed.match(/needs Node\.js 22/g)?.length, 3, printed)
+    })
+  })
 })
 
 describe('the image, with the files that its Dockerfile copies', { skip: installed.missing || skip }, () => {
@@ -66,7 +100,8 @@ describe('the image, with the files that its Dockerfile copies', { skip: install
     }),
   }
 
-  checkWholeCommand(command, surroundings)
+  if (isFull) checkWholeCommand(command, surroundings)
+  else checkFirstSteps(command)
 
   it('starts the agent with the config in its folder', async (t) => {
     const { workdir, command: args } = image ?? assert.fail()
@@ -81,5 +116,7 @@ describe('the single file', { skip }, () => {
   const file = join(top, 'rollcall')
   before(() => run(['node', BINARY, file], { cwd: top, bin }))
 
-  checkWholeCommand({ program: () => [file] }, surroundings)
+  const command = { program: () => [file] as const, isAlone: true }
+  if (isFull) checkWholeCommand(command, surroundings)
+  else checkFirstSteps(command)
 })

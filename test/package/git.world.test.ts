@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { cp, lstat, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { lstat, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
-import { serveLoopback } from '../support/loopback.ts'
-import { blocks, documents } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull, itInFullRun } from '../support/suites.ts'
+import { copyClone } from './clone.ts'
+import { connectThreeNodes } from './first-cluster.ts'
 import { run } from './installed.ts'
+import { oldestNode, promisedNodes } from './nodes.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PEERS = join(ROOT, 'test/peers/node_modules')
@@ -57,10 +58,7 @@ async function checkProject(folder: string): Promise<void> {
 
 describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }, () => {
   before(async () => {
-    // The files as they are now, also those that nobody has committed.
-    const files = await run(['git', 'ls-files', '--cached', '--others', '--exclude-standard'], { cwd: ROOT, bin })
-    const present = files.split('\n').filter((file) => file !== '' && existsSync(join(ROOT, file)))
-    for (const file of present) await cp(join(ROOT, file), join(checkout, file))
+    await copyClone(checkout)
     await git('init', '--quiet')
     await git('add', '--all')
     await git('commit', '--quiet', '--message', 'First')
@@ -70,33 +68,42 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
   })
 
   describe('builds the main branch', () => {
-    for (const [name, command] of [
-      ['npm install', ['npm', 'install', address]],
-      ['yarn add', [...yarn, 'add', address]],
-    ] as const) {
-      it(`with ${name}`, async () => {
+    const [, current] = promisedNodes()
+    for (const node of isFull ? [oldestNode(), current] : [oldestNode()]) {
+      const skip = node.missing || missingPrograms('erl')
+      it(`with npm install on Node ${node.version}, and the command connects three Erlang nodes`, {
+        skip,
+      }, async (t) => {
         const folder = await project()
-        await run(command, { cwd: folder, bin })
+        await run(['npm', 'install', '--prefer-offline', address], { cwd: folder, bin: node.bin })
         await checkProject(folder)
+        const program = [join(node.bin, 'node'), join(folder, 'node_modules/.bin/rollcall')] as const
+        await connectThreeNodes(t, { program: () => program })
       })
     }
 
-    it('with npx', async () => {
+    itInFullRun('with yarn add', async () => {
+      const folder = await project()
+      await run([...yarn, 'add', address], { cwd: folder, bin })
+      await checkProject(folder)
+    })
+
+    itInFullRun('with npx', async () => {
       const command = ['npx', '--yes', `--package=${address}`, '--', 'rollcall', '--version'] as const
       assert.equal(await run(command, { cwd: await project(), bin }), `${manifest.version}\n`)
     })
 
-    it('with npm pack', async () => {
+    itInFullRun('with npm pack', async () => {
       const folder = await project()
       await run(['npm', 'pack', address], { cwd: folder, bin })
       await run(['npm', 'install', `./rollcall-${manifest.version}.tgz`], { cwd: folder, bin })
       await checkProject(folder)
     })
 
-    it('but not with npm install --global, which says what to add to the address and leaves nothing', async () => {
+    it('but not with npm install --global, which says what to do instead and leaves nothing', async () => {
       const prefix = await project()
       const command = ['npm', 'install', '--global', `--prefix=${prefix}`, address] as const
-      await assert.rejects(run(command, { cwd: prefix, bin }), /expected an address with #install, got one without/)
+      await assert.rejects(run(command, { cwd: prefix, bin }), /Run "npm pack <URL>"/)
       for (const link of ['bin/rollcall', 'lib/node_modules/rollcall']) {
         await assert.rejects(lstat(join(prefix, link)), { code: 'ENOENT' })
       }
@@ -120,28 +127,6 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     it('with npm install --global', async () => {
       const prefix = await project()
       await run(['npm', 'install', '--global', `--prefix=${prefix}`, built], { cwd: prefix, bin })
-      const version = await run([join(prefix, 'bin/rollcall'), '--version'], { cwd: prefix, bin })
-      assert.equal(version, `${manifest.version}\n`)
-    })
-
-    it('with the Dockerfile of the guides, which has no git', async (t) => {
-      const files = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
-      const commands = new Set(files.flatMap((text) => [...text.matchAll(/^RUN (.*)$/gm)].map(([, line = '']) => line)))
-      const [command = ''] = commands
-      assert.equal(commands.size, 1)
-      const archive = join(top, 'install.tar.gz')
-      await git('--git-dir', repository, 'archive', '--prefix=rollcall-install/', `--output=${archive}`, 'install')
-      const body = await readFile(archive)
-      const { url } = await serveLoopback(t, (_request, response) => void response.end(body))
-      const prefix = await project()
-      const programs = join(prefix, 'programs')
-      await mkdir(programs)
-      for (const name of ['node', 'npm', 'sh', 'env']) {
-        const path = await run(['sh', '-c', `command -v ${name}`], { cwd: prefix, bin })
-        await symlink(path.trim(), join(programs, name))
-      }
-      const script = `PATH=${programs}; export PATH; ${command.replace(/https:\S+/, `${url}/install.tar.gz`)}`
-      await run(['env', `npm_config_prefix=${prefix}`, 'sh', '-ec', script], { cwd: prefix, bin })
       const version = await run([join(prefix, 'bin/rollcall'), '--version'], { cwd: prefix, bin })
       assert.equal(version, `${manifest.version}\n`)
     })

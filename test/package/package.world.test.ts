@@ -10,14 +10,15 @@ import { headingsOf } from '../support/documents.ts'
 import { checkFirstSteps } from './command.ts'
 import { commandOf, installPackage } from './installed.ts'
 import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
-import { promisedNodes } from './nodes.ts'
+import { oldestNode, promisedNodes } from './nodes.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 // About a quarter above the real size. A library that was added by mistake exceeds it.
 const MAX_BYTES = { packed: 1_500_000, unpacked: 5_000_000 }
 
-// everywhere.world.test.ts runs the tests with the other two versions.
-const [oldest, node] = promisedNodes()
+// everywhere.world.test.ts runs the tests with the other versions.
+const oldest = oldestNode()
+const [, node] = promisedNodes()
 const installed = await installPackage((oldest.missing ? node : oldest).bin)
 const { folder, root, size, missing, remove } = installed
 after(remove)
@@ -77,7 +78,7 @@ describe('the packed package', { skip: missing }, () => {
     // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
     const expected = new Set([...reachable, ...parts, ...assets, ...others].map(moduleOf))
-    const files = (await filesOf()).filter((file) => !/^(docs|clients)\/|\.md$/.test(file))
+    const files = (await filesOf()).filter((file) => !/^(docs|clients|infra)\/|\.md$/.test(file))
     assert.deepEqual([...new Set(files.map(moduleOf))].toSorted(), [...expected].toSorted())
   })
 

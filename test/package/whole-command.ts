@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { it } from 'node:test'
 import { CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
-import { freePort, type Peer } from '../peers/erlang/erlang.ts'
+import { type Peer } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
 import { ALONE, checkFirstSteps, type Command, lookAt, openShell, planAt, statusUrl } from './command.ts'
+import { connectThreeNodes } from './first-cluster.ts'
 import { openEverySource } from './sources.ts'
 import { COOKIE, type Surroundings, TABLE } from './surroundings.ts'
 
@@ -28,6 +30,8 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     const [url] = await running.says(/http:\/\/127\.0\.0\.1:\d+/)
     return url
   }
+
+  it('connects three Erlang nodes with init and agent', (t) => connectThreeNodes(t, command))
 
   it('queries each kind of source', async (t) => {
     const functionUrl = await serve(t)

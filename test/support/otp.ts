@@ -3,6 +3,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { missingPrograms } from './programs.ts'
+import { isFull } from './suites.ts'
 
 // Where .ci/otp installs the releases, each in a folder with its number.
 const FOLDER = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'rollcall-otp')
@@ -20,9 +21,14 @@ const own = ownRelease()
 /** The release of the nodes in a test that does not choose one: the one in PATH, or the one in the variable `OTP`. */
 export const defaultRelease = process.env.OTP ?? own
 
-/** The OTP releases for a test of what differs between them: the one in PATH and those of `.ci/otp`. With `OTP=28` only that one. */
+const OTHERS = isFull ? ['27', '28', '29'] : ['29']
+
+/**
+ * The OTP releases for a test of what differs between them: the one in PATH, which is the oldest on Debian 12, and the newest. The full run
+ * has all of `.ci/otp`. With `OTP=28` it is only that one.
+ */
 export const releases: readonly string[] =
-  process.env.OTP === undefined ? [...new Set([own, '27', '28', '29'])].sort() : [process.env.OTP]
+  process.env.OTP === undefined ? [...new Set([own, ...OTHERS])].sort() : [process.env.OTP]
 
 /**
  * Whether to skip a test that needs these releases and programs, as {@link missingPrograms}. With `PEERS=required` the test runs without

@@ -4,7 +4,7 @@ import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../agent/distributions/member.ts'
 import { atom, type Term, tuple } from '../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../beam/member.ts'
-import { freePort } from '../../peers/erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { soon, until } from '../../support/until.ts'
 
 const options = () => ({ signal: new AbortController().signal })

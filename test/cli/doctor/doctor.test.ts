@@ -22,7 +22,7 @@ import { type Observation, up } from '../../../core/model/member.ts'
 import { plan as decide } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { emptyState } from '../../../core/plan/state.ts'
-import { freePort } from '../../peers/erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { soon, until } from '../../support/until.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 

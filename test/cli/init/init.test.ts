@@ -8,7 +8,7 @@ import { type Config, parseConfig } from '../../../core/config/config.ts'
 import { announce } from '../../../beam/epmd/client.ts'
 import { serveEpmd } from '../../../beam/epmd/server.ts'
 import { startMember } from '../../../beam/member.ts'
-import { freePort } from '../../peers/erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { soon } from '../../support/until.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
@@ -27,6 +27,8 @@ interface First {
   readonly config: Config
 }
 
+const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
+
 /** What `rollcall init` writes beside these files, on a machine without nodes. */
 async function init(
   t: TestContext,
@@ -40,7 +42,11 @@ async function init(
     await writeFile(join(folder.path, name), text)
   }
   const variables = { ERL_EPMD_PORT: String(await freePort()), ...env }
-  const { files, notes, next } = await firstFiles(place, { folder: folder.path, env: variables })
+  const { files, notes, next } = await firstFiles(place, {
+    folder: folder.path,
+    env: variables,
+    pack: async () => ARCHIVE,
+  })
   const [file = ''] = Object.keys(files).filter((path) => path.endsWith('rollcall.yaml'))
   const set = {
     RELEASE_COOKIE: 'c',
@@ -196,14 +202,16 @@ spec:
   const ENV = `{ name: RELEASE_NODE, value: shop@$(POD_IP) },
     { name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: shop-secrets, key: erlang } } }`
 
-  it('writes the manifests of infra/kubernetes/controller as they are', async (t) => {
-    const { files } = await init(t, {}, { place: 'kubernetes' })
+  it('writes the manifests of infra/kubernetes/controller, with the tag of the tarball for the image', async (t) => {
+    const { files, said } = await init(t, {}, { place: 'kubernetes' })
     const names = await readdir(MANIFESTS)
     const expected = ['Dockerfile', ...names].map((name) => `rollcall/${name}`)
     assert.deepEqual(Object.keys(files).toSorted(), expected.toSorted())
     for (const name of names) {
-      assert.equal(files[`rollcall/${name}`], await readFile(new URL(name, MANIFESTS), 'utf8'))
+      const manifest = await readFile(new URL(name, MANIFESTS), 'utf8')
+      assert.equal(files[`rollcall/${name}`], manifest.replace(/(?<=image: \S+:)\S+/, ARCHIVE.tag))
     }
+    assert.match(said, /^docker build --platform linux\/amd64 -t \S+:1\.2\.3-abc rollcall$/m)
   })
 
   it('takes the labels, the names and the secret from the manifest of the release', async (t) => {
@@ -217,7 +225,14 @@ spec:
     assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector, basename: 'shop' } })
     assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: production$/m)
     assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /^ +name: shop-secrets\n +key: erlang$/m)
-    assert.match(first.said, /as in k8s\/app\.yaml\.\ndocker build/)
+    assert.match(first.said, /as in k8s\/app\.yaml\.\nReplace registry/)
+  })
+
+  it('searches three levels of directories, but neither dependencies nor hidden ones', async (t) => {
+    const elsewhere = ['a/b/c/d/app.yaml', 'deps/x/app.yaml', 'web/node_modules/app.yaml', '.cache/app.yaml']
+    const others = Object.fromEntries(elsewhere.map((path) => [path, deployment('other', ENV)]))
+    const { said } = await init(t, { ...others, 'a/b/c/app.yml': deployment('shop', ENV) })
+    assert.match(said, /as in a\/b\/c\/app\.yml\./)
   })
 
   it('takes them from libcluster too, and says what it does not know', async (t) => {

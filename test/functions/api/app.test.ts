@@ -412,7 +412,7 @@ describe('a plan request with one changed value', () => {
         const response = await post(PLAN, JSON.stringify(replaced({ ...body, state }, place, value)))
         assert.ok([200, 400].includes(response.status), `${response.status} ${await response.text()}`)
       }),
-      { numRuns: 100 },
+      { numRuns: 100, seed: 20_261_226 },
     )
   })
 

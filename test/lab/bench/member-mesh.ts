@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { type MemberNode, startMember } from '../../../beam/member.ts'
-import { freePort } from '../../peers/erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { elapsedMs, median } from './figure.ts'
 
 // `node member-mesh.ts SIZE ROUNDS` makes meshes of SIZE members in this process and, in turns, as many bare TCP connections. Prints the

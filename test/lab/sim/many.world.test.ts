@@ -3,13 +3,14 @@ import { execFile } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { isFull } from '../../support/suites.ts'
 import { seedOf } from './flags.ts'
 import { runSeed } from './seed-run.ts'
 import { replayOf, sizeOf } from './size.ts'
 
 // A part of `npm run sim:many`, on one core. The seeds are fixed, so that a new finding does not fail the tests of an unrelated change.
-// .ci/run sets new seeds.
-const SEEDS = 40
+// `.ci/run --full` sets new seeds.
+const SEEDS = isFull ? 40 : 8
 const FIRST_SEED = 20_261_217
 
 describe('many seeds', () => {

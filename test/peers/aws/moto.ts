@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, request as ask } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { freePort } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { until } from '../../support/until.ts'
 
 /** A server with the APIs of EC2, Cloud Map and DynamoDB. It stores everything in memory, and uses a free port on the loopback. */

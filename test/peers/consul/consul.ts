@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { freePort } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { until } from '../../support/until.ts'
 
 /** A real Consul agent. It is the only server, stores everything in memory, and uses free ports on the loopback. */

@@ -13,7 +13,7 @@ import { createFakeLog } from '../../support/fakes.ts'
 import { parseOptions } from '../../contract/source-contract.ts'
 import { certificateFiles, withoutTls } from '../../support/tls-servers.ts'
 import { type Consul, startConsul } from './consul.ts'
-import { freePort } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 

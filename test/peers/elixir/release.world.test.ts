@@ -7,12 +7,14 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { Plan } from '../../../core/plan/types.ts'
 import { startCli, temporaryFolder } from '../../support/cli-process.ts'
-import { freePort, startEpmd } from '../erlang/erlang.ts'
-import { environmentOf, missingReleases, releases } from '../../support/otp.ts'
+import { startEpmd } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
+import { environmentOf, missingReleases } from '../../support/otp.ts'
+import { isFull } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 
-// Debian's Elixir 1.14 with OTP 25, and conda-forge's 1.19 with the others.
-const withElixir = releases.filter((otp) => Number(otp) >= 27)
+// One Elixir release on each of these, with conda-forge's Elixir 1.19.
+const withElixir = isFull ? ['27', '28', '29'] : ['27', '29']
 const MIX = `
   defmodule App.MixProject do
     use Mix.Project

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { parseIpv4 } from '../../../core/model/node-name.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { defaultRelease, environmentOf } from '../../support/otp.ts'
 
 /** A private epmd, with a function to end it. */
@@ -39,17 +39,6 @@ export interface PeerOptions {
   otp?: string
   /** Arguments before the program, which run it on another host. */
   enter?: readonly string[]
-}
-
-/** A port that was free on every address a moment ago. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0)
-  await once(server, 'listening')
-  const address = server.address()
-  server.close()
-  await once(server, 'close')
-  if (address === null || typeof address === 'string') throw new Error('expected a TCP port')
-  return address.port
 }
 
 /** Starts a separate epmd on `port` (by default a free one). Resolves when it listens. */

@@ -5,7 +5,7 @@ import { Agent, type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { makeCertificates } from '../../support/certificates.ts'
-import { freePort } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { until } from '../../support/until.ts'
 
 /** An object of the API, as a test reads it. */

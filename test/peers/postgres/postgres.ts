@@ -4,7 +4,7 @@ import { chown, copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Client } from 'pg'
-import { freePort } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { postgresPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 

@@ -5,7 +5,8 @@ import type { AgentEvent, AgentEventType } from '../../../../agent/loop/events.t
 import type { AgentPlan } from '../../../../agent/loop/dialler.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
-import { type Epmd, freePort, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
+import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 

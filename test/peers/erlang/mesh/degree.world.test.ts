@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { freePort } from '../erlang.ts'
+import { freePort } from '../../../support/free-ports.ts'
 import type { Group } from './member-group.ts'
 import { until } from '../../../support/until.ts'
 

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
 import { type Agent, createAgent } from '../../../../agent/agent.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
-import { freePort, type Peer, startErl } from '../erlang.ts'
+import { type Peer, startErl } from '../erlang.ts'
+import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { type Samples, startSamples } from '../../dns/samples.ts'
+import { random } from '../../../support/rounds.ts'
 import { until } from '../../../support/until.ts'
 
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} }
@@ -39,7 +41,7 @@ for (const otp of releases) {
     let pods: Pod[] = []
 
     before(async () => {
-      dns = await startSamples({ name: 'app.internal', ttlMs: 0, next: Math.random })
+      dns = await startSamples({ name: 'app.internal', ttlMs: 0, next: random(1) })
       // One epmd accepts the name app only once, so the nodes run without epmd, on one port of different addresses.
       ;[port, epmdPort] = [await freePort(), await freePort()]
       list(hosts(REPLICAS))
