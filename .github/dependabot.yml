@@ -8,6 +8,10 @@ updates:
     # A bad release is usually found and removed within days. Security updates do not wait.
     cooldown:
       default-days: 7
+    ignore:
+      # Version 15 no longer supports Node.js 20.
+      - dependency-name: commander
+        update-types: [version-update:semver-major]
     groups:
       small:
         update-types: [minor, patch]

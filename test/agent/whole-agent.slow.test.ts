@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
+import { freePort } from '../support/free-ports.ts'
 import { text } from 'node:stream/consumers'
 
 test('a real agent dials, logs JSON lines, and leaves nothing open when it stops', async (t) => {
@@ -36,12 +36,3 @@ test('a real agent dials, logs JSON lines, and leaves nothing open when it stops
   const state = JSON.parse(await readFile(`${folder}/state.json`, 'utf8'))
   assert.deepEqual(state.topologies.web.sources.exec.listed, ['b@10.0.0.2'])
 })
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
-}

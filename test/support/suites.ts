@@ -8,7 +8,7 @@ export const UNIT_TESTS = 'test/{core,runtime,sources,clients,functions,agent,cl
 export const isFull = process.env.FULL === '1'
 
 /** Like `it`, for a test that only the full run has. */
-export const itInFullRun: (...args: Parameters<typeof it>) => unknown = isFull ? it : () => undefined
+export const itInFullRun: (name: string, body: () => void | Promise<void>) => unknown = isFull ? it : () => undefined
 
 /** The files that only the full run has. */
 export const FULL_ONLY: readonly string[] = [

@@ -3,7 +3,8 @@ import { after, before, describe, test } from 'node:test'
 import { exchange } from '../../../runtime/dns/exchange.ts'
 import { dnsSource } from '../../../sources/dns/source.ts'
 import { observe } from '../../../sources/source.ts'
-import { type Dnsdist, freePort, type Named, startDnsdist, startNamed } from './named.ts'
+import { type Dnsdist, type Named, startDnsdist, startNamed } from './named.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { missingPrograms } from '../../support/programs.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }

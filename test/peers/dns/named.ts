@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer, isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import { freePort } from '../../support/free-ports.ts'
 
 /** A real BIND on a free port. Its files are in a temporary folder that `stop` removes. */
 export interface Named {
@@ -153,23 +153,6 @@ ${caches ? 'getPool(""):setCache(newPacketCache(100))' : ''}
     throw error
   }
   return { url: `http://127.0.0.1:${httpPort}/dns-query`, server: `udp://127.0.0.1:${port}`, stop }
-}
-
-/** A port on 127.0.0.1 that is free for UDP and TCP at this moment. */
-export async function freePort(): Promise<number> {
-  const tcp = createServer().listen(0, '127.0.0.1')
-  await once(tcp, 'listening')
-  const bound = tcp.address()
-  if (bound === null || typeof bound === 'string') throw new Error('expected a bound port')
-  const udp = createSocket('udp4')
-  const free = await new Promise<boolean>((resolve) => {
-    udp.once('error', () => resolve(false))
-    udp.bind(bound.port, '127.0.0.1', () => resolve(true))
-  })
-  udp.close()
-  tcp.close()
-  await once(tcp, 'close')
-  return free ? bound.port : freePort()
 }
 
 function zoneText(origin: string, records: readonly string[]): string {

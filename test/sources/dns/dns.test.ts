@@ -14,7 +14,7 @@ import { edgeDnsSource } from '../../../sources/dns/edge-source.ts'
 import { observe, type SourceContext } from '../../../sources/source.ts'
 import { BAD_BODIES, flooding, serveLoopback } from '../../support/loopback.ts'
 import { type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
-import { freePort } from '../../peers/dns/named.ts'
+import { freePort } from '../../support/free-ports.ts'
 
 const AA = 0x0400
 const TC = 0x0200

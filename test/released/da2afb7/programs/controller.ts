@@ -1,21 +1,13 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { createAgent } from 'rollcall/agent'
 import { createHandler, type ScheduledHandler } from 'rollcall/agent/lambda'
 import { parseConfig } from 'rollcall/core'
 
 // A controller as part of a program, and as a scheduled Lambda handler. The nodes' epmd port is closed, so it reports that neither node runs.
-const server = createServer().listen(0, '127.0.0.1')
-await once(server, 'listening')
-const address = server.address()
-if (address === null || typeof address === 'string') throw new TypeError('expected a TCP address')
-server.close()
-
 const env = { RELEASE_COOKIE: 'correct-horse' }
 const nodes = ['cart@127.0.0.1', 'stock@127.0.0.1']
 const raw = {
-  distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: address.port } } },
+  distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: 1 } } },
   topologies: { shop: { sources: [{ static: { nodes } }] } },
   log: { level: 'silent' },
 }
