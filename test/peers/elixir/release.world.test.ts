@@ -11,7 +11,7 @@ import { startEpmd } from '../erlang/erlang.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { environmentOf, missingReleases } from '../../support/otp.ts'
 import { isFull } from '../../support/suites.ts'
-import { until } from '../../support/until.ts'
+import { soon, until } from '../../support/until.ts'
 
 // One Elixir release on each of these, with conda-forge's Elixir 1.19.
 const withElixir = isFull ? ['27', '28', '29'] : ['27', '29']
@@ -66,11 +66,16 @@ test('releases of Elixir find each other once, also while a command runs in one'
     return { run, plan: async () => (await (await fetch(`http://${listen}/v1/plan`)).json()) as Plan }
   }
 
-  const apps = []
+  const apps: Awaited<ReturnType<typeof start>>[] = []
   for (const otp of withElixir) apps.push(await start(otp))
+  // The agents answer before their releases have booted, and `rpc` does not wait.
+  await until(
+    'all releases to run',
+    async () => (await apps[0]?.plan())?.topologies.web?.sources.epmd?.members === apps.length,
+  )
   const command = apps[0]?.run('rpc', 'IO.puts("runs"); Process.sleep(:infinity)')
   assert.ok(command?.stdout)
-  await once(command.stdout, 'data')
+  await soon('the command to run', once(command.stdout, 'data'), 180_000)
   const since = Date.now()
   for (const { plan } of apps) {
     await until('each release to be a member once', async () => {

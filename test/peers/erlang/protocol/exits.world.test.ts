@@ -16,8 +16,18 @@ const FATE = `(fun Ask(0) -> alive; Ask(Times) ->
   receive {_, N, _, _, noproc} -> dead; {_, N, _, _, _} -> Ask(Times - 1)
   after 50 -> demonitor(N, [flush]), Ask(Times - 1) end end)(400)`
 // A spawn can fail just after the end of a connection. It then returns a dead process of this node.
-const SPAWN = `(fun Spawn() ->
-  case spawn_monitor(Node, timer, sleep, [infinity]) of {Pid, _} = Both when node(Pid) =:= Node -> Both; _ -> Spawn() end end)()`
+const SPAWN = `(fun Spawn(Tries) ->
+  case spawn_monitor(Node, timer, sleep, [infinity]) of
+    {Pid, _} = Both when node(Pid) =:= Node -> Both;
+    {_, Ref} -> receive {_, Ref, _, _, Why} when Tries =:= 0 -> error({cannot_spawn, Node, Why}); {_, Ref, _, _, _} -> Spawn(Tries - 1) end
+  end end)(1000)`
+// A node of OTP 29.0.1 once crashed here, in erts_cleanup_offheap_list, at a signal to a process that had only just been spawned. So a
+// process on a real node gets its signal when it runs.
+const STARTED = `(fun Started() ->
+  case rpc:call(Node, erlang, process_info, [P, current_function]) of
+    {current_function, {Module, _, _}} when Module =/= timer -> Started();
+    _ -> ok
+  end end)()`
 const linking = (end: string) => `spawn(fun() -> link(P), ${end} end)`
 const sights: readonly (readonly [string, string])[] = [
   ['exit(P, shutdown)', `exit(P, shutdown), ${DOWN}`],
@@ -62,7 +72,7 @@ for (const otp of releases) {
         const of = (node: string) =>
           here.evaluate(`
             process_flag(trap_exit, true), Node = '${node}',
-            {P, M} = ${SPAWN}, ${sight}`)
+            {P, M} = ${SPAWN}, ${node === real.node ? STARTED : 'ok'}, ${sight}`)
         let seen = await of(real.node)
         // The connection itself may have ended, which is another sight.
         while (seen === 'noconnection' && !sight.includes('disconnect_node')) seen = await of(real.node)

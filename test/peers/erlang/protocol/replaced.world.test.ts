@@ -42,7 +42,9 @@ test('an agent controls a mesh of other modules, with the functions in its confi
     disconnect: ['test_mesh', 'part', 'web'],
     list: ['test_mesh', 'members', 'web'],
   }
-  const web = { interval: '100ms', sources: [{ static: { nodes: [] } }], policy: { grace: '20ms', misses: 1 } }
+  // In a cluster of three, a removal waits for `confirm`.
+  const policy = { grace: '20ms', confirm: '1s', misses: 1 }
+  const web = { interval: '100ms', sources: [{ static: { nodes: [] } }], policy }
   const raw = { node: peer.node, distribution: { beam }, topologies: { web } }
   const config = parseConfig(raw, { file: 'rollcall.yaml', env: {} })
   const agent = createAgent(config, { log: createFakeLog(), loadSource: async () => source })
