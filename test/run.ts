@@ -37,7 +37,8 @@ function quickTests(files: readonly string[]): Command {
 }
 
 function worldTests(files: readonly string[]): Command {
-  return nodeTest(['--test-concurrency=2', '--test-timeout=3600000', ...files])
+  // Many of these files wait for real programs most of the time, so two cores can run four.
+  return nodeTest(['--test-concurrency=4', '--test-timeout=3600000', ...files])
 }
 
 function nodeTest(args: readonly string[]): Command {

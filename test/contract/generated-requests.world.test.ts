@@ -10,6 +10,7 @@ import { parseConfig } from '../../core/config/config.ts'
 import { serve } from '../../functions/node.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 import { run } from '../package/installed.ts'
+import { isFull } from '../support/suites.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { TOKEN } from './contract.ts'
 import { startHarness } from './harness.ts'
@@ -54,7 +55,7 @@ async function folderOf(t: TestContext): Promise<string> {
   return folder
 }
 
-for (const [host, start] of Object.entries(hosts)) {
+for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || name === 'Node')) {
   const skip = missingPrograms('schemathesis')
   test(`${host} answers requests that schemathesis makes from the OpenAPI document as that document says`, {
     skip,

@@ -15,6 +15,8 @@ export interface Command {
   readonly program: () => readonly [string, ...string[]]
   /** Whether it runs without the rest of the package, as the single executable does. */
   readonly isAlone?: boolean
+  /** Whether its Node cannot run a plugin in TypeScript. */
+  readonly lacksTypeScript?: boolean
   readonly env?: () => Readonly<Record<string, string>>
 }
 

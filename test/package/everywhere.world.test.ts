@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runCli, startCli } from '../support/cli-process.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { isFull } from '../support/suites.ts'
+import { describeInFullRun, isFull } from '../support/suites.ts'
 import { checkBundles } from './bundlers.ts'
 import { ALONE, checkFirstSteps, statusUrl } from './command.ts'
 import { checkCorePage } from './core-page.ts'
@@ -40,7 +40,7 @@ after(() => started?.stop())
 describe('the packed package', { skip: installed.missing }, () => {
   before(() => writeConsumer(installed))
 
-  describe('has types for every way to resolve modules', () => {
+  describeInFullRun('has types for every way to resolve modules', () => {
     for (const resolution of ['node16', 'bundler'] as const) checkTypes(installed, { bin, resolution })
   })
 
@@ -55,7 +55,7 @@ describe('the packed package', { skip: installed.missing }, () => {
   }
 
   describe(`on Node ${oldest.version}`, { skip: oldest.missing || skip }, () => {
-    const command = commandOf(installed, oldest)
+    const command = { ...commandOf(installed, oldest), lacksTypeScript: true }
     checkWholeCommand(command, surroundings)
 
     /** Runs a command that must fail because of this source, and returns its message. */
@@ -87,7 +87,7 @@ describe('the packed package', { skip: installed.missing }, () => {
   })
 })
 
-describe('the image, with the files that its Dockerfile copies', { skip: installed.missing || skip }, () => {
+describeInFullRun('the image, with the files that its Dockerfile copies', { skip: installed.missing || skip }, () => {
   let image: Image | undefined
   before(async () => {
     image = await replayDockerfile(top, bin)
@@ -100,8 +100,7 @@ describe('the image, with the files that its Dockerfile copies', { skip: install
     }),
   }
 
-  if (isFull) checkWholeCommand(command, surroundings)
-  else checkFirstSteps(command)
+  checkWholeCommand(command, surroundings)
 
   it('starts the agent with the config in its folder', async (t) => {
     const { workdir, command: args } = image ?? assert.fail()

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { missingPrograms } from '../support/programs.ts'
-import { isFull, itInFullRun } from '../support/suites.ts'
+import { describeInFullRun, isFull, itInFullRun } from '../support/suites.ts'
 import { copyClone } from './clone.ts'
 import { connectThreeNodes } from './first-cluster.ts'
 import { run } from './installed.ts'
@@ -63,8 +63,6 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     await git('add', '--all')
     await git('commit', '--quiet', '--message', 'First')
     await git('clone', '--quiet', '--bare', '.', repository)
-    await symlink(join(ROOT, 'node_modules'), join(checkout, 'node_modules'))
-    await publish('refs/heads/install')
   })
 
   describe('builds the main branch', () => {
@@ -110,7 +108,12 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     })
   })
 
-  describe('takes the built package from the branch', () => {
+  describeInFullRun('takes the built package from the branch', () => {
+    before(async () => {
+      await symlink(join(ROOT, 'node_modules'), join(checkout, 'node_modules'))
+      await publish('refs/heads/install')
+    })
+
     const built = `${address}#install`
     for (const [name, command] of [
       ['npm install, without scripts', ['npm', 'install', '--ignore-scripts', built]],

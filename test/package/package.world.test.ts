@@ -77,7 +77,8 @@ describe('the packed package', { skip: missing }, () => {
     const others = ['dist/agent/THIRD-PARTY-NOTICES', 'LICENSE', 'package.json']
     // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
-    const expected = new Set([...reachable, ...parts, ...assets, ...others].map(moduleOf))
+    for (const file of parts) await reached(file, reachable)
+    const expected = new Set([...reachable, ...assets, ...others].map(moduleOf))
     const files = (await filesOf()).filter((file) => !/^(docs|clients|infra)\/|\.md$/.test(file))
     assert.deepEqual([...new Set(files.map(moduleOf))].toSorted(), [...expected].toSorted())
   })

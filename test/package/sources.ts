@@ -21,7 +21,12 @@ export const source = ({
 /** One source of each kind that can be queried, each with a server on the loopback, and the nodes that they list, in the same order. */
 export async function openEverySource(
   t: TestContext,
-  { shell, functionUrl, surroundings }: { shell: Shell; functionUrl: string; surroundings: Surroundings },
+  {
+    shell,
+    functionUrl,
+    surroundings,
+    plugin,
+  }: { shell: Shell; functionUrl: string; surroundings: Surroundings; plugin: 'typed.ts' | 'untyped.mjs' },
 ): Promise<{ sources: (string | object)[]; nodes: string[] }> {
   const { tls, epmd, alone, postgres } = surroundings
   const basename = 'app'
@@ -43,7 +48,7 @@ export async function openEverySource(
   t.after(() => clearInterval(announcing))
   await shell.write('hosts.mjs', "export const hosts = ['10.0.0.11']")
   await shell.write('own.mjs', OWN)
-  await shell.write('typed.ts', OWN.replace('(options,', '(options: unknown,'))
+  await shell.write(plugin, plugin === 'typed.ts' ? OWN.replace('(options,', '(options: unknown,') : OWN)
 
   const region = { region: 'eu-west-1', basename, endpoint: aws.url }
   const sources: [source: object, node: string][] = [
@@ -72,7 +77,7 @@ export async function openEverySource(
     [{ postgres: { url: postgres.url } }, 'app@10.0.0.13'],
     [{ exec: { command: ['echo', 'app@10.0.0.10'] } }, 'app@10.0.0.10'],
     [{ './own.mjs': {} }, 'app@10.0.0.11'],
-    [{ './typed.ts': {} }, 'app@10.0.0.11'],
+    [{ [`./${plugin}`]: {} }, 'app@10.0.0.11'],
     [{ epmd: { hosts: ['127.0.0.1'], port: epmd.port, match: 'alone' } }, alone.node],
   ]
   return { sources: ['none', ...sources.map(([source]) => source)], nodes: sources.map(([, node]) => node) }

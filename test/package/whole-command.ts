@@ -35,7 +35,8 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
 
   it('queries each kind of source', async (t) => {
     const functionUrl = await serve(t)
-    const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings() })
+    const plugin = command.lacksTypeScript ? 'untyped.mjs' : 'typed.ts'
+    const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings(), plugin })
     assert.deepEqual(Object.values(await lookAt(shell, sources)).flat(), nodes)
   })
 

@@ -1,5 +1,5 @@
 // Which tests run when. Patterns are relative to the root of the repository.
-import { it } from 'node:test'
+import { describe, it, type SuiteFn, type TestFn, type TestOptions } from 'node:test'
 
 /** These files share one process, test/units.test.ts: most need less time than the start of one. */
 export const UNIT_TESTS = 'test/{core,runtime,sources,clients,functions,agent,cli}/**/!(*.slow|*.world).test.ts'
@@ -7,8 +7,15 @@ export const UNIT_TESTS = 'test/{core,runtime,sources,clients,functions,agent,cl
 /** Whether this is the full run: `.ci/run --full`, `npm run test:world -- --full`, or `FULL=1` for a single file. */
 export const isFull = process.env.FULL === '1'
 
-/** Like `it`, for a test that only the full run has. */
-export const itInFullRun: (name: string, body: () => void | Promise<void>) => unknown = isFull ? it : () => undefined
+type Register<Body> = (name: string, ...rest: [Body] | [TestOptions, Body]) => void
+
+/** Like `it` and `describe`, for what only the full run has. The usual run does not count it as skipped, because nothing is missing there. */
+export const itInFullRun: Register<TestFn> = inFullRun(it)
+export const describeInFullRun: Register<SuiteFn> = inFullRun(describe)
+
+function inFullRun(register: (...args: never[]) => unknown): (...args: unknown[]) => void {
+  return (...args) => void (isFull && register(...(args as never[])))
+}
 
 /** The files that only the full run has. */
 export const FULL_ONLY: readonly string[] = [

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { itInFullRun } from '../../support/suites.ts'
+import { isFull } from '../../support/suites.ts'
 import { ringNeighbours } from '../../../core/plan/partial-mesh.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { random, sample } from '../../support/rounds.ts'
@@ -20,35 +20,30 @@ function reached(running: ReadonlySet<NodeName>, linksOf: Links): number {
 }
 
 describe('mesh: { degree }, when three of ten nodes are lost at once', () => {
-  for (const [count, degree, register] of [
-    [1_000, 8, test],
-    [10_000, 12, itInFullRun],
-  ] as const) {
-    register(
-      `leaves ${count} nodes with degree ${degree} connected, in ten draws, though each list lacks one name in 20`,
-      () => {
-        const all = nodes(count)
-        const next = random(count)
-        const links = new Map(all.map((node) => [node, new Set<NodeName>()]))
-        for (const self of all) {
-          const listed = all.filter(() => next() >= 0.05)
-          for (const peer of ringNeighbours(self, { nodes: listed, failed: NOBODY, degree })) {
-            links.get(self)?.add(peer)
-            links.get(peer)?.add(self)
-          }
+  const sizes = [{ count: 1_000, degree: 8 }, ...(isFull ? [{ count: 10_000, degree: 12 }] : [])]
+  for (const { count, degree } of sizes) {
+    test(`leaves ${count} nodes with degree ${degree} connected, in ten draws, though each list lacks one name in 20`, () => {
+      const all = nodes(count)
+      const next = random(count)
+      const links = new Map(all.map((node) => [node, new Set<NodeName>()]))
+      for (const self of all) {
+        const listed = all.filter(() => next() >= 0.05)
+        for (const peer of ringNeighbours(self, { nodes: listed, failed: NOBODY, degree })) {
+          links.get(self)?.add(peer)
+          links.get(peer)?.add(self)
         }
-        for (let draw = 0; draw < 10; draw++) {
-          const running = new Set(sample(all, 0.7 * count, next))
-          assert.equal(
-            reached(running, (node) => links.get(node) ?? []),
-            running.size,
-          )
-        }
-        const degrees = all.map((node) => links.get(node)?.size ?? 0)
-        const many = degrees.filter((each) => each > 1.5 * degree).length
-        assert.ok(many <= count / 500, `${many} nodes have more than 1.5 x ${degree} connections`)
-      },
-    )
+      }
+      for (let draw = 0; draw < 10; draw++) {
+        const running = new Set(sample(all, 0.7 * count, next))
+        assert.equal(
+          reached(running, (node) => links.get(node) ?? []),
+          running.size,
+        )
+      }
+      const degrees = all.map((node) => links.get(node)?.size ?? 0)
+      const many = degrees.filter((each) => each > 1.5 * degree).length
+      assert.ok(many <= count / 500, `${many} nodes have more than 1.5 x ${degree} connections`)
+    })
   }
 })
 

@@ -13,6 +13,7 @@ import { createFakeLog } from '../../support/fakes.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { createNamespace, type Namespace } from './namespace.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { itInFullRun } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 
 const skip = missingPrograms('kube-apiserver', 'openssl')
@@ -149,7 +150,8 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     }
   })
 
-  test('gets two requests at the start, and at most one a minute at rest', async (t) => {
+  // It waits for two minutes.
+  itInFullRun('gets two requests at the start, and at most one a minute at rest', async (t) => {
     const namespace = await createNamespace(plane, 'rest', folder.path)
     const requests = () => plane.requests('rest')
     await namespace.pod('app-0', { ips: ['10.77.2.10'] })
