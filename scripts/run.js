@@ -1,4 +1,4 @@
-// node scripts/run.js FILE [ARGUMENT...]
+// node scripts/run.js [NODE_OPTION...] FILE [ARGUMENT...]
 // Runs a program of this clone, after installing what it needs. The programs in test/ need the test tools too.
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { environment, ROOT, setUp } from './setup.js'
 
 const args = process.argv.slice(2)
-const withTools = args[0].startsWith('test/')
+const withTools = args.find((arg) => !arg.startsWith('-')).startsWith('test/')
 const node = setUp({ withTools })
 const options = { env: environment(), stdio: 'inherit' }
 
