@@ -3,6 +3,7 @@ import { after, before, describe, it } from 'node:test'
 import type { Observation } from '../../core/model/member.ts'
 import { revisionOf } from '../../core/api/revision.ts'
 import { createClient, type Registration } from '../../clients/typescript/client.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { type Instance, MANY_MEMBERS, MAX_MEMBERS, TTL_MS } from './store-instance.ts'
 
 const URL = 'http://function.test'
@@ -206,43 +207,46 @@ export function describeStore(options: StoreContractOptions): void {
       assert.equal((await one.claim({ node: 'n7@h', id: '2' }, now)).isNews, true)
     })
 
-    it('of the largest size fill a registry only as far as clients can read it, and leave room for small ones', async () => {
-      const topology = `t${count++}`
-      // On a busy machine the program behind the store may take longer than the function waits.
-      const patience = { timeoutMs: 60_000, retries: 20 }
-      const clientOf = (fetch: typeof globalThis.fetch) => createClient({ url: URL, topology, fetch, ...patience })
-      const registering = clientOf(host.serve(topology))
-      /** Registers nodes until one is refused. Gives the number of registered ones. */
-      async function fill(limit: number, registrationOf: (index: number) => Registration): Promise<number> {
-        let taken = 0
-        const atOnce = Math.ceil(maxMembers / 100)
-        for (let index = 0; index < limit && taken === index; index += atOnce) {
-          const burst = Array.from({ length: Math.min(atOnce, limit - index) }, (_, offset) => index + offset)
-          const results = await Promise.allSettled(burst.map((at) => registering.register(registrationOf(at))))
-          for (const result of results) {
-            if (result.status === 'fulfilled') taken++
-            else assert.equal(codeOf(result.reason), 'registry_full')
+    itInFullRun(
+      'of the largest size fill a registry only as far as clients can read it, and leave room for small ones',
+      async () => {
+        const topology = `t${count++}`
+        // On a busy machine the program behind the store may take longer than the function waits.
+        const patience = { timeoutMs: 60_000, retries: 20 }
+        const clientOf = (fetch: typeof globalThis.fetch) => createClient({ url: URL, topology, fetch, ...patience })
+        const registering = clientOf(host.serve(topology))
+        /** Registers nodes until one is refused. Gives the number of registered ones. */
+        async function fill(limit: number, registrationOf: (index: number) => Registration): Promise<number> {
+          let taken = 0
+          const atOnce = Math.ceil(maxMembers / 100)
+          for (let index = 0; index < limit && taken === index; index += atOnce) {
+            const burst = Array.from({ length: Math.min(atOnce, limit - index) }, (_, offset) => index + offset)
+            const results = await Promise.allSettled(burst.map((at) => registering.register(registrationOf(at))))
+            for (const result of results) {
+              if (result.status === 'fulfilled') taken++
+              else assert.equal(codeOf(result.reason), 'registry_full')
+            }
           }
+          return taken
         }
-        return taken
-      }
-      // Each quote becomes four bytes in the answer of AWS Lambda, which is JSON in JSON.
-      const pad = '"'.repeat(500)
-      const large = await fill(maxMembers, (index) => ({
-        node: `large${index}@h`,
-        id: '1',
-        meta: { a: pad, b: pad, c: pad, d: pad },
-      }))
-      assert.ok(large > 100 && large < maxMembers, `${large}`)
-      const small = await fill(maxMembers, (index) => ({ node: `app@${index}.internal`, id: 'x'.repeat(160) }))
-      assert.equal(large + small, maxMembers)
-      if (survives) await host.restart()
-      const fetch = host.serve(topology)
-      assert.equal((await clientOf(fetch).members()).members.length, maxMembers)
-      const text = await (await fetch(`${URL}/v1/topologies/${topology}/members`)).text()
-      const bytes = Buffer.byteLength(JSON.stringify(text))
-      assert.ok(bytes > 4_500_000 && bytes < 6_000_000, `${bytes}: AWS Lambda sends at most 6 MB`)
-    })
+        // Each quote becomes four bytes in the answer of AWS Lambda, which is JSON in JSON.
+        const pad = '"'.repeat(500)
+        const large = await fill(maxMembers, (index) => ({
+          node: `large${index}@h`,
+          id: '1',
+          meta: { a: pad, b: pad, c: pad, d: pad },
+        }))
+        assert.ok(large > 100 && large < maxMembers, `${large}`)
+        const small = await fill(maxMembers, (index) => ({ node: `app@${index}.internal`, id: 'x'.repeat(160) }))
+        assert.equal(large + small, maxMembers)
+        if (survives) await host.restart()
+        const fetch = host.serve(topology)
+        assert.equal((await clientOf(fetch).members()).members.length, maxMembers)
+        const text = await (await fetch(`${URL}/v1/topologies/${topology}/members`)).text()
+        const bytes = Buffer.byteLength(JSON.stringify(text))
+        assert.ok(bytes > 4_500_000 && bytes < 6_000_000, `${bytes}: AWS Lambda sends at most 6 MB`)
+      },
+    )
 
     it(survives ? 'survive a restart, with their tombstones' : 'end with what keeps them', async () => {
       const { topology, one, now } = await openTwo()

@@ -23,4 +23,8 @@ export const FULL_ONLY: readonly string[] = [
   'test/lab/runtimes/runtimes.world.test.ts',
   // Mutation tests of the limits in SECURITY.md.
   'test/lab/mutants/bounds.world.test.ts',
+  // Minutes of faults or load. Shorter tests in the usual run use the same programs.
+  'test/peers/erlang/mesh/chaos.world.test.ts',
+  'test/peers/dns/cached.world.test.ts',
+  'test/agent/plugins/function/fleet.world.test.ts',
 ]

@@ -10,6 +10,7 @@ import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startElixir, startErl } from '../
 import { freePort } from '../../../support/free-ports.ts'
 import { type Named, startNamed } from '../../dns/named.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { isFull } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // Real nodes, a real DNS server, and real agents in their own processes. All nodes have the basename `app`, like nodes that are found by
@@ -228,9 +229,11 @@ agent: { listen: "${listen}" }
     assert.deepEqual(await lossesAmong(others, last), losses)
   }
 
-  /** Adds and removes ten nodes. Each has another name: a node that is removed twice within a minute is left alone for a while. */
-  async function removeTen(first: number, start: (last: number) => Promise<unknown>): Promise<void> {
-    for (let last = first; last < first + 10; last++) {
+  const removals = isFull ? 10 : 2
+
+  /** Adds and removes nodes, one after the other. Each has another name: a node that is removed twice within a minute is left alone for a while. */
+  async function addAndRemove(first: number, start: (last: number) => Promise<unknown>): Promise<void> {
+    for (let last = first; last < first + removals; last++) {
       await named.update(`update add ${record(last)}`)
       await start(last)
       await meshOf(11, 12, 13, 14, last)
@@ -244,12 +247,12 @@ agent: { listen: "${listen}" }
     await meshOf(11, 12, 13, 14)
   }
 
-  test('a deleted record removes exactly that node, and the others stay connected, 10 times of 10', async () => {
-    await removeTen(31, addNode)
+  test(`a deleted record removes exactly that node, and the others stay connected, ${removals} times in a row`, async () => {
+    await addAndRemove(31, addNode)
   })
 
-  test('the same if the removed node has no agent, 10 times of 10', async () => {
-    await removeTen(21, startNode)
+  test(`the same if the removed node has no agent, ${removals} times in a row`, async () => {
+    await addAndRemove(21, startNode)
   })
 
   test('a node whose record comes back is connected again', async () => {
