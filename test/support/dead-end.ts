@@ -30,7 +30,9 @@ const checks = setInterval(() => {
   if (idle < MOST_IDLE) return
   process.stderr.write(`Error: expected the end of a test, got nothing that could still happen in: ${test}\n`)
   process.exit(1)
-}, CHECK_MS).unref()
+}, CHECK_MS)
+// The runner of Node 22 has no such timer, and would cancel a test that waits for a timer without `ref`. There this one takes its place.
+if (Number.parseInt(process.versions.node, 10) >= 24) checks.unref()
 
 // What a file leaves open after its last test is no fault of that test.
 after(() => clearInterval(checks))
