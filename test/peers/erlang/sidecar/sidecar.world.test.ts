@@ -12,7 +12,7 @@ import type { Distribution } from '../../../../agent/distributions/distribution.
 import type { BeamConfig } from '../../../../core/config/config.ts'
 import { type Epmd, type Peer, type PeerOptions, startElixir, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 
 const cookie = 'secret'
@@ -88,6 +88,24 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
         ),
       ),
     )
+  }
+
+  /** Loads a `global` that does not export disconnect/0, as before OTP 25.1. Deleting the module is not enough: any call loads it again. */
+  async function removeGlobalDisconnect(peer: Peer): Promise<void> {
+    const steps = [
+      'File = code:which(global)',
+      '{ok, {_, [{_, Exports}]}} = beam_lib:chunks(File, [labeled_exports])',
+      '{_, 0, Label} = lists:keyfind(disconnect, 1, Exports)',
+      '{ok, _, Chunks} = beam_lib:all_chunks(File)',
+      '{_, <<Count:32, Entries/binary>>} = lists:keyfind("ExpT", 1, Chunks)',
+      'Kept = << <<Function:64, At:32>> || <<Function:64, At:32>> <= Entries, At =/= Label >>',
+      'Table = {"ExpT", <<(Count - 1):32, Kept/binary>>}',
+      '{ok, Beam} = beam_lib:build_module(lists:keystore("ExpT", 1, Chunks, Table))',
+      'code:unstick_mod(global)',
+      '{module, _} = code:load_binary(global, File, Beam)',
+      'erlang:function_exported(global, disconnect, 0)',
+    ]
+    assert.equal(await peer.evaluate(steps.join(', ')), 'false')
   }
 
   test('connects its node, lists the connections without its own, and is hidden under one stable name', async (t) => {
@@ -302,26 +320,21 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     assert.deepEqual(await distribution.list(), [shell.node])
   })
 
-  // OTP 28 and later load the deleted module again before the sidecar asks for it.
-  if (Number(defaultRelease) < 28) {
-    test('before OTP 25.1 it disconnects a node only if that isolates no other one', async (t) => {
-      // Removes the module that an older OTP does not have. An external call would load it again.
-      const without = 'code:unstick_mod(global), code:delete(global)'
-      const [a, b] = (await start(t, 2)) as [Peer, Peer]
-      await mesh([a, b])
-      const distribution = sidecar(t, a)
-      await b.evaluate(without)
-      await assert.rejects(distribution.disconnect(b.node, absent), { code: 'cut_unsafe' })
-      assert.deepEqual(await distribution.list(), [b.node])
-      const off = { flags: ['-kernel', 'prevent_overlapping_partitions', 'false'] }
-      const [c, d] = (await start(t, 2, off)) as [Peer, Peer]
-      await mesh([c, d])
-      const other = sidecar(t, c)
-      await d.evaluate(without)
-      await other.disconnect(d.node, absent)
-      assert.deepEqual(await other.list(), [])
-    })
-  }
+  test('before OTP 25.1 it disconnects a node only if that isolates no other one', async (t) => {
+    const [a, b] = (await start(t, 2)) as [Peer, Peer]
+    await removeGlobalDisconnect(b)
+    await mesh([a, b])
+    const distribution = sidecar(t, a)
+    await assert.rejects(distribution.disconnect(b.node, absent), { code: 'cut_unsafe' })
+    assert.deepEqual(await distribution.list(), [b.node])
+    const off = { flags: ['-kernel', 'prevent_overlapping_partitions', 'false'] }
+    const [c, d] = (await start(t, 2, off)) as [Peer, Peer]
+    await removeGlobalDisconnect(d)
+    await mesh([c, d])
+    const other = sidecar(t, c)
+    await other.disconnect(d.node, absent)
+    assert.deepEqual(await other.list(), [])
+  })
 
   test('close leaves the mesh unchanged and only unregisters its name', async (t) => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
