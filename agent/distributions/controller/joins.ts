@@ -134,6 +134,13 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
       noteApart(a, b, false)
       return true
     }
+    if (how === 'connect' && reach.haveHiddenLink(a, b)) {
+      // If this fails, the node does not join, and the next attempt tries again.
+      await reach.nodes
+        .get(a)
+        ?.disconnectHidden(b, signal)
+        .catch(() => undefined)
+    }
     const ways = [[a, b] as const, [b, a] as const]
     for (const [from, to] of deaf.has(b) && !deaf.has(a) ? ways.toReversed() : ways) {
       const isMet =

@@ -1,7 +1,7 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 
 /** The connections of each node that was reached, as the node itself lists them. The node that was reached first comes first. */
-export type Views = ReadonlyMap<NodeName, ReadonlySet<NodeName>>
+export type Views = ReadonlyMap<NodeName, Pick<ReadonlySet<NodeName>, 'has'>>
 
 /** Whether two nodes are connected. Both must say so, but a node that was not reached says nothing. */
 export function areLinked(views: Views, a: NodeName, b: NodeName): boolean {

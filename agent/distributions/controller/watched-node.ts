@@ -13,6 +13,8 @@ import { namesOf } from '../erlang/peer-links.ts'
 export interface WatchedNode {
   /** The nodes that it is connected to, as it says itself. */
   readonly links: ReadonlySet<NodeName>
+  /** The `links` that are hidden although this node would connect to that peer visibly. */
+  readonly hiddenLinks: ReadonlySet<NodeName>
   /** Whether this controller decides about the node. Another agent that has reached it earlier decides until its connection ends. */
   readonly isMine: boolean
   /** Whether its `global` disconnects nodes that are connected to a part of the mesh. */
@@ -21,6 +23,8 @@ export interface WatchedNode {
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** Tries whether the node can connect to a peer, by a hidden connection that ends at once. `global` does not notice it. */
   meet(peer: NodeName, signal: AbortSignal): Promise<boolean>
+  /** Has the node end its connection to a peer, if that connection is hidden. */
+  disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
   /** Has the node end its connections to all `members`. Rejects with `disputed` if it has an agent of its own, which decides for itself. */
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
   /** Ends the hidden connection if the node does not answer within `timeoutMs`. Never rejects. */
@@ -61,14 +65,18 @@ const WATCHER = `
       net_kernel:hidden_connect_node(Node) =:= true andalso
         (not lists:member(Node, nodes(hidden)) orelse erlang:disconnect_node(Node))
   end,
+  IsPublished = fun(Node) -> (catch net_kernel:publish_on_node(Node)) =:= true end,
   Claim(),
-  Agent ! {links, nodes(connected), self(), All andalso Is(prevent_overlapping_partitions, true)},
+  Hidden = lists:filter(IsPublished, nodes(hidden)),
+  Agent ! {links, nodes(connected), Hidden, self(), All andalso Is(prevent_overlapping_partitions, true)},
   Watch = fun Watch() ->
     receive
-      {nodeup, Node, _} -> Agent ! {up, Node};
+      {nodeup, Node, Info} -> Agent ! {up, Node, lists:member({node_type, hidden}, Info) andalso IsPublished(Node)};
       {nodedown, Node, _} -> Agent ! {down, Node};
       {'DOWN', _, process, _, _} -> Claim();
       {rollcall, From, {meet, Node}} -> spawn(fun() -> gen:reply(From, Meet(Node)) end);
+      {rollcall, From, {disconnect_hidden, Node}} ->
+        gen:reply(From, lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node));
       _ -> ok
     end,
     Watch()
@@ -87,6 +95,7 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
     log.warn({ type: 'agent_replaced', node, as: connection.self.name }, advice)
   }
   const links = new Set<NodeName>()
+  const hiddenLinks = new Set<NodeName>()
   let isMine = false
   let cutsOthers = false
   let watcher: Term = atom('rollcall_controller')
@@ -107,12 +116,19 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
     await evaluateLinked(connection, WATCHER, (received) => {
       if (received.type === 'exit') connection.close()
       if (received.type !== 'message') return
-      const [kind, subject, pid, cuts] = isTuple(received.term) ? received.term.elements : [received.term]
+      const [kind, subject, hidden, pid, cuts] = isTuple(received.term) ? received.term.elements : [received.term]
       if (isAtom(kind, 'mine')) isMine = true
-      if (isAtom(kind, 'up') && isAtom(subject)) links.add(subject.name)
-      if (isAtom(kind, 'down') && isAtom(subject)) links.delete(subject.name)
+      if (isAtom(kind, 'up') && isAtom(subject)) {
+        links.add(subject.name)
+        if (isAtom(hidden, 'true')) hiddenLinks.add(subject.name)
+      }
+      if (isAtom(kind, 'down') && isAtom(subject)) {
+        links.delete(subject.name)
+        hiddenLinks.delete(subject.name)
+      }
       if (isAtom(kind, 'links')) {
         for (const other of namesOf(subject)) links.add(other)
+        for (const other of namesOf(hidden)) hiddenLinks.add(other)
         watcher = pid ?? watcher
         cutsOthers = isAtom(cuts, 'true')
         resolve()
@@ -126,8 +142,15 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
   }
   connection.onEnd(onEnd)
 
+  async function askWatcher(command: string, peer: NodeName, own: AbortSignal): Promise<boolean> {
+    const args = [watcher, atom('rollcall'), tuple(atom(command), atom(peer)), CONNECT_TIMEOUT_MS]
+    const answer = await call(connection, 'gen', 'call', args, { timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
+    return isTuple(answer, 2) && isAtom(answer.elements[1], 'true')
+  }
+
   return {
     links,
+    hiddenLinks,
     get isMine() {
       return isMine
     },
@@ -136,10 +159,9 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
       const limits = { timeoutMs: CONNECT_TIMEOUT_MS, signal: own }
       return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limits), 'true')
     },
-    async meet(peer, own) {
-      const order = [watcher, atom('rollcall'), tuple(atom('meet'), atom(peer)), CONNECT_TIMEOUT_MS]
-      const answer = await call(connection, 'gen', 'call', order, { timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
-      return isTuple(answer, 2) && isAtom(answer.elements[1], 'true')
+    meet: (peer, own) => askWatcher('meet', peer, own),
+    async disconnectHidden(peer, own) {
+      await askWatcher('disconnect_hidden', peer, own)
     },
     async leave(members, own, syncMs) {
       const agent = await call(connection, 'erlang', 'whereis', [atom(SPEAKER)], { signal: own })

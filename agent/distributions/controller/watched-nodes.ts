@@ -36,6 +36,11 @@ export interface Reach {
   /** The nodes that are all connected to each other. */
   mesh(): readonly NodeName[]
   areLinked(a: NodeName, b: NodeName): boolean
+  /**
+   * Whether two visible nodes have a hidden connection to each other, as an interrupted preflight can leave it. It is not part of the mesh, and OTP
+   * makes no visible connection while it lasts. A node that runs with `-hidden` has only hidden connections, so those count.
+   */
+  haveHiddenLink(a: NodeName, b: NodeName): boolean
   /** Whether a node is connected to any other one that the controller wants to reach. */
   hasLinks(node: NodeName): boolean
   /** Whether the controller has reached all wanted nodes that a node is connected to. */
@@ -73,7 +78,7 @@ export function createReach({
   onChange: () => void
 }): Reach {
   const nodes = new Map<NodeName, WatchedNode>()
-  const views = new Map<NodeName, WatchedNode['links']>()
+  const views = new Map<NodeName, Pick<WatchedNode['links'], 'has'>>()
   const opening = new Map<NodeName, Promise<WatchedNode>>()
   const wanted = new Map<NodeName, { address: Member['address']; askedAt: number }>()
   const awaited = new Set<NodeName>()
@@ -102,6 +107,10 @@ export function createReach({
     return (current = last)
   }
 
+  function haveHiddenLink(a: NodeName, b: NodeName): boolean {
+    return nodes.get(a)?.hiddenLinks.has(b) === true && nodes.get(b)?.hiddenLinks.has(a) === true
+  }
+
   async function reach(node: NodeName, own: AbortSignal): Promise<WatchedNode> {
     try {
       const { address } = wanted.get(node) ?? {}
@@ -115,7 +124,7 @@ export function createReach({
       }
       const found = await watch(node, { address, signal: own, onChange: note, onEnd })
       nodes.set(node, found)
-      views.set(node, found.links)
+      views.set(node, { has: (peer) => found.links.has(peer) && !haveHiddenLink(node, peer) })
       down.delete(node)
       note()
       return found
@@ -175,10 +184,12 @@ export function createReach({
     awake,
     mesh,
     forget,
+    haveHiddenLink,
     isOpening: () => opening.size > 0,
     areLinked: (a, b) => areLinked(views, a, b),
     seesPeersOf: (node) => [...(nodes.get(node)?.links ?? [])].every((peer) => !wanted.has(peer) || nodes.has(peer)),
-    hasLinks: (node) => [...(nodes.get(node)?.links ?? [])].some((other) => wanted.has(other)),
+    hasLinks: (node) =>
+      [...(nodes.get(node)?.links ?? [])].some((other) => wanted.has(other) && !haveHiddenLink(node, other)),
 
     async open(node, { address, signal: own }) {
       wanted.set(node, { address, askedAt: clock.now() })

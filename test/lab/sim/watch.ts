@@ -48,6 +48,9 @@ export function watchFrom(controller: Machine, here: (run: () => void) => void, 
         return link.isFirst()
       },
       cutsOthers: true,
+      // Simulated nodes have no hidden connections to each other.
+      hiddenLinks: new Set(),
+      disconnectHidden: async () => undefined,
       connect: (peer, signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => {
           dialled(self, peer)

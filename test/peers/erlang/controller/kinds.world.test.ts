@@ -69,6 +69,21 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     for (const peer of others) assert.deepEqual(await linksOf(peer, 'hidden'), [hidden.node])
   })
 
+  for (const otp of releases) {
+    test(`visible nodes that have a hidden connection to each other, on OTP ${otp}`, {
+      skip: missingReleases([otp]),
+    }, async (t) => {
+      const mesh = await openControlledMesh({ otp, epmd })
+      t.after(() => mesh.end())
+      const peers = await startAll(mesh, [{ otp }, { otp }, { otp }])
+      const [a, b] = peers as [Peer, Peer, Peer]
+      assert.equal(await a.evaluate(`net_kernel:hidden_connect_node('${b.node}')`), 'true')
+      await mesh.control()
+      await mesh.whole(peers)
+      assert.deepEqual(await linksOf(a, 'hidden'), [])
+    })
+  }
+
   test('nodes over TLS', { skip: missingPrograms('openssl') }, async (t) => {
     const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
     const folder = await temporaryFolder()
