@@ -6,10 +6,14 @@ import type { Peer } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces, type Network } from '../../../support/namespaces.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
 
 // The nodes run without epmd, each on a host of its own. A lost connection ends after 4 to 5 s.
 const PORT = 9_100
 const FLAGS = ['-erl_epmd_port', String(PORT), '-kernel', 'net_ticktime', '4']
+// The visible nodes that a node is dialling.
+const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
+  [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
 
 suite('A controller in a network that breaks', {
   skip: missingNamespaces() || missingPrograms('erl', 'nft'),
@@ -41,6 +45,17 @@ suite('A controller in a network that breaks', {
     }
   }
 
+  /**
+   * Waits until the dials that the application started at the netsplit have timed out. OTP queues the `lost_connection` messages of `global` behind
+   * such a dial. If the dial succeeds, they arrive after the netsplit has healed and disconnect healthy nodes, with or without a controller.
+   */
+  function dialsEnded(): Promise<void> {
+    return until('the dials of the application to end', async () => {
+      const pending = await Promise.all(nodes.map(({ evaluate }) => evaluate(PENDING_DIALS)))
+      return pending.every((dials) => dials === '[]')
+    })
+  }
+
   before(async () => {
     network = createNetwork(7)
     mesh = await openControlledMesh({ otp: defaultRelease })
@@ -58,6 +73,7 @@ suite('A controller in a network that breaks', {
     const [half, other] = [nodes.slice(0, 3), nodes.slice(3)]
     const heal = split(network.hosts.slice(0, 3), network.hosts.slice(3, 5))
     await Promise.all([mesh.whole(half), mesh.whole(other)])
+    await dialsEnded()
     heal()
     await mesh.whole(nodes)
     // A netsplit loses messages, with any controller. So only the connections count.
