@@ -61,15 +61,24 @@ export interface RunOptions {
   readonly bin: string
 }
 
-/** Runs a program to its end. If it fails, the error contains its whole output. */
-export async function run([program, ...args]: readonly [string, ...string[]], options: RunOptions): Promise<string> {
-  const { cwd, bin } = options
+/**
+ * Runs a program to its end. If it fails, the error contains its whole output. An `npm install` that hangs runs once more, because npm can wait
+ * forever on its connection to the registry.
+ */
+export async function run(command: readonly [string, ...string[]], { cwd, bin }: RunOptions): Promise<string> {
+  const [program, ...args] = command
   const env = { ...process.env, PATH: `${bin}${delimiter}${process.env['PATH']}` }
-  try {
-    return (await execute(program, args, { cwd, env, timeout: LIMIT_MS })).stdout
-  } catch (cause) {
-    const { stdout, stderr } = cause as { stdout: string; stderr: string }
-    throw new Error(`expected ${program} ${args.join(' ')} to end with 0, got: ${stdout}${stderr}`, { cause })
+  const attempts = program === 'npm' && args[0] === 'install' ? 2 : 1
+  for (let attempt = 1; ; attempt++) {
+    try {
+      // At SIGTERM, npm waits for its current step, which is the one that hangs.
+      return (await execute(program, args, { cwd, env, timeout: LIMIT_MS, killSignal: 'SIGKILL' })).stdout
+    } catch (cause) {
+      const { stdout, stderr, killed } = cause as { stdout: string; stderr: string; killed?: boolean }
+      const problem = `${command.join(' ')} ${killed ? `did not end within ${LIMIT_MS / 1_000} s` : 'failed'}`
+      if (!killed || attempt === attempts) throw new Error(`${problem}: ${stdout}${stderr}`, { cause })
+      console.warn(`${problem}. Running it again.`)
+    }
   }
 }
 

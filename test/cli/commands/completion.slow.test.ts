@@ -37,7 +37,7 @@ describe('rollcall completion', () => {
   }
 
   async function run(program: string, ...args: string[]): Promise<string> {
-    return (await execute(program, args, { cwd: folder.path, timeout: 30_000 })).stdout
+    return (await execute(program, args, { cwd: folder.path, timeout: 30_000, killSignal: 'SIGKILL' })).stdout
   }
 
   it('completes commands, options, their values and files in bash', async () => {
