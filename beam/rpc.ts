@@ -44,6 +44,26 @@ export function call(
 }
 
 /**
+ * Evaluates Erlang expressions on the peer, with these variables bound, and resolves with the last value. The source has no final period. Loads no
+ * module there. Rejects as {@link call} does.
+ */
+export async function evaluate(
+  channel: Channel,
+  source: string,
+  variables: Readonly<Record<string, Term>>,
+  options: CallOptions = {},
+): Promise<Term> {
+  // erl_eval also returns all variables. The fun keeps those of the source out of the response.
+  const forms = await formsOf(channel, `(fun() -> ${source} end)().`, options)
+  const sorted = Object.entries(variables).toSorted(([one], [other]) => (one < other ? -1 : 1))
+  const bindings = sorted.map(([name, value]) => tuple(atom(name), value))
+  const result = await call(channel, 'erl_eval', 'exprs', [forms, bindings], options)
+  const [, value] = isTuple(result, 3) ? result.elements : []
+  if (value === undefined) throw failed(`erl_eval:exprs/2 at ${channel.peer}`, result)
+  return value
+}
+
+/**
  * Runs Erlang source code on the peer, in a process that is linked to this node and so ends with the connection. Loads no module
  * there. In the source, `Agent` is the pid of a mailbox here; `receive` gets its signals. Resolves when the process is spawned.
  */

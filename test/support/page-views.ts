@@ -1,3 +1,4 @@
+import { explainStep } from '../../agent/distributions/erlang/preflight.ts'
 import { createEvents } from '../../agent/loop/events.ts'
 import type { HealthView } from '../../agent/status/metrics.ts'
 import type { MeshReport, NodeReport } from '../../agent/loop/survey.ts'
@@ -105,7 +106,7 @@ export function controllerOf({
       ? { code: 'timeout', message: `[mesh] expected an answer from ${node}, got none in time` }
       : {
           code: 'pair_apart',
-          message: `[mesh] expected ${node} and ${nodes[0]} to connect to each other, got a refusal both ways: check the route, the firewall and the cookies between them`,
+          message: `[mesh] ${node} and ${nodes[0]} cannot connect to each other. ${explainStep('port', node, nodes[0] ?? '')}`,
         }
     events.emit({ type: 'dial_failed', node, ...error })
     return {

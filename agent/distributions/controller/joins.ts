@@ -1,6 +1,7 @@
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { explainStep, type FailedStep } from '../erlang/preflight.ts'
 import type { Reach } from './watched-nodes.ts'
 
 /** Connects nodes to the mesh. */
@@ -31,8 +32,8 @@ const DIALS_AT_ONCE = 16
 /** Creates the joins to the mesh of the nodes in `reach`. */
 export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; signal: AbortSignal }): Joins {
   const waiting = new Map<NodeName, Ticket>()
-  /** For each node, those that it cannot connect to. Both have an entry. */
-  const apart = new Map<NodeName, Set<NodeName>>()
+  /** For each node, those that it cannot connect to, with the cause. Both have an entry. */
+  const apart = new Map<NodeName, Map<NodeName, string>>()
   /** The nodes that others cannot dial, and that can dial others, for example through a firewall. */
   const deaf = new Set<NodeName>()
   /** The nodes whose join has not ended. */
@@ -45,7 +46,7 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
     if (isRunning) return
     isRunning = true
     while (waiting.size > 0 && !signal.aborted) {
-      // At the start of a mesh all nodes are reached at about the same time. Those that come later would have to rehearse.
+      // At the start of a mesh all nodes are reached at about the same time. Those that come later would need a preflight.
       if (reach.mesh().length < 2) await reach.settle(() => !reach.isOpening(), LONG_MS, START_MS)
       await reach.settle(() => false, GATHER_MS, LONG_MS)
       const batch = new Map(waiting)
@@ -64,8 +65,8 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
     const earlier = [...joining].filter((node) => reach.nodes.has(node) && ![...joiners, ...members].includes(node))
     for (const node of batch.keys()) joining.add(node)
     const alone = joiners.filter((node) => !reach.hasLinks(node))
-    // A rehearsal takes as long as the connections. Where most nodes are new, two that cannot meet disturb few others.
-    const ready = joiners.length > members.length ? joiners : await rehearse(joiners, members)
+    // A preflight takes as long as the connections. Where most nodes are new, two that cannot meet disturb few others.
+    const ready = joiners.length > members.length ? joiners : await preflightAll(joiners, members)
     // Do not ask `apart`: it also has nodes that are not here now.
     const failed = new Set<NodeName>()
     await forPairs(ready, [...members, ...earlier], async (a, b) => {
@@ -93,14 +94,11 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
     reject(whyOutside(node))
   }
 
-  /**
-   * Lets each joiner make a hidden connection to each member, and end it again. `global` does not notice it. So two nodes that cannot meet cost the
-   * others no connection. Returns the joiners that met everybody.
-   */
-  async function rehearse(joiners: readonly NodeName[], members: readonly NodeName[]): Promise<NodeName[]> {
+  /** Checks that each joiner can connect to each member, so that a broken pair costs the others no connection. Returns the joiners that can. */
+  async function preflightAll(joiners: readonly NodeName[], members: readonly NodeName[]): Promise<NodeName[]> {
     const refused = new Set<NodeName>()
     await forPairs(joiners, members, async (a, b) => {
-      if (!refused.has(a) && !(await link(a, b, 'meet'))) refused.add(a)
+      if (!refused.has(a) && !(await link(a, b, 'preflight'))) refused.add(a)
     })
     return joiners.filter((node) => !refused.has(node))
   }
@@ -128,10 +126,10 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
   }
 
   /** Has one of two nodes dial the other one, and if that fails the other way round. */
-  async function link(a: NodeName, b: NodeName, how: 'connect' | 'meet'): Promise<boolean> {
+  async function link(a: NodeName, b: NodeName, how: 'connect' | 'preflight'): Promise<boolean> {
     // `global` connects pairs too.
     if (reach.areLinked(a, b)) {
-      noteApart(a, b, false)
+      noteApart(a, b, undefined)
       return true
     }
     if (how === 'connect' && reach.haveHiddenLink(a, b)) {
@@ -142,39 +140,49 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
         .catch(() => undefined)
     }
     const ways = [[a, b] as const, [b, a] as const]
+    const causes = new Map<FailedStep, string>()
     for (const [from, to] of deaf.has(b) && !deaf.has(a) ? ways.toReversed() : ways) {
-      const isMet =
-        (await reach.nodes
-          .get(from)
-          ?.[how](to, signal)
-          .catch(() => false)) ?? false
-      if (!isMet) continue
-      if (from === b) deaf.add(b)
-      noteApart(a, b, false)
-      return true
+      // A node that does not answer, or has just stopped, gives no cause.
+      const step = await attempt(from, to, how).catch(() => 'dial' as const)
+      if (step === undefined) {
+        if (from === b) deaf.add(b)
+        noteApart(a, b, undefined)
+        return true
+      }
+      if (!causes.has(step)) causes.set(step, explainStep(step, from, to))
     }
-    noteApart(a, b, true)
+    noteApart(a, b, [...causes.values()].join(' '))
     return false
   }
 
-  function noteApart(a: NodeName, b: NodeName, isApart: boolean): void {
+  /** Resolves with the step at which the dial or its preflight fails, or with undefined. */
+  async function attempt(from: NodeName, to: NodeName, how: 'connect' | 'preflight'): Promise<FailedStep | undefined> {
+    if (how === 'connect') return (await reach.nodes.get(from)?.connect(to, signal)) ? undefined : 'dial'
+    const rules = await reach.nodes.get(to)?.handshakeRules(from, signal)
+    const dialler = reach.nodes.get(from)
+    return rules === undefined || dialler === undefined ? 'dial' : await dialler.preflight({ node: to, rules }, signal)
+  }
+
+  /** Records why two nodes cannot connect to each other, or without a cause that they can. */
+  function noteApart(a: NodeName, b: NodeName, cause: string | undefined): void {
     for (const [node, other] of [
       [a, b],
       [b, a],
     ] as const) {
-      const others = apart.get(node) ?? new Set()
-      if (isApart) others.add(other)
-      else others.delete(other)
+      const others = apart.get(node) ?? new Map<NodeName, string>()
+      if (cause === undefined) others.delete(other)
+      else others.set(other, cause)
       if (others.size > 0) apart.set(node, others)
       else apart.delete(node)
     }
   }
 
   function whyOutside(node: NodeName): RollcallError {
-    const others = [...(apart.get(node) ?? [])]
-    const other = others.find(isJoined) ?? others[0]
-    if (other !== undefined) {
-      const message = `[mesh] expected ${node} and ${other} to connect to each other, got a refusal both ways: check the route, the firewall and the cookies between them`
+    const pairs = [...(apart.get(node) ?? [])]
+    const pair = pairs.find(([other]) => isJoined(other)) ?? pairs[0]
+    if (pair !== undefined) {
+      const [other, cause] = pair
+      const message = `[mesh] ${node} and ${other} cannot connect to each other. ${cause}`
       return new RollcallError('pair_apart', message)
     }
     const missing = reach.mesh().filter((member) => !reach.areLinked(node, member))

@@ -8,6 +8,7 @@ import type { Log } from '../../../runtime/log.ts'
 import { SPEAKER } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
 import { namesOf } from '../erlang/peer-links.ts'
+import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
 
 /** A node to which the controller has a hidden connection. */
 export interface WatchedNode {
@@ -21,8 +22,10 @@ export interface WatchedNode {
   readonly cutsOthers: boolean
   /** Has the node connect to a peer. Resolves with false if it could not. */
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
-  /** Tries whether the node can connect to a peer, by a hidden connection that ends at once. `global` does not notice it. */
-  meet(peer: NodeName, signal: AbortSignal): Promise<boolean>
+  /** What the node requires in the handshake with a peer. */
+  handshakeRules(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules>
+  /** Has the node check that it can connect to a peer, which has these rules for it. Resolves with the step that fails, if one does. */
+  preflight(peer: { node: NodeName; rules: HandshakeRules }, signal: AbortSignal): Promise<FailedStep | undefined>
   /** Has the node end its connection to a peer, if that connection is hidden. */
   disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
   /** Has the node end its connections to all `members`. Rejects with `disputed` if it has an agent of its own, which decides for itself. */
@@ -60,11 +63,6 @@ const WATCHER = `
       _ -> monitor(process, rollcall_controller)
     end
   end,
-  Meet = fun(Node) ->
-    lists:member(Node, nodes(connected)) orelse
-      net_kernel:hidden_connect_node(Node) =:= true andalso
-        (not lists:member(Node, nodes(hidden)) orelse erlang:disconnect_node(Node))
-  end,
   IsPublished = fun(Node) -> (catch net_kernel:publish_on_node(Node)) =:= true end,
   Claim(),
   Hidden = lists:filter(IsPublished, nodes(hidden)),
@@ -74,7 +72,6 @@ const WATCHER = `
       {nodeup, Node, Info} -> Agent ! {up, Node, lists:member({node_type, hidden}, Info) andalso IsPublished(Node)};
       {nodedown, Node, _} -> Agent ! {down, Node};
       {'DOWN', _, process, _, _} -> Claim();
-      {rollcall, From, {meet, Node}} -> spawn(fun() -> gen:reply(From, Meet(Node)) end);
       {rollcall, From, {disconnect_hidden, Node}} ->
         gen:reply(From, lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node));
       _ -> ok
@@ -142,11 +139,7 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
   }
   connection.onEnd(onEnd)
 
-  async function askWatcher(command: string, peer: NodeName, own: AbortSignal): Promise<boolean> {
-    const args = [watcher, atom('rollcall'), tuple(atom(command), atom(peer)), CONNECT_TIMEOUT_MS]
-    const answer = await call(connection, 'gen', 'call', args, { timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
-    return isTuple(answer, 2) && isAtom(answer.elements[1], 'true')
-  }
+  const limitsOf = (own: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
 
   return {
     links,
@@ -156,12 +149,13 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
     },
     cutsOthers,
     async connect(peer, own) {
-      const limits = { timeoutMs: CONNECT_TIMEOUT_MS, signal: own }
-      return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limits), 'true')
+      return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(own)), 'true')
     },
-    meet: (peer, own) => askWatcher('meet', peer, own),
+    handshakeRules: (peer, own) => readHandshakeRules(connection, peer, limitsOf(own)),
+    preflight: (peer, own) => runPreflight(connection, peer, limitsOf(own)),
     async disconnectHidden(peer, own) {
-      await askWatcher('disconnect_hidden', peer, own)
+      const args = [watcher, atom('rollcall'), tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS]
+      await call(connection, 'gen', 'call', args, limitsOf(own))
     },
     async leave(members, own, syncMs) {
       const agent = await call(connection, 'erlang', 'whereis', [atom(SPEAKER)], { signal: own })

@@ -56,10 +56,12 @@ export function watchFrom(controller: Machine, here: (run: () => void) => void, 
           dialled(self, peer)
           beam.dial(self, peer, (error) => reply(error === undefined))
         }),
-      meet: (peer, signal) =>
+      // Simulated nodes share one cookie, and allow every peer.
+      handshakeRules: async () => ({ cookieHash: 0, hasAllowList: false }),
+      preflight: ({ node: peer }, signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => {
-          if (beam.links(self).has(peer)) reply(true)
-          else beam.meet(self, peer, (error) => reply(error === undefined))
+          if (beam.links(self).has(peer)) reply(undefined)
+          else beam.meet(self, peer, (error) => reply(error === undefined ? undefined : 'port'))
         }),
       leave: (_members, signal) =>
         link.ask<void>({ timeoutMs: RPC_TIMEOUT_MS, signal }, (reply) => {

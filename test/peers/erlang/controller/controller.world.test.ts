@@ -72,7 +72,7 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     await seen(nodes)
     await listed(...nodes, last)
     const error = await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
-    assert.match(JSON.stringify(error), new RegExp(`expected ${last.node} and ${third.node} to connect`))
+    assert.match(error.msg ?? '', new RegExp(`${last.node} and ${third.node} cannot connect .* different cookies`))
     await mesh.whole(nodes)
     assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
     await last.evaluate(`erlang:set_cookie('${third.node}', '${COOKIE}')`)
