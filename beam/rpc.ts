@@ -57,9 +57,10 @@ export async function evaluate(
   const forms = await formsOf(channel, `(fun() -> ${source} end)().`, options)
   const sorted = Object.entries(variables).toSorted(([one], [other]) => (one < other ? -1 : 1))
   const bindings = sorted.map(([name, value]) => tuple(atom(name), value))
-  const result = await call(channel, 'erl_eval', 'exprs', [forms, bindings], options)
+  // Unlike exprs/2, exprs/3 does not lint the code at each call.
+  const result = await call(channel, 'erl_eval', 'exprs', [forms, bindings, atom('none')], options)
   const [, value] = isTuple(result, 3) ? result.elements : []
-  if (value === undefined) throw failed(`erl_eval:exprs/2 at ${channel.peer}`, result)
+  if (value === undefined) throw failed(`erl_eval:exprs/3 at ${channel.peer}`, result)
   return value
 }
 
