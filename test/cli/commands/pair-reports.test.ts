@@ -10,7 +10,7 @@ import { createFakeLog } from '../../support/fakes.ts'
 const view = controllerOf({ count: 30, down: Array.from({ length: 20 }, (_, index) => index + 1), apart: [29] })
 
 test('status names a pair that cannot meet, however many other peers are missing', () => {
-  assert.match(describeStatus({ ...statusOf(view), events: [] }).join(), /0\.39 and shop@10\.0\.0\.10 to connect/)
+  assert.match(describeStatus({ ...statusOf(view), events: [] }).join(), /0\.39 and shop@10\.0\.0\.10 cannot connect/)
 })
 
 test('doctor names a pair that the agent knows, also if it cannot reach the peer itself', async () => {
