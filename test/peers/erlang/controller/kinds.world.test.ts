@@ -113,6 +113,10 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     await mesh.list(peers.map(({ node }) => node))
     await mesh.control({ enter })
     await mesh.whole(peers)
+    // Only a node that joins later has a preflight.
+    const all = [...peers, await mesh.start(`d@${address}`, { enter, flags })]
+    await mesh.list(all.map(({ node }) => node))
+    await mesh.whole(all)
   })
 
   test('nodes to those that connect by themselves, and counts these too', async (t) => {
