@@ -35,7 +35,7 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
   /** For each node, those that it cannot connect to, with the cause. Both have an entry. */
   const apart = new Map<NodeName, Map<NodeName, string>>()
   /** The nodes that others cannot dial, and that can dial others, for example through a firewall. */
-  const deaf = new Set<NodeName>()
+  const outboundOnly = new Set<NodeName>()
   /** The nodes whose join has not ended. */
   const joining = new Set<NodeName>()
   let isRunning = false
@@ -141,11 +141,11 @@ export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; sig
     }
     const ways = [[a, b] as const, [b, a] as const]
     const causes = new Map<FailedStep, string>()
-    for (const [from, to] of deaf.has(b) && !deaf.has(a) ? ways.toReversed() : ways) {
+    for (const [from, to] of outboundOnly.has(b) && !outboundOnly.has(a) ? ways.toReversed() : ways) {
       // A node that does not answer, or has just stopped, gives no cause.
       const step = await attempt(from, to, how).catch(() => 'dial' as const)
       if (step === undefined) {
-        if (from === b) deaf.add(b)
+        if (from === b) outboundOnly.add(b)
         noteApart(a, b, undefined)
         return true
       }
