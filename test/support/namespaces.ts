@@ -37,8 +37,7 @@ export function missingNamespaces(): string | false {
 function mayMakeThem(): boolean {
   const { name, remove } = claim()
   try {
-    ip('netns', 'add', `${name}n1`)
-    ip('link', 'add', `${name}b`, 'type', 'bridge')
+    createBridge(name)
     return true
   } catch {
     return false
@@ -59,8 +58,7 @@ export function withResolvConf(enter: Host['enter'], file: string): string[] {
 export function createNetwork(count: number, family: 4 | 6 = 4): Network {
   const { name, remove } = claim(count)
   try {
-    ip('link', 'add', `${name}b`, 'type', 'bridge')
-    ip('link', 'set', `${name}b`, 'up')
+    createBridge(name)
     const hosts = Array.from({ length: count }, (_, index) => createHost(name, index + 1, family))
     return { hosts, lose: createLosses(name, hosts), remove }
   } catch (error) {
@@ -69,26 +67,37 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
   }
 }
 
+/**
+ * The bridge and the cables are in a namespace of their own, so the interfaces of the machine stay as they are. Other tests would notice a
+ * change: Chromium fails its pending requests with ERR_NETWORK_CHANGED.
+ */
+function createBridge(name: string): void {
+  ip('netns', 'add', name)
+  ip('-n', name, 'link', 'add', 'br0', 'type', 'bridge')
+  ip('-n', name, 'link', 'set', 'br0', 'up')
+}
+
 function createHost(name: string, number: number, family: 4 | 6): Host {
-  const [namespace, cable] = [`${name}n${number}`, `${name}v${number}`]
+  const [namespace, cable] = [`${name}n${number}`, `veth${number}`]
   const address = family === 4 ? `10.77.0.${number}` : `fd00:77::${number}`
   // Without nodad, an IPv6 address cannot be used in its first second.
   const bound = family === 4 ? [`${address}/24`] : [`${address}/64`, 'nodad']
   ip('netns', 'add', namespace)
-  ip('link', 'add', cable, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace)
-  ip('link', 'set', cable, 'master', `${name}b`, 'up')
+  ip('-n', name, 'link', 'add', cable, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace)
+  ip('-n', name, 'link', 'set', cable, 'master', 'br0', 'up')
   ip('-n', namespace, 'addr', 'add', ...bound, 'dev', 'eth0')
   for (const device of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', device, 'up')
   return {
     address,
     enter: ['ip', 'netns', 'exec', namespace],
-    plug: (isIn) => ip('link', 'set', cable, isIn ? 'up' : 'down'),
+    plug: (isIn) => ip('-n', name, 'link', 'set', cable, isIn ? 'up' : 'down'),
   }
 }
 
 /** The bridge drops the packets. Many kernels have no `tc netem`, but nft can drop packets at random too. */
 function createLosses(name: string, hosts: readonly Host[]): Network['lose'] {
-  const cableOf = (host: Host) => `"${name}v${hosts.indexOf(host) + 1}"`
+  const cableOf = (host: Host) => `"veth${hosts.indexOf(host) + 1}"`
+  const nft = (...args: string[]) => ip('netns', 'exec', name, 'nft', ...args)
   const chain = ['bridge', name, 'forward']
   let isMade = false
 
@@ -113,23 +122,13 @@ function createLosses(name: string, hosts: readonly Host[]): Network['lose'] {
   }
 }
 
-/**
- * A unique name, at most 15 characters with the added suffix, and a function that removes everything with this name. It also runs when the
- * process ends.
- */
-function claim(count = 1): { name: string; remove: () => void } {
-  const name = `rc${process.pid.toString(36)}${(made++).toString(36)}`
+/** A unique name, and a function that removes the namespaces of the bridge and of `count` hosts. It also runs when the process ends. */
+function claim(count = 0): { name: string; remove: () => void } {
+  const name = `rollcall-${process.pid}-${made++}`
   function remove(): void {
     process.off('exit', remove)
-    // The cables first: with a removed namespace they disappear later, and until then their names are taken.
-    for (let number = 1; number <= count; number++) drop('link', 'del', `${name}v${number}`)
     for (let number = 1; number <= count; number++) drop('netns', 'del', `${name}n${number}`)
-    drop('link', 'del', `${name}b`)
-    try {
-      nft('delete', 'table', 'bridge', name)
-    } catch {
-      // No packets were dropped, so there is no table, or nft is not installed.
-    }
+    drop('netns', 'del', name)
   }
   process.on('exit', remove)
   // A signal must also end the process with `exit`, unless another handler does that.
@@ -149,12 +148,8 @@ function drop(...args: string[]): void {
   }
 }
 
-function ip(...args: string[]): void {
-  execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'pipe'], env: { ...process.env, PATH } })
-}
-
-function nft(...args: string[]): string {
-  return execFileSync('nft', args, {
+function ip(...args: string[]): string {
+  return execFileSync('ip', args, {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, PATH },
