@@ -53,30 +53,27 @@ evict(Node, <<"not_chosen">>) ->
             ]}
     end;
 evict(Node, _) ->
-    case lists:member(Node, nodes(hidden)) of
+    case is_connected(Node) of
         true ->
-            %% `global' ignores hidden nodes.
-            erlang:disconnect_node(Node),
-            ok;
+            ask_to_leave(Node);
         false ->
-            try erpc:call(Node, erlang, whereis, [?MARK], ?TIMEOUT) of
-                undefined ->
-                    disconnect(Node);
-                _ ->
-                    {error, disputed,
-                        io_lib:format(
-                            "expected ~s to have no client, got one: it leaves by itself when its own sources omit it",
-                            [Node]
-                        )}
-            catch
-                _:Why ->
-                    case is_connected(Node) of
-                        true ->
-                            {error, peer_not_asked,
-                                io_lib:format("expected ~s to leave the mesh, got an error (~0P)", [Node, Why, 8])};
-                        false ->
-                            ok
-                    end
+            %% It is hidden, which `global' ignores, or it has left since the plan. Then a call would connect it again.
+            [erlang:disconnect_node(Node) || lists:member(Node, nodes(hidden))],
+            ok
+    end.
+
+ask_to_leave(Node) ->
+    try erpc:call(Node, erlang, whereis, [?MARK], ?TIMEOUT) of
+        undefined ->
+            disconnect(Node);
+        _ ->
+            {error, disputed,
+                io_lib:format("expected ~s to have no client, got one: it leaves by itself when its own sources omit it", [Node])}
+    catch
+        _:Why ->
+            case is_connected(Node) of
+                true -> {error, peer_not_asked, io_lib:format("expected ~s to leave the mesh, got an error (~0P)", [Node, Why, 8])};
+                false -> ok
             end
     end.
 

@@ -165,6 +165,14 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.equal(await lossesOf(clients), 2 + 3 + 3)
   })
 
+  it('does not connect to a node in order to take it out, if it has left since the plan', async (t) => {
+    const [first, second] = await startNodes(t, [FIRST, SECOND])
+    assert.ok(first && second)
+    await first.evaluate(COUNT_NODEDOWN)
+    assert.equal(await first.evaluate(`rollcall_mesh:evict('${second.node}', <<"missing">>)`), 'ok')
+    assert.deepEqual([await first.evaluate('nodes()'), await lossesOf([first])], ['[]', 0])
+  })
+
   it('stays out after it left, and costs each peer one connection, while DNS still lists it', async (t) => {
     upstream.say(QUERY, ALL)
     const url = await serveWeb(t, dns())
