@@ -99,8 +99,9 @@ handle_call(status, _, #client{formed = Formed, left = Left, sources = Sources, 
     Sentences = maps:map(fun(_, {_, Sentence, _}) -> unicode:characters_to_binary(Sentence) end, Troubles),
     {reply, #{formed => Formed, left => Left =/= no, sources => Sources, troubles => Sentences}, Client};
 handle_call(leave, From, #client{http = Http, id = Id, register = Register, words = Words} = Client) ->
-    %% First the lease: a peer that still finds this node in a source would dial it again.
     Leave = fun() ->
+        rollcall_words:announce_leave(),
+        %% The lease ends before the connections: a peer that still finds this node in a source would dial it again.
         [rollcall_http:call(Http, {deregister, Id}) || Register =/= false],
         rollcall_mesh:leave(maps:keys(Words))
     end,
@@ -284,9 +285,13 @@ apply_plan(#{state := State, recheck := Recheck, formed := Formed, sources := So
 
 change_connections(_, #client{left = {asked, _}} = Client) ->
     Client;
-change_connections(#{leave := true}, #client{left = no} = Client) ->
+change_connections(#{leave := true}, #client{left = no, words = Words} = Client) ->
     ?LOG_WARNING("rollcall: the sources omit this node, so it leaves the mesh"),
-    start_leave(move_out(omitted, Client));
+    Leave = fun() ->
+        rollcall_words:announce_leave(),
+        rollcall_mesh:leave(maps:keys(Words))
+    end,
+    start(leave, none, Leave, move_out(omitted, Client));
 change_connections(#{leave := true}, Client) ->
     leave_again(false, Client);
 change_connections(#{connect := Connect, disconnect := Disconnect}, Client) ->
@@ -339,7 +344,7 @@ move_out(Why, #client{left = no} = Client) ->
     rename(?NAME, ?NAME_OUT),
     tell([left], #{}, #{reason => Why}, Client),
     Now = now_ms(),
-    speak(Client#client{left = {Why, Now}, left_at = Now, formed = false});
+    Client#client{left = {Why, Now}, left_at = Now, formed = false};
 move_out(Why, #client{left = {_, Since}} = Client) ->
     Client#client{left = {Why, Since}}.
 
@@ -353,9 +358,6 @@ rename(From, To) ->
     unregister(From),
     register(To, self()).
 
-start_leave(#client{words = Words} = Client) ->
-    start(leave, none, fun() -> rollcall_mesh:leave(maps:keys(Words)) end, Client).
-
 speak(Client) ->
     speak(nodes(connected), Client).
 
@@ -364,13 +366,13 @@ speak(Nodes, #client{left = Left} = Client) ->
     Client.
 
 %% Peers that have not heard of it yet connect again. `IsHeard': now one has, and it will not do so soon.
-leave_again(IsHeard, #client{left = {Why, Since}, left_at = Last, sources = Sources} = Client) ->
+leave_again(IsHeard, #client{left = {Why, Since}, left_at = Last, sources = Sources, words = Words} = Client) ->
     Now = now_ms(),
     %% After that, the sources of the peers may really list this node. So its own ones must answer, and each wait is twice as long.
     IsSure = Why =:= asked orelse lists:all(fun(Outcome) -> Outcome =:= <<"complete">> end, maps:values(Sources)),
     IsTime = Now - Since < ?LEAVING orelse (IsSure andalso (IsHeard orelse Now - Last >= Last - Since)),
     case (IsHeard orelse nodes() =/= []) andalso IsTime andalso not is_under_way(leave, Client) of
-        true -> start_leave(Client#client{left_at = Now});
+        true -> start(leave, none, fun() -> rollcall_mesh:leave(maps:keys(Words)) end, Client#client{left_at = Now});
         false -> Client
     end.
 

@@ -155,14 +155,16 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.ok(first && second && third && bare)
     await meshOf([first, second, bare])
     assert.equal(await third.evaluate('{nodes(), maps:get(left, rollcall:status())}'), '{[],true}')
-    const lost = await Promise.all([first, second, bare].map(({ evaluate }) => evaluate('ets:tab2list(losses)')))
-    assert.deepEqual(lost, Array(3).fill(`[{'${third.node}'}]`))
+    // Not how often: a call that meets the node in the moment it leaves connects it once more, and erpc has no option against that.
+    const lostBy = (nodes: Peer[]) =>
+      Promise.all(nodes.map(({ evaluate }) => evaluate('lists:usort(ets:tab2list(losses))')))
+    assert.deepEqual(await lostBy([first, second, bare]), Array(3).fill(`[{'${third.node}'}]`))
     upstream.say(QUERY, [...ALL, last])
     await meshOf(peers)
     upstream.say(QUERY, ALL)
     await meshOf(clients)
     assert.equal(await bare.evaluate('nodes()'), '[]')
-    assert.equal(await lossesOf(clients), 2 + 3 + 3)
+    assert.deepEqual(await lostBy([first, second]), Array(2).fill(`[{'${third.node}'},{'${bare.node}'}]`))
   })
 
   it('does not connect to a node in order to take it out, if it has left since the plan', async (t) => {
