@@ -58,12 +58,12 @@ for (const otp of releases) {
       return peers as [Peer, Peer, Peer, Peer]
     }
 
-    /** Starts an agent beside each node. */
-    async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd): Promise<Sidecar[]> {
+    /** Starts an agent beside each of `some` nodes. Its source lists all `peers`. */
+    async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd, some = peers): Promise<Sidecar[]> {
       const nodes = peers.map(({ node }) => node)
       const folder = await temporaryFolder()
       const agents: Sidecar[] = []
-      for (const node of nodes) {
+      for (const { node } of some) {
         const listen = `127.0.0.1:${await freePort()}`
         const raw = {
           node,
@@ -128,7 +128,13 @@ for (const otp of releases) {
       const peers = await startFour(t, epmd)
       const [a, b, c, d] = peers
       for (const peer of [a, b]) await separate(peer, d)
-      const [, , , ofD] = await control(t, peers, epmd)
+      // A node that is out dials no more. So both of its dials must have failed before another agent answers it.
+      const [ofD] = await control(t, peers, epmd, [d])
+      await until('both dials to fail', () => {
+        const failed = ofD?.plan()?.hold.flatMap(({ node, lastError }) => (lastError === undefined ? [] : [node]))
+        return [a, b].every(({ node }) => failed?.includes(node))
+      })
+      await control(t, peers, epmd, [a, b, c])
       await until('it to name both', () => ofD?.missing().filter((why) => why.includes('stays out')).length === 2)
       await whole([a, b, c])
     })
