@@ -23,7 +23,9 @@ count(Key, By, Counts) -> maps:update_with(Key, fun(Count) -> Count + By end, Co
 loop(Counts, Heard, Next) ->
     receive
         tick ->
-            [Pid ! {number, self(), Next} || Pid <- pg:get_members(controller_groups, all), Pid =/= self()],
+            % An ordinary send would dial a node that has just been removed, and the tests count the connections that the controller makes.
+            Others = pg:get_members(controller_groups, all) -- [self()],
+            [erlang:send(Pid, {number, self(), Next}, [noconnect]) || Pid <- Others],
             loop(Counts, Heard, Next + 1);
         {number, From, Number} ->
             Missed = Number - maps:get(From, Heard, Number - 1) - 1,

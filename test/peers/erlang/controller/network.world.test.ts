@@ -46,11 +46,11 @@ suite('A controller in a network that breaks', {
   }
 
   /**
-   * Waits until the dials that the application started at the netsplit have timed out. OTP queues the `lost_connection` messages of `global` behind
+   * Waits until the dials that the nodes started at the netsplit have timed out. OTP queues the `lost_connection` messages of `global` behind
    * such a dial. If the dial succeeds, they arrive after the netsplit has healed and disconnect healthy nodes, with or without a controller.
    */
   function dialsEnded(): Promise<void> {
-    return until('the dials of the application to end', async () => {
+    return until('the pending dials to end', async () => {
       const pending = await Promise.all(nodes.map(({ evaluate }) => evaluate(PENDING_DIALS)))
       return pending.every((dials) => dials === '[]')
     })
