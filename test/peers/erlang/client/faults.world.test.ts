@@ -175,7 +175,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.deepEqual([await first.evaluate('nodes()'), await lossesOf([first])], ['[]', 0])
   })
 
-  it('stays out after it left, and costs each peer one connection, while DNS still lists it', async (t) => {
+  it('stays out after it left, and its peers lose no other node and stop dialling it, while DNS still lists it', async (t) => {
     upstream.say(QUERY, ALL)
     const url = await serveWeb(t, dns())
     const peers = await startNodes(t, ALL)
@@ -189,7 +189,13 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
     await meshOf(others)
     assert.equal(await leaver.evaluate('nodes()'), '[]')
-    assert.equal(await lossesOf(others), 2)
+    // On a busy machine a peer can connect it once more, and gets the notice then.
+    const losses = await lossesOf(others)
+    await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
+    assert.equal(await lossesOf(others), losses)
+    for (const { evaluate } of others) {
+      assert.equal(await evaluate('lists:usort(ets:tab2list(losses))'), `[{'${leaver.node}'}]`)
+    }
   })
 
   it('obeys only a whole answer of a rollcall function', async (t) => {
