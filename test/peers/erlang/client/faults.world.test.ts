@@ -175,6 +175,23 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.deepEqual([await first.evaluate('nodes()'), await lossesOf([first])], ['[]', 0])
   })
 
+  it('sends a leave notice to its peers when it leaves', async (t) => {
+    upstream.say(QUERY, [FIRST, SECOND])
+    const url = await serveWeb(t, dns())
+    const [leaver, peer] = await startNodes(t, [FIRST, SECOND])
+    assert.ok(leaver && peer)
+    await startClient(leaver, `url => "${url}", topology => web`)
+    await meshOf([leaver, peer])
+    const recipients = await leaver.evaluate(`
+      [erlang:trace(Traced, true, [send]) || Traced <- [whereis(rollcall_agent), new_processes]],
+      ok = rollcall:leave(),
+      Delivered = erlang:trace_delivered(all),
+      receive {trace_delivered, all, Delivered} -> ok end,
+      {messages, Traces} = process_info(self(), messages),
+      lists:usort([Node || {trace, _, send, {says, _, leaves, _}, {rollcall_agent, Node}} <- Traces])`)
+    assert.equal(recipients, `['${peer.node}']`)
+  })
+
   it('stays out after it left, and its peers lose no other node and stop dialling it, while DNS still lists it', async (t) => {
     upstream.say(QUERY, ALL)
     const url = await serveWeb(t, dns())
