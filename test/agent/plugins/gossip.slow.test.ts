@@ -268,9 +268,9 @@ describe('gossip', () => {
     const config = { id: 'lan', kind: 'gossip', options }
     const source = await openSource(config, { topology: 'web', intervalMs: 0, self: 'a@h', log: createFakeLog() })
     let seen: Observation
-    // On a busy machine the heartbeat may pass before its own datagram is back. Then the source says that it hears nothing.
+    // On a busy machine the look may end before the first heartbeat does. Then the source says that it has heard nothing.
     do seen = await source.look(new AbortController().signal)
-    while (seen.outcome === 'failed' && seen.error.code === 'gossip_deaf')
+    while (seen.outcome === 'failed' && ['nothing_heard', 'gossip_deaf'].includes(seen.error.code))
     assert.equal(seen.outcome, 'partial')
     assert.ok(group.received.some((datagram) => datagram.includes('a@h')))
   })
