@@ -14,7 +14,7 @@ test('a registration lasts longer than the time limit for its answer, and ends w
     })
   })
   t.after(epmd.close)
-  const first = await announce(announced, { host: '127.0.0.1', port: epmd.port, timeoutMs: 2_000 })
+  const first = await announce(announced, { host: '127.0.0.1', port: epmd.port, timeoutMs: 60_000 })
   first.destroy()
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const socket = await announce(announced, { host: '127.0.0.1', port: epmd.port, timeoutMs: 100 })

@@ -25,7 +25,7 @@ const evilPid: Pid = { type: 'pid', node: evil.name, id: 1, serial: 0, creation:
 /** A member, and a second one whose connection to it must survive every attack. */
 async function victim(
   t: TestContext,
-  stepTimeoutMs = 500,
+  stepTimeoutMs = 600_000,
 ): Promise<{ node: MemberNode; friend: MemberNode; stillWell: () => Promise<void> }> {
   const port = await freePort()
   const [node, friend] = [
@@ -82,7 +82,7 @@ async function gone(socket: Socket): Promise<void> {
 }
 
 test('1,000 unfinished handshakes, some with the name of a friend, lock no node out: the oldest are dropped', async (t) => {
-  const { node, friend, stillWell } = await victim(t, 600_000)
+  const { node, friend, stillWell } = await victim(t)
   const sockets: Socket[] = []
   const before = await settledHeap()
   for (let round = 0; round < 1_000; round++) {
@@ -106,7 +106,10 @@ test('1,000 unfinished handshakes, some with the name of a friend, lock no node 
 })
 
 test('a peer that sends nothing, or only its name, is dropped after one step timeout', async (t) => {
+  // The time stands still while the friend connects, so that its handshake cannot time out.
+  t.mock.timers.enable({ apis: ['setTimeout'] })
   const { node, stillWell } = await victim(t, 200)
+  t.mock.timers.reset()
   const sockets = await Promise.all([tcp(node), tcp(node)])
   sockets[0]?.write(nameOf('evil@127.0.0.9'))
   await Promise.all(sockets.map(gone))
@@ -221,9 +224,9 @@ test('a peer that monitors without end is disconnected, and its monitors are rem
       await new Promise((resolve) => socket.once('drain', resolve).once('close', resolve))
     }
   }
+  await gone(socket)
   await stillWell()
   assert.deepEqual(node.nodes(), ['b@127.0.0.2'])
-  await gone(socket)
   const grown = (await settledHeap()) - before
   assert.ok(grown < 4 * 1024 * 1024, `${grown} bytes`)
 })

@@ -415,11 +415,12 @@ test('connections to 300 members leave no sockets and no memory behind', async (
     await Promise.all(names.map((name) => link(hub, name, false)))
   }
   await round()
-  const [socketsBefore, heapBefore] = [sockets(), await settledHeap()]
+  // Count the sockets after the heap has settled: a destroyed socket is listed until the end of its turn.
+  const [heapBefore, socketsBefore] = [await settledHeap(), sockets()]
   await round()
   await round()
-  assert.equal(sockets(), socketsBefore)
   const grown = (await settledHeap()) - heapBefore
+  assert.equal(sockets(), socketsBefore)
   // If each connection leaked, this would be about 12 MB.
   assert.ok(grown < 4 * 1024 * 1024, `${grown} bytes more than after the first round`)
 })
