@@ -13,6 +13,7 @@ import { parse } from 'yaml'
 import { parseServedConfig } from '../../core/config/served.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { freePort } from '../support/free-ports.ts'
 
 const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
 // Each line of a file is a connected node.
@@ -46,6 +47,8 @@ topologies:
   jobs: { sources: [none] }`,
     'mesh.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [{ static: { nodes: [a@h, b@h, c@h] } }] } }`,
     'lonely.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [none], policy: { minPeers: 9 } } }`,
+    'patient.yaml': `node: a@h
+topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }], policy: { dialTimeout: 10m } } }`,
     'zone.yaml': `node: a@h
 topologies: { gone: { sources: [${gone}] }, both: { sources: [${gone}, { static: { nodes: [a@h] } }] } }`,
     'silent.yaml': `topologies: { web: { sources: [{ dns: { query: web.test., basename: a, server: "udp://127.0.0.1:${port}" } }] } }`,
@@ -66,8 +69,8 @@ describe('rollcall init', () => {
   it('writes a config and says the next command, and overwrites no file', async (t) => {
     const own = await temporaryFolder()
     t.after(() => own.remove())
-    const start = (args: string[], env = {}) =>
-      runCli(args, { cwd: own.path, env: { ERL_EPMD_PORT: String(silent.address().port), ...env } })
+    const ERL_EPMD_PORT = String(await freePort())
+    const start = (args: string[], env = {}) => runCli(args, { cwd: own.path, env: { ERL_EPMD_PORT, ...env } })
     const first = await start(['init'], { npm_command: 'exec' })
     assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}npx rollcall agent\n$/)
     const written = await readFile(join(own.path, 'rollcall.yaml'), 'utf8')
@@ -162,11 +165,12 @@ describe('rollcall plan', () => {
   })
 
   it('continues with the plan in the state file, and only the owner may read this file', async () => {
-    await run('plan', '--state', 'plan.json')
+    const plan = () => run('plan', '--state', 'plan.json', '--config', 'patient.yaml')
+    await plan()
     const { mode } = await stat(join(folder.path, 'plan.json'))
     assert.equal(mode & 0o777, 0o600)
-    const { stdout } = await run('plan', '--state', 'plan.json')
-    assert.match(stdout, /^hold {8}app@10\.0\.0\.2 {2}a dial is under way, for another \d+ s$/m)
+    const { stdout } = await plan()
+    assert.match(stdout, /^hold {8}b@h {2}a dial is under way, for another \d+ s$/m)
     assert.doesNotMatch(stdout, /^connect/m)
   })
 
