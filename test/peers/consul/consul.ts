@@ -31,7 +31,7 @@ export interface ConsulOptions {
   tls?: { readonly cert: string; readonly key: string }
 }
 
-/** Starts an agent. Resolves when it has a leader. */
+/** Starts an agent. Resolves when it leads and accepts its token. */
 export async function startConsul({ datacenter, port, join, token, tls }: ConsulOptions): Promise<Consul> {
   const https = tls === undefined ? -1 : await freePort()
   const [http, lan, wan, server] = [port ?? (await freePort()), await freePort(), await freePort(), await freePort()]
@@ -69,7 +69,8 @@ export async function startConsul({ datacenter, port, join, token, tls }: Consul
     throw new Error(`${method} ${path}: ${response.status} ${text}`)
   }
 
-  const leads = async () => (await call('GET', '/v1/status/leader')).includes(':')
+  // A new leader creates the ACL tokens only after its election, and registers its own health check after that.
+  const leads = async () => (await call('GET', `/v1/health/node/${datacenter}`)).includes('serfHealth')
   const ended = once(child, 'exit').then(() => Promise.reject(new Error(`Consul ended before it was up\n${output()}`)))
   await Promise.race([ended, until(`Consul to lead ${datacenter}`, leads, { hint: output })])
   // After the start, the process may end without an error here.

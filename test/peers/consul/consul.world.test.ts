@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { after, before, suite, test, type TestContext } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
 import { parseConfig } from '../../../core/config/config.ts'
-import { systemClock } from '../../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { createConsulSource } from '../../../agent/plugins/consul/source.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { instanceId, registrationBody } from '../../../core/sources/consul-registration.ts'
 import { hostOf } from '../../../core/model/node-name.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
-import { observe } from '../../../sources/source.ts'
+import { observe, type Source } from '../../../sources/source.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { parseOptions } from '../../contract/source-contract.ts'
 import { certificateFiles, withoutTls } from '../../support/tls-servers.ts'
@@ -19,6 +19,19 @@ import { until } from '../../support/until.ts'
 
 const SELF = 'app@10.0.0.1'
 const TOKEN = '11111111-1111-1111-1111-111111111111'
+
+/** A source whose node stays `leaving` until `release` or the end of the test, even past the agent's deadline for the leave notice. */
+function holdLeaving(t: TestContext): { source: Source<unknown>; release: () => void } {
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
+  t.after(() => release())
+  // Only the wait between maintenance mode and deregistration gets this signal.
+  const { signal: leaving } = new AbortController()
+  const sleep: Clock['sleep'] = (ms, signal) => (signal === leaving ? released : systemClock.sleep(ms, signal))
+  const source: Source<unknown> = createConsulSource({ ...systemClock, sleep })
+  const leave: typeof source.leave = async (options, context) =>
+    await source.leave?.(options, { ...context, signal: leaving })
+  return { source: { ...source, leave }, release }
+}
 
 suite('The consul source beside a real Consul', { skip: missingPrograms('consul'), timeout: 600_000 }, () => {
   let open: Consul
@@ -142,7 +155,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
   async function startAgent(
     t: TestContext,
     node: string,
-    { port, ...consul }: Record<string, unknown> & { port: number },
+    { port, source, ...consul }: Record<string, unknown> & { port: number; source?: Source<unknown> },
   ) {
     const listen = `127.0.0.1:${await freePort()}`
     const raw = {
@@ -157,7 +170,8 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
       },
       agent: { listen },
     }
-    const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { log: createFakeLog() })
+    const seams = { log: createFakeLog(), ...(source && { loadSource: async () => source }) }
+    const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), seams)
     t.after(() => agent.stop())
     await agent.start()
     const links = async () =>
@@ -202,18 +216,17 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     await next()
     const one = await startAgent(t, 'a@127.0.0.53', options)
     assert.deepEqual(nodesOf(await next(({ members = [] }) => members.length === 1)), ['a@127.0.0.53'])
-    const two = await startAgent(t, 'b@127.0.0.54', options)
+    const { source, release } = holdLeaving(t)
+    const two = await startAgent(t, 'b@127.0.0.54', { ...options, source })
     const links = () => Promise.all([one.links(), two.links()])
     await until('both to be connected', async () => String(await links()) === 'b@127.0.0.54,a@127.0.0.53')
-    await two.agent.leave()
-    const seen: string[] = []
-    const isGone = ({ members = [] }: Observation) => {
-      seen.push(members.map(({ node, status }) => `${node} ${status}`).join())
-      return members.length === 1
-    }
-    await next(isGone)
-    assert.ok(seen.includes('a@127.0.0.53 up,b@127.0.0.54 leaving'), seen.join('\n'))
-    assert.equal(seen.at(-1), 'a@127.0.0.53 up')
+    const statuses = ({ members = [] }: Observation) => members.map(({ node, status }) => `${node} ${status}`).join()
+    const left = two.agent.leave()
+    const leaving = await next((observation) => statuses(observation).includes('leaving'))
+    assert.equal(statuses(leaving), 'a@127.0.0.53 up,b@127.0.0.54 leaving')
+    release()
+    await left
+    assert.equal(statuses(await next(({ members = [] }) => members.length === 1)), 'a@127.0.0.53 up')
   })
 
   test('lists a node as up whose last start was killed while it left, and one whose old registration is in maintenance mode', async (t) => {
