@@ -176,16 +176,19 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
 
   test('does not announce a node that only listens, or that has left', async (t) => {
     const channel = newChannel()
-    const { heard } = await joinLikeLibcluster(t, server.url, channel)
+    const { heard, send } = await joinLikeLibcluster(t, server.url, channel)
     const listener = watch(t, 'listener@h', { url: server.url, channel, listenOnly: true })
     const leaver = watch(t, 'leaver@h', { url: server.url, channel })
     await listener.until(lists('leaver@h'))
     await leaver.leave()
-    await leaver.until(() => true)
-    heard.clear()
     const stays = watch(t, 'stays@h', { url: server.url, channel })
     await Promise.all([listener, leaver].map((each) => each.until(lists('stays@h'))))
+    // The leaver's last heartbeat is committed by now. Notifications arrive in order, so it arrives before this one.
+    await send('marker@h')
+    await until('the marker', () => heard.has('marker@h'))
+    heard.clear()
     for (let count = 0; count < 4; count++) await stays.until(() => true)
+    await until('a heartbeat', () => heard.has('stays@h'))
     assert.deepEqual([...heard], ['stays@h'])
   })
 
@@ -231,7 +234,12 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     }
     assert.deepEqual(await sslOf(secured), [{ ssl: true }])
     await secured.allow('hostnossl')
-    await secured.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'rollcall'`)
+    const ended = await secured.query(
+      `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'rollcall'`,
+    )
+    const remaining = () =>
+      secured.query('SELECT 1 FROM pg_stat_activity WHERE pid = ANY($1)', [ended.map(({ pid }) => pid)])
+    await until('the connection with TLS to end', async () => (await remaining()).length === 0)
     assert.deepEqual(await sslOf(secured), [{ ssl: false }])
     await secured.allow('hostssl')
     const plain = watch(t, 'a@h', { url: `${secured.url}?sslmode=disable` })
@@ -282,6 +290,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     watch(t, 'b@h', { url: server.url, channel })
     const members = async () => await (await fetch(`${url}/v1/topologies/web/members`)).text()
     await until('both to be listed', async () => /"a@h".*"b@h"/.test(await members()))
+    await until('both to be heard', () => heard.has('a@h') && heard.has('b@h'))
     assert.deepEqual([...heard].sort(), ['a@h', 'b@h'])
     await close()
     const ours = `SELECT 1 FROM pg_stat_activity WHERE query LIKE 'SELECT 1%' AND application_name = 'rollcall'`
