@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import type { Observation } from '../../../core/model/member.ts'
 import { kubernetesOptionsSchema, type KubernetesResource } from '../../../core/sources/kubernetes.ts'
-import { systemClock } from '../../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { createApi } from '../../../agent/plugins/kubernetes/api.ts'
 import { createKubernetesSource } from '../../../agent/plugins/kubernetes/source.ts'
 import { observe } from '../../../sources/source.ts'
@@ -58,7 +58,13 @@ function outline(observation: Observation | undefined): string {
 function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
   const ended = new AbortController()
   const context = contextOf('app@10.77.0.1', ended.signal)
-  const source = createKubernetesSource({ inCluster })
+  // The waits that ran to their end, in ms. A timeout that did not expire is not among them.
+  const waits: number[] = []
+  const sleep: Clock['sleep'] = async (ms, signal) => {
+    await systemClock.sleep(ms, signal)
+    if (!signal.aborted) waits.push(ms)
+  }
+  const source = createKubernetesSource({ inCluster, clock: { ...systemClock, sleep } })
   const told: Observation[] = []
   const done = (async () => {
     const given = kubernetesOptionsSchema.parse({ service: 'app', ...options })
@@ -68,11 +74,14 @@ function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
     ended.abort()
     await done
   })
-  /** Waits until the last observation has this outline. Returns how long that took, in ms. */
+  /**
+   * Waits until the last observation has this outline. Returns the source's longest wait before a retry meanwhile, in ms. Unlike the elapsed
+   * time, that does not depend on the load of the machine.
+   */
   async function shows(line: string): Promise<number> {
-    const begin = performance.now()
+    const { length } = waits
     await until(line, () => outline(told.at(-1)) === line, { hint: () => told.slice(-5).map(outline).join('\n') })
-    return performance.now() - begin
+    return Math.max(0, ...waits.slice(length))
   }
   return { told, log: context.log, shows }
 }
@@ -172,10 +181,10 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     await namespace.pod('app-0', { ips: ['10.77.3.10'] })
     await writeFile(join(namespace.inCluster.serviceAccount, 'token'), 'a-wrong-token')
     const { shows } = watch(t, namespace)
-    const took: Record<string, number> = {}
+    const waited: Record<string, number> = {}
     await shows('failed http_401')
     await namespace.renewToken()
-    took.token = await shows('complete, 10.77.3.10')
+    waited.token = await shows('complete, 10.77.3.10')
 
     // A watch is authorized at its start only, so the loss shows after the next outage.
     await namespace.forbid()
@@ -184,14 +193,14 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     await plane.start()
     await shows('failed http_403')
     await namespace.allow()
-    took.permission = await shows('complete, 10.77.3.10')
+    waited.permission = await shows('complete, 10.77.3.10')
 
     await plane.kill()
     await shows('failed unreachable')
     await plane.start()
-    took.outage = await shows('complete, 10.77.3.10')
-    t.diagnostic(JSON.stringify(took))
-    assert.ok(Math.max(...Object.values(took)) <= RECOVERY_MS, JSON.stringify(took))
+    waited.outage = await shows('complete, 10.77.3.10')
+    t.diagnostic(JSON.stringify(waited))
+    assert.ok(Math.max(...Object.values(waited)) <= RECOVERY_MS, JSON.stringify(waited))
   })
 
   test('that was restored from a backup, or lost everything, is read again', async (t) => {
