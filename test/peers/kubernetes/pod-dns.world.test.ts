@@ -65,7 +65,7 @@ for (const family of [4, 6] as const) {
   }, async (t) => {
     const [one, two] = await startPods(t, family)
     assert.ok(one && two)
-    await until('both nodes to be connected', async () => (await one.evaluate('nodes()')) === `['${two.node}']`)
-    assert.equal(await two.evaluate('nodes()'), `['${one.node}']`)
+    await until('one node to list the other', async () => (await one.evaluate('nodes()')) === `['${two.node}']`)
+    await until('the other node to list it too', async () => (await two.evaluate('nodes()')) === `['${one.node}']`)
   })
 }
