@@ -39,13 +39,14 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
   timeout: 60_000,
 }, async (t) => {
   const received = Promise.withResolvers<{ path: string | undefined; token: string | undefined; body: Uint8Array }>()
-  let refused = false
+  let [isFormed, accepts] = [false, false]
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await buffer(request)
     // A collector that is not ready yet must not end the agent.
-    response.writeHead(refused ? 200 : 400).end()
-    if (refused) received.resolve({ path: request.url, token: request.headers['x-token'] as string, body })
-    refused = true
+    response.writeHead(accepts ? 200 : 400).end()
+    if (accepts) received.resolve({ path: request.url, token: request.headers['x-token'] as string, body })
+    // The first request after the mesh has formed may still have older metrics, so it is refused too.
+    accepts = isFormed
   }
   const collector = createServer((request, response) => void answer(request, response)).listen(0, '127.0.0.1')
   await once(collector, 'listening')
@@ -63,6 +64,8 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
     OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE: 'delta',
   }
   const agent = startCli(['agent'], { cwd: folder.path, env })
+  await agent.says(/web is formed/)
+  isFormed = true
   await agent.says(/expected the collector to take the metrics, got/)
   const { path, token, body } = await received.promise
   await agent.says(/the collector takes the metrics again/)
