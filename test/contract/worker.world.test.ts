@@ -5,6 +5,7 @@ import { describeContract, type Host, refusal } from './contract.ts'
 import { startHarness } from './harness.ts'
 import { startUpstream } from '../support/upstream.ts'
 import { serveRecipes } from '../support/http-recipes.ts'
+import { until } from '../support/until.ts'
 
 interface WorkerHost extends Host {
   logs(): string[]
@@ -48,6 +49,13 @@ async function startWorker(vars: Record<string, string>, { isolates = 1 } = {}):
   }
 }
 
+/** Waits for a log line, which may arrive after the response. Returns the whole log. */
+async function logged(worker: WorkerHost, pattern: RegExp): Promise<string> {
+  const text = () => worker.logs().join('\n')
+  await until(`${pattern} in the log`, () => pattern.test(text()), { hint: text })
+  return text()
+}
+
 describeContract({
   name: 'Cloudflare Workers',
   registry: { store: 'durable-object' },
@@ -80,8 +88,7 @@ describe('the worker', () => {
     const worker = await start({ ROLLCALL_CONFIG: '{"topologies":{},"token":"hunter2"}' })
     const response = await worker.fetch('/v1/topologies')
     assert.deepEqual(await refusal(response), [503, 'config'])
-    const logs = worker.logs().join('\n')
-    assert.match(logs, /ROLLCALL_CONFIG: .*unknown key token/)
+    const logs = await logged(worker, /ROLLCALL_CONFIG: .*unknown key token/)
     assert.doesNotMatch(logs, /hunter2/)
   })
 
@@ -89,7 +96,7 @@ describe('the worker', () => {
     const topologies = { web: { sources: [{ registry: {} }] } }
     const worker = await start({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
     assert.deepEqual(await refusal(await worker.fetch('/v1/topologies/web/members')), [503, 'config'])
-    assert.match(worker.logs().join('\n'), /a store of this host \(durable-object\), got memory/)
+    await logged(worker, /a store of this host \(durable-object\), got memory/)
   })
 
   it('has the same registry in every isolate, and wakes a waiting caller when a node registers through another one', async () => {
@@ -135,9 +142,15 @@ describe('the worker', () => {
     gone.abort()
     await refused
     upstream.say('mixed.test', ['10.0.0.1'])
-    const first = await other
-    assert.equal(first.status, 200)
-    const headers = { 'if-none-match': first.headers.get('etag') ?? '' }
+    let latest = await other
+    assert.equal(latest.status, 200)
+    // The registry has answered, so a caller waits only 1 s for DNS. With the revision from before that answer, nobody would wait.
+    await until('the node from DNS', async () => {
+      if ((await latest.text()).includes('app@10.0.0.1')) return true
+      latest = await worker.fetch(path)
+      return false
+    })
+    const headers = { 'if-none-match': latest.headers.get('etag') ?? '' }
     const waiting = Array.from({ length: 100 }, () => worker.fetch(`${path}?wait=25s`, { headers }))
     await upstream.whenAsked('mixed.test', 4)
     const intervals = (performance.now() - startedAt) / 500

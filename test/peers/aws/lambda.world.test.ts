@@ -5,6 +5,7 @@ import { createTable, CREDENTIALS } from './dynamodb-table.ts'
 import { type Front, missingLambda, startLambda } from './lambda.ts'
 import { type Moto, startMoto } from './moto.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { until } from '../../support/until.ts'
 
 const skip = missingLambda() || missingPrograms('moto_server')
 const TABLE = 'leases'
@@ -49,7 +50,8 @@ describe('the Lambda handler', { skip }, () => {
     const lambda = await startLambda({ ROLLCALL_CONFIG: '{"token":"hunter2"' })
     t.after(lambda.close)
     assert.deepEqual(await refusal(await lambda.fetch('/v1/topologies')), [503, 'config'])
-    assert.match(lambda.logs(), /expected the config as JSON in ROLLCALL_CONFIG/)
+    const isLogged = () => lambda.logs().includes('expected the config as JSON in ROLLCALL_CONFIG')
+    await until('the log line', isLogged, { hint: lambda.logs })
     assert.doesNotMatch(lambda.logs(), /hunter2/)
   })
 
@@ -65,7 +67,8 @@ describe('the Lambda handler', { skip }, () => {
     const lambda = await startLambda({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
     t.after(lambda.close)
     await lambda.fetch('/v1/topologies')
-    const [, first] = /"path":"([^"]+)","status":200/.exec(lambda.logs()) ?? []
-    assert.equal(first, '/healthz')
+    const firstPath = () => /"path":"([^"]+)","status":200/.exec(lambda.logs())?.[1]
+    await until('a request in the log', () => firstPath() !== undefined, { hint: lambda.logs })
+    assert.equal(firstPath(), '/healthz')
   })
 })
