@@ -324,7 +324,8 @@ function configFor(server: string, store: object): object {
   })
   const fixed = { interval: '1h', sources: [{ static: { nodes: ['app@10.0.0.1', 'app@10.0.0.2'] } }] }
   const topologies = {
-    steady: topology('steady.test', '1h'),
+    // The DNS server shares its process with the callers, and may answer late. A query that times out is not repeated for an hour.
+    steady: topology('steady.test', '1h', { timeout: '2m' }),
     brisk: topology('brisk.test', '100ms', { timeout: '400ms' }),
     held: topology('held.test', '1h'),
     broken: topology('broken.test', '1h'),

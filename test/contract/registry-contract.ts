@@ -4,6 +4,9 @@ import * as z from 'zod/mini'
 import { membersDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
 import { type Host, NODE_TOKEN, READER_TOKEN, refusal, TOKEN } from './contract.ts'
 
+// Less than the registry's ttl, and longer than the tests take: a lease that ends changes the revision.
+const SHORTER_MS = 500_000
+
 const representedSchema = z.extend(membersDocumentSchema, { ttlMs: z.number() })
 
 export interface RegistryContractOptions {
@@ -51,14 +54,16 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
   })
 
   it('answers a renewal with the same revision, and with the members if the caller prefers that', async () => {
-    const first = registeredDocumentSchema.parse(await (await put('app@10.1.0.2', { id: '1', ttlMs: 5_000 })).json())
-    assert.equal(first.ttlMs, 5_000)
+    const first = registeredDocumentSchema.parse(
+      await (await put('app@10.1.0.2', { id: '1', ttlMs: SHORTER_MS })).json(),
+    )
+    assert.equal(first.ttlMs, SHORTER_MS)
     const headers = { prefer: 'respond-async, return="representation"; x=1' }
-    const response = await put('app@10.1.0.2', { id: '1', ttlMs: 5_000 }, { headers })
+    const response = await put('app@10.1.0.2', { id: '1', ttlMs: SHORTER_MS }, { headers })
     assert.equal(response.headers.get('preference-applied'), 'return=representation')
     assert.match(response.headers.get('rollcall-age-ms') ?? '', /^\d+$/)
     const { ttlMs, ...document } = representedSchema.parse(await response.json())
-    assert.deepEqual([ttlMs, document.revision], [5_000, first.revision])
+    assert.deepEqual([ttlMs, document.revision], [SHORTER_MS, first.revision])
     assert.ok(document.members.some(({ node }) => node === 'app@10.1.0.2'))
     // Clients of the first release ask with this ETag whether the members have changed.
     const [location = '', etag = ''] = ['content-location', 'etag'].map((name) => response.headers.get(name) ?? '')
@@ -68,7 +73,10 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
 
   it('answers in text with the length of the lease', async () => {
     const headers = { accept: 'text/plain' }
-    assert.equal(await (await put('app@10.1.0.7', { id: '1', ttlMs: 5_000 }, { headers })).text(), 'ttl 5000\n')
+    assert.equal(
+      await (await put('app@10.1.0.7', { id: '1', ttlMs: SHORTER_MS }, { headers })).text(),
+      `ttl ${SHORTER_MS}\n`,
+    )
     assert.match(await (await remove('app@10.1.0.7', '1', { headers })).text(), /^ttl \d+\n$/)
     assert.match(
       await (await put('app@10.1.0.7', { id: '1' }, { headers })).text(),
