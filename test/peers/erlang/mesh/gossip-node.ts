@@ -13,11 +13,9 @@ import type { Log } from '../../../../runtime/log.ts'
 
 const PORT = 7_000
 const PING_MS = 100
-// The time until a connection over an unplugged cable is closed.
-const DEAD_MS = 1_000
 
-/** A mesh of TCP connections. Each lives as long as data arrives on it. */
-async function createTcpMesh(self: NodeName): Promise<Distribution> {
+/** A mesh of TCP connections. Each is closed when no data has arrived on it for `deadMs`. */
+async function createTcpMesh(self: NodeName, deadMs: number): Promise<Distribution> {
   // Two nodes that dial each other at the same time have two sockets. Both stay, because each node could choose a different one to close.
   const links = new Map<Socket, NodeName>()
 
@@ -25,7 +23,7 @@ async function createTcpMesh(self: NodeName): Promise<Distribution> {
     links.set(socket, node)
     let heardAt = performance.now()
     const pinging = setInterval(() => {
-      if (performance.now() - heardAt > DEAD_MS) socket.destroy()
+      if (performance.now() - heardAt > deadMs) socket.destroy()
       else socket.write('\n')
     }, PING_MS)
     socket.on('data', () => (heardAt = performance.now()))
@@ -37,7 +35,10 @@ async function createTcpMesh(self: NodeName): Promise<Distribution> {
 
   const server = createServer((socket) => {
     socket.on('error', () => socket.destroy())
-    createInterface(socket).once('line', (node) => keep(node, socket))
+    const lines = createInterface(socket)
+    // The interface emits the socket's errors again. Without a listener, a reset connection would end the process.
+    lines.on('error', () => socket.destroy())
+    lines.once('line', (node) => keep(node, socket))
   }).listen(PORT)
   await once(server, 'listening')
 
@@ -76,14 +77,15 @@ function print(line: object): void {
   process.stdout.write(`${JSON.stringify({ at: Date.now(), ...line })}\n`)
 }
 
-const [self = '', gossip = '{}', policy = '{}'] = process.argv.slice(2)
+const [self = '', gossip = '{}', policy = '{}', deadMs = 'Infinity'] = process.argv.slice(2)
 const raw = {
   node: self,
   topologies: { web: { interval: '250ms', sources: [{ gossip: JSON.parse(gossip) }], policy: JSON.parse(policy) } },
 }
 const warn = (fields: object, message: string) => print({ ...fields, type: 'warning', message })
 const log: Log = { debug: () => undefined, info: () => undefined, warn, error: warn }
-const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { log, distribution: await createTcpMesh(self) })
+const distribution = await createTcpMesh(self, Number(deadMs))
+const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { log, distribution })
 agent.on('*', ({ type, node }) => print({ type, node }))
 print({ type: 'starting' })
 await agent.start()

@@ -23,11 +23,18 @@ interface Happening {
   readonly message?: string
 }
 
+interface NodeOptions {
+  readonly gossip: object
+  readonly policy?: object
+  /** The time until a silent connection is closed, as over an unplugged cable. By default never: a slow peer is silent too. */
+  readonly deadMs?: number
+}
+
 /** Starts an agent on a host. It ends with the test. */
-function startNode(t: TestContext, { address, enter }: Host, options: { gossip: object; policy?: object }) {
+function startNode(t: TestContext, { address, enter }: Host, { gossip, policy = {}, deadMs = Infinity }: NodeOptions) {
   const self = `app@${address}`
   const [program, ...args] = [...enter, process.execPath, NODE]
-  const given = [self, JSON.stringify(options.gossip), JSON.stringify(options.policy ?? {})]
+  const given = [self, JSON.stringify(gossip), JSON.stringify(policy), String(deadMs)]
   const child = spawn(program, [...args, ...given], { stdio: ['pipe', 'pipe', 'inherit'] })
   t.after(() => end(child))
   const happenings: Happening[] = []
@@ -36,11 +43,17 @@ function startNode(t: TestContext, { address, enter }: Host, options: { gossip: 
     happenings.push(JSON.parse(line))
     more.emit('more')
   })
-  /** The first event since `since` with this type (and about this node). */
+  let hasEnded = false
+  child.on('close', () => {
+    hasEnded = true
+    more.emit('more')
+  })
+  /** The first event since `since` with this type (and about this node). Rejects if the process ends first. */
   async function saw(type: string, { node, since = 0 }: { node?: string; since?: number } = {}): Promise<Happening> {
     for (;;) {
       const found = happenings.find((one) => one.at >= since && one.type === type && (node ?? one.node) === one.node)
       if (found !== undefined) return found
+      assert.ok(!hasEnded, `${self} ended without ${type}: ${JSON.stringify(happenings)}`)
       await once(more, 'more')
     }
   }
@@ -54,6 +67,12 @@ async function end(child: ChildProcess): Promise<void> {
 }
 
 type Node = ReturnType<typeof startNode>
+
+/** Whether the last change that `one` has reported about `other` is the loss of their connection. */
+function hasLost(one: Node, other: Node): boolean {
+  const changes = one.happenings.filter(({ type, node }) => node === other.self && /^node(up|down)$/.test(type))
+  return changes.at(-1)?.type === 'nodedown'
+}
 
 /** The time at which the last pair of these nodes and the others was connected. */
 async function linkedAt(nodes: readonly Node[], others: readonly Node[], since = 0): Promise<number> {
@@ -78,19 +97,23 @@ describe('gossip between three hosts', { skip: missingNamespaces() }, () => {
     const gossip = { heartbeat: `${heartbeat}ms`, secret: SECRET }
     // The same ratio as between the defaults: the longest wait and a dial together take at most two heartbeats.
     const policy = { maxWait: `${heartbeat}ms`, dialTimeout: `${heartbeat / 2}ms` }
+    const options = { gossip, policy, deadMs: 1_000 }
     const [hostA, hostB, hostC] = network.hosts
     assert.ok(hostA && hostB && hostC)
-    const [a, b] = [startNode(t, hostA, { gossip, policy }), startNode(t, hostB, { gossip, policy })]
+    const [a, b] = [startNode(t, hostA, options), startNode(t, hostB, options)]
     await linkedAt([a], [b])
-    const lost = startNode(t, hostC, { gossip, policy })
+    const lost = startNode(t, hostC, options)
     const { at: startedAt } = await lost.saw('starting')
     const foundMs = (await linkedAt([lost], [a, b])) - startedAt
 
     const cutAt = Date.now()
     hostC.plug(false)
-    for (const node of [a, b]) await node.saw('nodedown', { node: lost.self, since: cutAt })
     // As many heartbeats as the default has in 30 s.
     await until('6 heartbeats to pass', () => Date.now() - cutAt >= 6 * heartbeat)
+    await until('both sides to notice the cut', () =>
+      [a, b].every((node) => hasLost(node, lost) && hasLost(lost, node)),
+    )
+    await Promise.any([a, b, lost].map(({ saw }) => saw('dial_failed')))
     const joinedAt = Date.now()
     hostC.plug(true)
     const wholeMs = (await linkedAt([lost], [a, b], joinedAt)) - joinedAt
