@@ -16,7 +16,9 @@ const { port, all, own } = JSON.parse(process.argv[2] ?? '') as Group
 const members = await Promise.all(
   own.map(async (name) => {
     const node = await startMember({ name, cookie: 'degree', port })
-    const web = { interval: '1s', mesh: { degree: 8 }, sources: [{ static: { nodes: all } }] }
+    // A surplus connection that its peer has dialled again stays for `confirm`. The default is longer than the test waits.
+    const policy = { confirm: '5s' }
+    const web = { interval: '1s', mesh: { degree: 8 }, policy, sources: [{ static: { nodes: all } }] }
     const config = parseConfig({ node: name, topologies: { web }, log: { level: 'error' } }, { file: 'group', env: {} })
     await createAgent(config, { distribution: distributionOf(node) }).start()
     return node
