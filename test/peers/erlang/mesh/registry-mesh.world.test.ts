@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { createClient } from '../../../../clients/typescript/client.ts'
 import type { Plan } from '../../../../core/plan/types.ts'
 import { membersDocumentSchema } from '../../../../core/api/documents.ts'
 import { freePorts } from '../../../support/free-ports.ts'
@@ -108,7 +109,9 @@ function onWorkerd({ folder, port }: HostOptions): Host {
 }
 
 function functionConfig(store: string): object {
-  return { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: `${TTL_MS}ms`, store } }] } } }
+  const topologyOf = (ttl: string) => ({ interval: '500ms', sources: [{ registry: { ttl, store } }] })
+  // A restart can take longer than a lease of `web`, but not than one of `lasting`.
+  return { topologies: { web: topologyOf(`${TTL_MS}ms`), lasting: topologyOf('10m') } }
 }
 
 describeMesh('Node', { hostOf: onNode, survives: false })
@@ -171,15 +174,31 @@ agent: { listen: "${listen}" }
       return (await response.json()) as Plan & { links: string[] }
     }
 
+    async function membersOf(topology: string) {
+      const response = await fetch(`http://${HOST}:${functionPort}/v1/topologies/${topology}/members`)
+      return membersDocumentSchema.parse(await response.json()).members
+    }
+
     /** The listed nodes with their status. */
-    async function listed(): Promise<Record<string, string>> {
-      const response = await fetch(`http://${HOST}:${functionPort}/v1/topologies/web/members`)
-      const { members } = membersDocumentSchema.parse(await response.json())
+    async function listed(topology = 'web'): Promise<Record<string, string>> {
+      const members = await membersOf(topology)
       return Object.fromEntries(members.map(({ node, status }) => [node, status]))
     }
 
     const hint = () =>
       [...nodes].map(([name, { lines }]) => `${name}: ${JSON.stringify(lines.slice(-10), undefined, 1)}`).join('\n')
+
+    /** Waits until all nodes are listed, and returns that list. A node that renews late is missing for a moment. */
+    async function allListed() {
+      const all = NAMES.map(nodeOf).join()
+      let members: Awaited<ReturnType<typeof membersOf>> = []
+      const isComplete = async () => {
+        members = await membersOf('web')
+        return members.map(({ node }) => node).join() === all
+      }
+      await until(`a list of ${all}`, isComplete, { hint })
+      return members
+    }
 
     async function meshOf(names: readonly string[]): Promise<void> {
       for (const name of names) {
@@ -212,12 +231,7 @@ agent: { listen: "${listen}" }
 
     test('forms, and each node registers its address and its data', async () => {
       await meshOf(NAMES)
-      const response = await fetch(`http://${HOST}:${functionPort}/v1/topologies/web/members`)
-      const { members } = membersDocumentSchema.parse(await response.json())
-      assert.deepEqual(
-        members.map(({ node }) => node),
-        NAMES.map(nodeOf),
-      )
+      const members = await allListed()
       for (const { id, address, meta } of members) {
         assert.match(id ?? '', /^[0-9a-f-]{36}$/)
         assert.equal(address?.host, HOST)
@@ -230,16 +244,19 @@ agent: { listen: "${listen}" }
       await observe('failed', 1.5 * TTL_MS)
       await host.resume()
       await observe('complete', 1.5 * TTL_MS)
-      assert.deepEqual(Object.keys(await listed()), NAMES.map(nodeOf))
+      await allListed()
       assert.deepEqual(lossesOf(NAMES), [])
     })
 
     test(`a function that starts again and has ${survives ? 'kept' : 'forgotten'} all leases removes no node`, async () => {
+      // Nobody renews this lease, so only the store can bring it back.
+      const client = createClient({ url: `http://${HOST}:${functionPort}`, topology: 'lasting' })
+      await client.register({ node: nodeOf('fay'), id: 'once' })
       await host.stop()
       await host.start()
-      if (survives) assert.deepEqual(Object.keys(await listed()), NAMES.map(nodeOf), 'at once')
+      assert.deepEqual(await listed('lasting'), survives ? { [nodeOf('fay')]: 'up' } : {})
       await observe('complete', 1.5 * TTL_MS)
-      assert.deepEqual(Object.keys(await listed()), NAMES.map(nodeOf))
+      await allListed()
       assert.deepEqual(lossesOf(NAMES), [])
     })
 
@@ -273,7 +290,7 @@ agent: { listen: "${listen}" }
       await meshOf(NAMES.slice(0, 3))
       await startNode('dee')
       await meshOf(NAMES.slice(0, 4))
-      assert.equal((await listed())[nodeOf('dee')], 'up')
+      await until('dee to be listed as up', async () => (await listed())[nodeOf('dee')] === 'up', { hint })
     })
   })
 }
