@@ -162,8 +162,9 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
     assert.match(stdout, /√ the clock of this machine agrees with one node\n/)
     assert.equal(code, 0)
     for (const node of [own, peer]) {
+      const isClosed = async () => (await node.evaluate('length(nodes(connected))')) === '1'
+      await until(`${node.node} to notice that the doctor has disconnected`, isClosed)
       assert.equal(await node.evaluate(NODEDOWNS), '0')
-      assert.equal(await node.evaluate('length(nodes(connected))'), '1')
     }
   })
 })

@@ -3,6 +3,7 @@ import { after, before, describe, it } from 'node:test'
 import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
 
 const COOKIE = 'a-cookie-of-32-random-characters'
 const NODES = ['plan1@127.0.0.1', 'plan2@127.0.0.1', 'plan3@127.0.0.1'] as const
@@ -27,7 +28,11 @@ describe('rollcall plan beside nodes that something else has connected', {
     // As libcluster and dns_cluster do it.
     for (const node of NODES.slice(1))
       assert.equal(await peers[0]?.evaluate(`net_kernel:connect_node('${node}')`), 'true')
-    assert.equal(await peers[1]?.evaluate('global:sync()'), 'ok')
+    // `global:sync` waits only for the nodes that its node knows already.
+    for (const peer of peers) {
+      await until(`${peer.node} to be connected to all`, async () => (await peer.evaluate('length(nodes())')) === '2')
+      assert.equal(await peer.evaluate('global:sync()'), 'ok')
+    }
   })
   after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))

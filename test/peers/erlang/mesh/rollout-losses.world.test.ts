@@ -88,6 +88,8 @@ for (const otp of releases) {
         return text.replaceAll("'", '') === `[${nodes.filter((node) => node !== peer.node).join()}]`
       }
       await until(`a mesh of ${nodes.join()}`, async () => (await Promise.all(pods.map(isComplete))).every(Boolean))
+      // The others can connect a node before its agent has reached it. That agent would miss a leave notice, and dial the node that left.
+      await until('every agent to have a plan', () => pods.every(({ agent }) => agent.hasRun))
       for (const { peer } of pods) await peer.evaluate(`whereis(notes) =:= undefined andalso begin ${NOTE} end`)
     }
 

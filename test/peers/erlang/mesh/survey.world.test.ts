@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
 import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
@@ -53,6 +54,11 @@ test('one agent sees which real nodes miss each other, and makes no connection f
   await agent.start()
   const read = async (path: string) => (await (await fetch(`http://127.0.0.1:${port}${path}`)).json()) as MeshReport
   await until('all are connected to a', async () => (await a.evaluate('length(nodes(connected))')) === '5')
+  // The other side of a connection may list it later.
+  for (const peer of [b, c, d]) {
+    await until(`${peer.node} to list a`, async () => (await peer.evaluate('nodes()')).includes(a.node))
+  }
+  await until('js to list a', () => script.nodes().includes(a.node))
   for (const peer of peers) assert.equal(await peer.evaluate(COUNT), 'ok')
   const linksBefore = script.nodes()
 
@@ -68,6 +74,8 @@ test('one agent sees which real nodes miss each other, and makes no connection f
 
   // A frozen node keeps its connection, and is a row of its own.
   d.signal('SIGSTOP')
+  // Until one thread has received the signal, the others still answer.
+  await until('d to be stopped', async () => /\) T /.test(await readFile(`/proc/${d.pid}/stat`, 'utf8')))
   const frozen = await read('/v1/mesh?fresh')
   d.signal('SIGCONT')
   const row = frozen.nodes.find(({ node }) => node === d.node)
