@@ -41,6 +41,8 @@ for (const otp of releases) {
       const agents = await Promise.all(peers.map((peer) => sidecar(t, peer)))
       for (const { node } of peers.slice(1)) await agents[0]?.connect(node, { signal })
       for (const peer of peers) await linked(peer, peers.length - 1)
+      // Late messages of `global` would connect a node again that has just left.
+      await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
       return { peers, agents }
     }
 
@@ -73,21 +75,27 @@ for (const otp of releases) {
     test('leaves again before `global` connects it to the others', async (t) => {
       const { peers, agents } = await mesh(t, 3)
       const [a, b, c] = peers as [Peer, Peer, Peer]
+      await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
       await agents[0]?.leave()
-      await linked(a, 0)
+      await Promise.all([linked(a, 0), linked(b, 1), linked(c, 1)])
+      // A late acknowledgement starts the process that leaves again. While it runs, the node leaves only after its next wait.
+      await a.evaluate(`
+        {dictionary, Own} = process_info(persistent_term:get(watcher), dictionary),
+        [begin Ref = monitor(process, Pid), receive {'DOWN', Ref, _, _, _} -> ok end end || {leaver, Pid} <- Own]`)
       await c.evaluate(COUNT_NODEDOWN)
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await linked(a, 0)
       await linked(b, 1)
+      await linked(a, 0)
       assert.equal(await c.evaluate(NODEDOWNS), '0')
     })
 
     test('leaves again for a peer that hears it for the first time, while it still waits for another one', async (t) => {
       const [a, b, c] = await Promise.all([start(t), start(t), start(t)])
-      const [agent] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
+      const [agent, ofB] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
       await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
       await agent.leave()
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
+      await until('the farewell', () => leftOf(ofB).join() === a.node)
       await linked(a, 0)
       // From now on the wait of the process that leaves never ends.
       await a.evaluate(`

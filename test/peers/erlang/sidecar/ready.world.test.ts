@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import { createAgent } from '../../../../agent/agent.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import { openDistribution } from '../../../../agent/distributions/open.ts'
+import type { AgentPlan } from '../../../../agent/loop/dialler.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
@@ -72,9 +73,10 @@ async function observe({ folder, enter = [], ...site }: Site) {
     const { stdout } = await promisify(execFile)(asker, args)
     return JSON.parse(stdout)
   }
-  // Every peer has a result: a failed dial or a connection.
+  // The source has answered, and every peer has a result: a failed dial or a connection. The agent listens before its first plan.
   await until('the first dials to end', async () => {
-    const { hold = [], connect = [] } = JSON.parse((await get('/v1/plan')).body)
+    const { hold, connect, topologies } = JSON.parse((await get('/v1/plan')).body) as AgentPlan
+    if (topologies.web?.sources.static?.outcome !== 'complete') return false
     return [...connect, ...hold].every(({ lastError }) => lastError !== undefined)
   })
   const [readyz, metrics] = [await get('/readyz'), await get('/metrics')]

@@ -6,7 +6,7 @@ import { atom } from '../../../../beam/etf/term.ts'
 import { dial } from '../../../../beam/dial.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { call } from '../../../../beam/rpc.ts'
-import { systemClock } from '../../../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../../../runtime/clock.ts'
 import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import type { BeamConfig } from '../../../../core/config/config.ts'
@@ -14,6 +14,7 @@ import { type Epmd, type Peer, type PeerOptions, startElixir, startEpmd, startEr
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
 
 const cookie = 'secret'
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }
@@ -44,13 +45,13 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     t: TestContext,
     peer: { node: string },
     config: Partial<BeamConfig> = {},
-    now = Date.now,
+    clock: Partial<Clock> = {},
   ): Distribution {
     const settings: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port }, ...config }
     const distribution = createBeamDistribution(settings, {
       self: peer.node,
       log: quiet,
-      clock: { ...systemClock, now },
+      clock: { ...systemClock, ...clock },
     })
     t.after(() => distribution.close())
     return distribution
@@ -76,7 +77,13 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   async function mesh(peers: readonly Peer[]): Promise<void> {
     const [first, ...others] = peers
     for (const { node } of others) assert.equal(await first?.evaluate(`net_kernel:connect_node('${node}')`), 'true')
+    await settled(peers)
+  }
+
+  /** Waits for a full mesh in which `global` has finished its exchange. A late message of it would connect a removed node again. */
+  async function settled(peers: readonly Peer[]): Promise<void> {
     await whole(peers)
+    await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
   }
 
   async function whole(peers: readonly Peer[]): Promise<void> {
@@ -88,6 +95,15 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
         ),
       ),
     )
+  }
+
+  /** Monitors the process of the agent at a node. Resolves when the monitor is set; `ended` gives the exit reason. */
+  async function monitorAgent({ evaluate }: Peer): Promise<{ ended: Promise<string> }> {
+    const ended = evaluate(
+      'monitor(process, rollcall_agent), register(watching, self()), receive {_, _, _, _, Reason} -> Reason end',
+    )
+    await until('the monitor', async () => (await evaluate('whereis(watching)')) !== 'undefined')
+    return { ended }
   }
 
   /** Loads a `global` that does not export disconnect/0, as before OTP 25.1. Deleting the module is not enough: any call loads it again. */
@@ -123,6 +139,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     assert.deepEqual((await distribution.list()).sort(), [b.node, hidden.node].sort())
     assert.equal(await a.evaluate('nodes()'), `['${b.node}']`)
     assert.match(await a.evaluate('nodes(hidden)'), new RegExp(`'rollcall-${a.node}'`))
+    await linked(b, [a])
     assert.equal(await b.evaluate('nodes(connected)'), `['${a.node}']`)
   })
 
@@ -159,17 +176,17 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       const peers = await start(t, size)
       const [a, b, ...others] = peers as [Peer, Peer, ...Peer[]]
       let now = Date.now()
-      const distribution = sidecar(t, a, {}, () => now)
+      const distribution = sidecar(t, a, {}, { now: () => now })
       await mesh(peers)
       // This also counts connections that are lost only for a moment.
-      const watch = `spawn(fun() -> register(drops, self()), net_kernel:monitor_nodes(true), W = fun W(N) -> receive {nodedown, _} -> W(N + 1); {get, P} -> P ! {drops, N}, W(N); _ -> W(N) end end, W(0) end), ok`
+      const watch = `Test = self(), spawn(fun() -> register(drops, self()), net_kernel:monitor_nodes(true), Test ! ok, W = fun W(N) -> receive {nodedown, _} -> W(N + 1); {get, P} -> P ! {drops, N}, W(N); _ -> W(N) end end, W(0) end), receive ok -> ok end`
       for (const peer of [a, ...others]) await peer.evaluate(watch)
       for (let round = 1; round <= 10; round++) {
         await distribution.disconnect(b.node, absent)
         await Promise.all([linked(b, []), whole([a, ...others])])
         now += 61_000
         await distribution.connect(b.node, { signal })
-        await whole(peers)
+        await settled(peers)
         // The count is the number of times that it disconnected b, so no other connection was lost.
         for (const peer of [a, ...others]) {
           assert.equal(await peer.evaluate('drops ! {get, self()}, receive {drops, N} -> N end'), String(round))
@@ -194,6 +211,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [distribution, other] = [sidecar(t, a), sidecar(t, b)]
     await mesh([a, b, c])
     await other.leave([a.node, c.node])
+    await whole([a, c])
     // A peer that does not know of the leave connects to the node again.
     await mesh([a, b, c])
     await distribution.disconnect(b.node, absent)
@@ -209,8 +227,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await mesh([a, b])
     await other.list()
     await assert.rejects(distribution.disconnect(b.node, absent), { code: 'disputed' })
-    const ended = b.evaluate('monitor(process, rollcall_agent), receive {_, _, _, _, Reason} -> Reason end')
-    await b.evaluate('ok')
+    const { ended } = await monitorAgent(b)
     await other.close()
     assert.equal(await ended, 'noconnection')
     await distribution.disconnect(b.node, absent)
@@ -269,7 +286,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       now += 30_000
       await c.evaluate(`net_kernel:connect_node('${b.node}')`)
       await comes(true)
-      await whole([a, b, c])
+      await settled([a, b, c])
       assert.deepEqual(warnings.pop(), { type: 'eviction_undone', node: b.node, waitMs })
       now += waitMs - 30_001
       await assert.rejects(distribution.disconnect(b.node, absent), { code: 'eviction_undone', retryAfterMs: 1 })
@@ -292,10 +309,16 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [a, b] = (await start(t, 2)) as [Peer, Peer]
     await mesh([a, b])
     const again = `receive {nodedown, Node} -> net_kernel:connect_node(Node) end`
-    const watcher = `spawn(fun() -> register(again, self()), net_kernel:monitor_nodes(true), ${again} end)`
-    await b.evaluate(`${watcher}, sys:get_state(net_kernel), ok`)
-    await sidecar(t, a).leave()
-    await b.evaluate("Ref = monitor(process, again), receive {'DOWN', Ref, _, _, _} -> ok end")
+    const watcher = `spawn(fun() -> register(again, self()), net_kernel:monitor_nodes(true), Test ! ok, ${again} end)`
+    await b.evaluate(`Test = self(), ${watcher}, receive ok -> ok end`)
+    const hasDialled = () => b.evaluate("Ref = monitor(process, again), receive {'DOWN', Ref, _, _, _} -> ok end")
+    // The pause between two disconnects lasts until the peer is back, however slow it is.
+    async function sleep(): Promise<void> {
+      await hasDialled()
+      for (const { evaluate } of [b, a]) await evaluate('global:sync()')
+    }
+    await sidecar(t, a, {}, { sleep }).leave()
+    await hasDialled()
     assert.equal(await a.evaluate('nodes()'), '[]')
   })
 
@@ -342,8 +365,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const distribution = sidecar(t, a)
     await distribution.list()
     assert.match(await a.evaluate('whereis(rollcall_agent)'), /^</)
-    const ended = a.evaluate('monitor(process, rollcall_agent), receive {_, _, _, _, Reason} -> Reason end')
-    await a.evaluate('ok')
+    const { ended } = await monitorAgent(a)
     await distribution.close()
     assert.equal(await ended, 'noconnection')
     assert.equal(await a.evaluate('whereis(rollcall_agent)'), 'undefined')
@@ -409,6 +431,8 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const distribution = sidecar(t, elixir)
     await distribution.connect(b.node, { signal })
     assert.equal(await elixir.evaluate('Node.list()'), `[:"${b.node}"]`)
+    await linked(b, [elixir])
+    await Promise.all([elixir.evaluate(':global.sync()'), b.evaluate('global:sync()')])
     const changes = distribution.changes?.(signal)[Symbol.asyncIterator]()
     assert.deepEqual((await changes?.next())?.value, { node: elixir.node, up: true })
     assert.deepEqual((await changes?.next())?.value, { node: b.node, up: true })
@@ -447,6 +471,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const distribution = sidecar(t, a, { port, epmd: { port: 1 } })
     await distribution.connect(b.node, { signal })
     assert.deepEqual(await distribution.list(), [b.node])
+    await settled([a, b])
     await distribution.disconnect(b.node, absent)
     await Promise.all([linked(a, []), linked(b, [])])
   })
@@ -458,6 +483,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const distribution = sidecar(t, a)
     await distribution.connect(b.node, { signal })
     assert.deepEqual(await distribution.list(), [b.node])
+    await settled([a, b])
     await distribution.disconnect(b.node, absent)
     await Promise.all([linked(a, []), linked(b, [])])
     await assert.rejects(distribution.connect('nobody@::1', { signal }), { code: 'not_registered', message: /\[::1\]/ })
@@ -529,6 +555,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       await assert.rejects(distribution.connect(b.node, { signal }), { code: 'connect_refused' })
       await a.evaluate(`erlang:set_cookie('${b.node}', ${cookie})`)
       await distribution.connect(b.node, { signal })
+      await settled([a, b])
       await distribution.disconnect(b.node, absent)
       await linked(a, [])
       await b.evaluate("net_kernel:allow(['friend@127.0.0.9'])")
@@ -554,6 +581,8 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       for (const { node } of [b, c, d]) await distribution.connect(node, { signal })
       for (const { node } of [c, d]) await b.evaluate(`net_kernel:connect_node('${node}')`)
       await distribution.disconnect(b.node, { reason: 'not_chosen', signal })
+      // If b still listed a, its call below would connect the two again.
+      await linked(b, [c, d])
       // Global would tell the others of a lost connection, and they would end theirs. Its answer comes after that.
       const globals = `[sys:get_state({global_name_server, Node}) || Node <- [node() | nodes()]], ok`
       for (const _round of [1, 2]) for (const peer of peers) await peer.evaluate(globals)
