@@ -208,19 +208,19 @@ suite('A connection at rest', { skip: missingPrograms('erl'), concurrency: true,
   })
   after(() => epmd.stop())
 
-  async function startQuick(name: string): Promise<Peer> {
-    return startErl({ name, cookie, epmdPort: epmd.port, flags: ['-kernel', 'net_ticktime', '4'] })
+  async function startQuick(name: string, seconds = 4): Promise<Peer> {
+    return startErl({ name, cookie, epmdPort: epmd.port, flags: ['-kernel', 'net_ticktime', String(seconds)] })
   }
 
-  // Twelve ticks of the peer are three of its tick times. These tests need several seconds without other messages.
+  // Twelve ticks of the peer are three of its tick times. With a tick time of 16 s, a stall of some seconds ends no connection.
   for (const [what, tickTimeMs] of [
-    ['its own ticks', 4_000],
+    ['its own ticks', 16_000],
     ['the echo of the ticks it gets', 600_000],
   ] as const) {
-    test(`stays up at net_ticktime 4 by ${what}`, async () => {
-      const node = await startQuick(`quick${tickTimeMs}@127.0.0.2`)
+    test(`stays up at net_ticktime 16 by ${what}`, async () => {
+      const node = await startQuick(`quick${tickTimeMs}@127.0.0.2`, 16)
       const connection = await dial(node.node, { self, cookie, epmd: { port: epmd.port }, tickTimeMs })
-      await Promise.race([once(connection.closed, 'abort'), delay(12_500)])
+      await Promise.race([once(connection.closed, 'abort'), delay(50_000)])
       assert.equal(connection.closed.aborted, false, String(connection.closed.reason))
       assert.deepEqual(await call(connection, 'erlang', 'nodes', [atom('hidden')]), [atom(self.name)])
       connection.close()

@@ -28,6 +28,9 @@ const STARTED = `(fun Started() ->
     {current_function, {Module, _, _}} when Module =/= timer -> Started();
     _ -> ok
   end end)()`
+// Ends when the other node has received all earlier signals: a disconnect discards those that are still queued. Connects first if
+// necessary, which can fail just after the end of a connection.
+const PING = `(fun Ping() -> net_adm:ping(Node) =:= pong orelse Ping() end)()`
 const linking = (end: string) => `spawn(fun() -> link(P), ${end} end)`
 const sights: readonly (readonly [string, string])[] = [
   ['exit(P, shutdown)', `exit(P, shutdown), ${DOWN}`],
@@ -46,9 +49,12 @@ const sights: readonly (readonly [string, string])[] = [
   ['a monitor when the connection ends', `erlang:disconnect_node(Node), ${DOWN}`],
   [
     'a monitored process after the connection has ended',
-    `erlang:disconnect_node(Node), ${DOWN}, N = monitor(process, P), exit(P, last), receive {_, N, _, _, R} -> R end`,
+    `erlang:disconnect_node(Node), ${DOWN}, ${PING}, N = monitor(process, P), exit(P, last), receive {_, N, _, _, R} -> R end`,
   ],
-  ['a linked process after the connection has ended', `link(P), erlang:disconnect_node(Node), ${EXIT}, ${FATE}`],
+  [
+    'a linked process after the connection has ended',
+    `link(P), ${PING}, erlang:disconnect_node(Node), ${EXIT}, ${FATE}`,
+  ],
   [
     'a process that was spawned with a link, after the connection has ended',
     `exit(P, last), ${DOWN}, L = spawn_link(Node, timer, sleep, [infinity]), erlang:disconnect_node(Node),

@@ -213,6 +213,8 @@ function testMember(otp: string): void {
     const options = { name: 'seen@127.0.0.1', cookie, epmd: { port: epmd.port }, hidden: false }
     const visible = await startMember(options)
     await visible.connect(erl.node)
+    // The node that is dialled lists the connection only after the last message of the handshake.
+    await until('the link', async () => (await erl.evaluate('nodes(connected)')).includes(visible.name))
     assert.equal(await erl.evaluate('nodes()'), `['${visible.name}']`)
     await visible.stop()
   })
@@ -299,7 +301,8 @@ function testTls(otp: string): void {
   })
 
   test('each side refuses a peer with a certificate of another CA, without one, or without TLS', async () => {
-    const node = await startMember(options)
+    // The epmd may still hold the name of the member in the previous test.
+    const node = await startMember({ ...options, name: 'strict@127.0.0.1' })
     const { tls } = options
     assert.ok(tls)
     const strangers: Partial<MemberOptions>[] = [
@@ -333,6 +336,7 @@ suite('A member and a real node over IPv6', { skip: missingPrograms('erl'), time
       assert.equal(await node.ping(erl.node), true)
       assert.equal(await erl.evaluate(`rpc:call('${node.name}', math, add, [1, 2])`), '3')
       node.disconnect(erl.node)
+      await until('the end of the link', async () => (await erl.evaluate('nodes(hidden)')) === '[]')
       assert.equal(await erl.evaluate(`net_adm:ping('${node.name}')`), 'pong')
     } finally {
       await erl.kill()
@@ -350,6 +354,7 @@ suite('A member and a real node without epmd', { skip: missingPrograms('erl'), t
     try {
       assert.equal(await node.ping(erl.node), true)
       node.disconnect(erl.node)
+      await until('the end of the link', async () => (await erl.evaluate('nodes(hidden)')) === '[]')
       assert.equal(await erl.evaluate(`net_adm:ping('${node.name}')`), 'pong')
     } finally {
       await erl.kill()
