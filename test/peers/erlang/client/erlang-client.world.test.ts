@@ -88,7 +88,8 @@ for (const otp of releases) {
       for (const old of rest.slice(0, 3)) {
         const others = peers.filter((peer) => peer !== old)
         const losses = await lossesDuring(others, async () => {
-          await old.evaluate('spawn(fun() -> init:stop() end), ok')
+          // This signal calls init:stop/0. An evaluation could lose its response when the node stops.
+          old.signal('SIGTERM')
           await until(
             `${old.node} to stop`,
             async () => (await first.evaluate(`lists:member('${old.node}', nodes())`)) === 'false',

@@ -154,7 +154,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const [first, second, third, bare] = peers
     assert.ok(first && second && third && bare)
     await meshOf([first, second, bare])
-    assert.equal(await third.evaluate('{nodes(), maps:get(left, rollcall:status())}'), '{[],true}')
+    await until(`${third.node} to be out`, async () => {
+      return (await third.evaluate('{nodes(), maps:get(left, rollcall:status())}')) === '{[],true}'
+    })
     // Not how often: a call that meets the node in the moment it leaves connects it once more, and erpc has no option against that.
     const lostBy = (nodes: Peer[]) =>
       Promise.all(nodes.map(({ evaluate }) => evaluate('lists:usort(ets:tab2list(losses))')))
@@ -163,7 +165,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     await meshOf(peers)
     upstream.say(QUERY, ALL)
     await meshOf(clients)
-    assert.equal(await bare.evaluate('nodes()'), '[]')
+    await until(`${bare.node} to be out`, async () => (await bare.evaluate('nodes()')) === '[]')
     assert.deepEqual(await lostBy([first, second]), Array(2).fill(`[{'${third.node}'},{'${bare.node}'}]`))
   })
 

@@ -37,6 +37,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
   const agents = new Map<string, Agent>()
   const dials: string[] = []
   const events: string[] = []
+  let pendingDials = 0
 
   before(async () => {
     epmd = await startEpmd()
@@ -96,9 +97,14 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
   function counted(distribution: Distribution): Distribution {
     return {
       ...distribution,
-      connect(node, options) {
+      async connect(node, options) {
         dials.push(`${distribution.self} dials ${node}`)
-        return distribution.connect(node, options)
+        pendingDials++
+        try {
+          await distribution.connect(node, options)
+        } finally {
+          pendingDials--
+        }
       },
     }
   }
@@ -130,6 +136,18 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
 
   const story = () => [...dials, ...events].join('\n')
 
+  /** Waits until every agent has seen all nodes in its source and in its connections, and no dial is pending. The mesh can be full before that. */
+  async function untilIdle(): Promise<void> {
+    const isIdle = (agent: Agent) => {
+      const plan = agent.plan()
+      if (plan === undefined || plan.leave || plan.topologies.web?.sources.exec?.members !== all.length) return false
+      return plan.connect.length + plan.disconnect.length + plan.hold.length === 0
+    }
+    await until('plans that want nothing', () => pendingDials === 0 && [...agents.values()].every(isIdle), {
+      hint: story,
+    })
+  }
+
   test('forms', async (t: TestContext) => {
     const startedAt = performance.now()
     await Promise.all(all.map(startAgent))
@@ -140,10 +158,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
   })
 
   test('is stable without a dial and without a lost connection', async (t) => {
-    // Two simultaneous dials may still be ending.
-    await until('plans that want nothing', () =>
-      [...agents.values()].every((agent) => agent.plan()?.hold.length === 0 && agent.plan()?.connect.length === 0),
-    )
+    await untilIdle()
     dials.length = events.length = 0
     await setTimeout(SOAK_MS)
     assert.deepEqual([dials, events], [[], []])
@@ -176,6 +191,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
 
   test('stays whole while each Erlang node is replaced by one on the newest OTP', async () => {
     for (const node of erlang) {
+      await untilIdle()
       dials.length = events.length = 0
       await agents.get(node)?.stop()
       await peers.get(node)?.kill()
