@@ -1,6 +1,7 @@
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { TestContext } from 'node:test'
+import { freePort } from './free-ports.ts'
 
 /** An HTTP server on the loopback, for one test. */
 export interface Loopback {
@@ -42,15 +43,7 @@ export function flooding(begin = '', chunk: string | Buffer = SPACES): RequestLi
 
 /** The address of a port on which no server listens. */
 export async function nowhere(): Promise<string> {
-  const server = createServer()
-  const { promise: listening, resolve: listens } = Promise.withResolvers<void>()
-  server.listen(0, '127.0.0.1', listens)
-  await listening
-  const { port } = server.address() as AddressInfo
-  const { promise: closed, resolve: closes } = Promise.withResolvers<void>()
-  server.close(() => closes())
-  await closed
-  return `http://127.0.0.1:${port}`
+  return `http://127.0.0.1:${await freePort()}`
 }
 
 /** Response bodies that no source may accept, by their description. */

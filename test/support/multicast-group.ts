@@ -2,6 +2,7 @@ import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import type { TestContext } from 'node:test'
 import { DEFAULT_GROUP } from '../../core/sources/gossip.ts'
+import { freePort } from './free-ports.ts'
 
 /** A socket in the multicast group on the loopback, which plays the other nodes. */
 export interface MulticastGroup {
@@ -16,10 +17,11 @@ export interface MulticastGroup {
 const LOOPBACK = '127.0.0.1'
 
 /** Joins the group on a free port, or on the given one, until the test ends. */
-export async function joinGroup(t: TestContext, wanted = 0): Promise<MulticastGroup> {
+export async function joinGroup(t: TestContext, wanted?: number): Promise<MulticastGroup> {
   const socket: Socket = createSocket({ type: 'udp4', reuseAddr: true })
   t.after(() => socket.close())
-  socket.bind(wanted)
+  // With reuseAddr, the system could choose a port that the group of another test has.
+  socket.bind(wanted ?? (await freePort()))
   await once(socket, 'listening')
   const { port } = socket.address()
   socket.addMembership(DEFAULT_GROUP, LOOPBACK)
