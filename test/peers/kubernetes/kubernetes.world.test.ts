@@ -17,7 +17,7 @@ import { itInFullRun } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 
 const skip = missingPrograms('kube-apiserver', 'openssl')
-const RECOVERY_MS = 5_000
+const MAX_BACKOFF_MS = 5_000
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>
 let plane: ControlPlane
@@ -176,7 +176,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     assert.ok(requests().length - 2 <= minutes, requests().join())
   })
 
-  test('is listed again within 5 s after a refused token, a missing permission and an outage', async (t) => {
+  test('is listed again after a refused token, a missing permission and an outage, with a backoff of at most 5 s', async (t) => {
     const namespace = await createNamespace(plane, 'refusals', folder.path)
     await namespace.pod('app-0', { ips: ['10.77.3.10'] })
     await writeFile(join(namespace.inCluster.serviceAccount, 'token'), 'a-wrong-token')
@@ -200,7 +200,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     await plane.start()
     waited.outage = await shows('complete, 10.77.3.10')
     t.diagnostic(JSON.stringify(waited))
-    assert.ok(Math.max(...Object.values(waited)) <= RECOVERY_MS, JSON.stringify(waited))
+    assert.ok(Math.max(...Object.values(waited)) <= MAX_BACKOFF_MS, JSON.stringify(waited))
   })
 
   test('that was restored from a backup, or lost everything, is read again', async (t) => {
