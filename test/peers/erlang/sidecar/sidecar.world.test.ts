@@ -308,17 +308,16 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   test('leave disconnects a peer that connects again at once', async (t) => {
     const [a, b] = (await start(t, 2)) as [Peer, Peer]
     await mesh([a, b])
-    const again = `receive {nodedown, Node} -> net_kernel:connect_node(Node) end`
-    const watcher = `spawn(fun() -> register(again, self()), net_kernel:monitor_nodes(true), Test ! ok, ${again} end)`
-    await b.evaluate(`Test = self(), ${watcher}, receive ok -> ok end`)
-    const hasDialled = () => b.evaluate("Ref = monitor(process, again), receive {'DOWN', Ref, _, _, _} -> ok end")
-    // The pause between two disconnects lasts until the peer is back, however slow it is.
-    async function sleep(): Promise<void> {
-      await hasDialled()
-      for (const { evaluate } of [b, a]) await evaluate('global:sync()')
+    let isBack = false
+    // The peer connects again during the first pause between two disconnects.
+    async function sleep(ms: number, own: AbortSignal): Promise<void> {
+      if (isBack) return await systemClock.sleep(ms, own)
+      await settled([b])
+      await mesh([b, a])
+      isBack = true
     }
     await sidecar(t, a, {}, { sleep }).leave()
-    await hasDialled()
+    assert.ok(isBack)
     assert.equal(await a.evaluate('nodes()'), '[]')
   })
 
