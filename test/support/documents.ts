@@ -32,9 +32,12 @@ export interface Document {
 /** Every document of the repository, by path. */
 export async function documents(): Promise<Document[]> {
   const paths = globSync(PATTERNS, { cwd: ROOT })
-  return await Promise.all(
-    paths.toSorted().map(async (path) => ({ path, text: await readFile(join(ROOT, path), 'utf8') })),
-  )
+  return await Promise.all(paths.toSorted().map(async (path) => ({ path, text: await readDocument(path) })))
+}
+
+/** The text of a document, by its path from the root. */
+export function readDocument(path: string): Promise<string> {
+  return readFile(join(ROOT, path), 'utf8')
 }
 
 /** The fenced blocks of a language in a document, in order. A block in a list is indented, and loses that. */

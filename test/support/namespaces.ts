@@ -8,6 +8,8 @@ export interface Host {
   readonly enter: readonly string[]
   /** Unplugs its cable, or plugs it in again. */
   plug(isIn: boolean): void
+  /** Starts it again as after a power loss: it knows none of its connections, and has closed none. Its programs are left without a network. */
+  reboot(): void
 }
 
 export interface Network {
@@ -17,6 +19,8 @@ export interface Network {
    * number of dropped packets. Needs nft.
    */
   lose(way: { from?: Host; to?: Host; percent?: number }): () => number
+  /** Drops all packets between two groups of hosts. Returns a function that ends this. Needs nft. */
+  split(some: readonly Host[], others: readonly Host[]): () => void
   /** Removes everything that was created, even after an incomplete start. */
   remove(): void
 }
@@ -60,7 +64,12 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
   try {
     createBridge(name)
     const hosts = Array.from({ length: count }, (_, index) => createHost(name, index + 1, family))
-    return { hosts, lose: createLosses(name, hosts), remove }
+    const lose = createLosses(name, hosts)
+    const split: Network['split'] = (some, others) => {
+      const rules = some.flatMap((a) => others.flatMap((b) => [lose({ from: a, to: b }), lose({ from: b, to: a })]))
+      return () => rules.forEach((heal) => heal())
+    }
+    return { hosts, lose, split, remove }
   } catch (error) {
     remove()
     throw error
@@ -82,15 +91,26 @@ function createHost(name: string, number: number, family: 4 | 6): Host {
   const address = family === 4 ? `10.77.0.${number}` : `fd00:77::${number}`
   // Without nodad, an IPv6 address cannot be used in its first second.
   const bound = family === 4 ? [`${address}/24`] : [`${address}/64`, 'nodad']
-  ip('netns', 'add', namespace)
-  ip('-n', name, 'link', 'add', cable, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace)
-  ip('-n', name, 'link', 'set', cable, 'master', 'br0', 'up')
-  ip('-n', namespace, 'addr', 'add', ...bound, 'dev', 'eth0')
-  for (const device of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', device, 'up')
+  const mac = `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`
+
+  function boot(): void {
+    ip('netns', 'add', namespace)
+    ip('-n', name, 'link', 'add', cable, 'type', 'veth', 'peer', 'name', 'eth0', 'address', mac, 'netns', namespace)
+    ip('-n', name, 'link', 'set', cable, 'master', 'br0', 'up')
+    ip('-n', namespace, 'addr', 'add', ...bound, 'dev', 'eth0')
+    for (const device of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', device, 'up')
+  }
+
+  boot()
   return {
     address,
     enter: ['ip', 'netns', 'exec', namespace],
     plug: (isIn) => ip('-n', name, 'link', 'set', cable, isIn ? 'up' : 'down'),
+    reboot() {
+      ip('-n', name, 'link', 'del', cable)
+      ip('netns', 'del', namespace)
+      boot()
+    },
   }
 }
 

@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { parseIpv4 } from '../../../core/model/node-name.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { defaultRelease, environmentOf } from '../../support/otp.ts'
+import { until } from '../../support/until.ts'
 
 /** A private epmd, with a function to end it. */
 export interface Epmd {
@@ -25,6 +27,8 @@ export interface Peer {
   readonly output: () => string
   /** Sends a signal to the process. With `SIGSTOP` the peer keeps its connections but does not answer. */
   signal(name: NodeJS.Signals): void
+  /** Sends `SIGSTOP`, and waits until the process has stopped. Until then, its other threads still answer. */
+  freeze(): Promise<void>
   /** Kills the process by its pid, and waits for its end. */
   kill(): Promise<void>
 }
@@ -169,6 +173,12 @@ async function startPeer(options: PeerOptions, program: string, flags: readonly 
       }),
     output: () => output,
     signal: (name) => void child.kill(name),
+    async freeze() {
+      child.kill('SIGSTOP')
+      await until(`${options.name} to stop`, async () =>
+        /\) T /.test(await readFile(`/proc/${child.pid}/stat`, 'utf8')),
+      )
+    },
     kill: () => end(child),
   }
 }
