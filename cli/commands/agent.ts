@@ -13,6 +13,8 @@ const NO_CONTROL =
 export async function agent(given: CommonOptions): Promise<number> {
   // V8 otherwise doubles the space for new objects when many nodes connect at once, and keeps it: 20 MB of 110 for 100 nodes.
   setFlagsFromString('--semi-space-growth-factor=1')
+  // It also lets the heap grow to four times the live data before it collects, and keeps those pages: another 30 MB.
+  setFlagsFromString('--heap-growing-percent=50')
   const { config, log } = await openToDial(given)
   const sources = Object.entries(config.topologies).map(([name, { sources }]) => [name, sources.map(({ id }) => id)])
   const { node } = config
