@@ -17,6 +17,7 @@ import { discover, type Discovery } from './run/discover.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createLog } from './loop/log.ts'
+import { plannedMembers } from './loop/planned-members.ts'
 import type { OpenSource } from './plugins/open.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { supervise } from './loop/supervisor.ts'
@@ -108,6 +109,8 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     links: () => resources?.mesh.links() ?? new Set<NodeName>(),
     isUp: () => resources?.mesh.isUp() ?? false,
     dialFailures: () => resources?.dialler.failureCounts() ?? new Map<string, number>(),
+    confirm: async (node: NodeName) => await resources?.distribution.confirm?.(node),
+    oddNodes: () => resources?.distribution.oddNodes?.(),
     events,
     trouble,
     missing,
@@ -182,6 +185,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     mesh.reportLinks()
     if (!isPaused && !current.leave) void distribution.stay?.()
     if (!isPaused) dialler.apply(current, mesh.links())
+    distribution.notePlan?.(plannedMembers(current))
     if (!isPaused) apart.review(dialler.failures(), knownNodes(...Object.values(state.topologies)), mesh.links())
     hasHeard ||= deliveries.some(({ observation }) => observation.outcome !== 'failed')
     const mustLeave = current.leave && (leaving || hasHeard) && !departure.isAnnouncing()

@@ -11,7 +11,7 @@ import { peersOf } from './status/peer-states.ts'
 
 /**
  * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node is not in its mesh then,
- * or for a controller if a listed node that runs is not.
+ * or for a controller if a listed node that runs is not. A controller whose name is in use waits for it, and at its time limit ends without an error.
  */
 export async function runRound(
   config: Config,
@@ -21,6 +21,11 @@ export async function runRound(
   try {
     const discovery = await agent.discover(limit)
     const isForAll = isController(config)
+    const inUse = discovery.errors.find(({ code }) => code === 'name_in_use')
+    if (inUse !== undefined) {
+      log.warn({ code: inUse.code }, `${inUse.message} This round leaves its nodes to that agent.`)
+      return discovery
+    }
     const missing = agent.missing()
     if (missing.length === 0 && isForAll) missing.push(...whoIsOutside(agent.plan(), discovery.connected))
     if (missing.length === 0) return discovery

@@ -34,6 +34,11 @@ export interface DialOptions extends Pick<ConnectionOptions, 'self' | 'tickTimeM
   readonly tls?: TlsFiles | undefined
   /** The open challenges of this node, if it also accepts connections. See `HandshakeOptions`. */
   readonly challenges?: Set<number> | undefined
+  /**
+   * Whether to replace a connection that the peer already has under this node's name. If not, the dial fails with `name_in_use`.
+   * @default true
+   */
+  readonly replaces?: boolean | undefined
   /** Ends the dial with the signal's reason. */
   readonly signal?: AbortSignal
   /** Called just before this node sends its name to the peer, over this socket. */
@@ -79,6 +84,7 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
       headerBytes: tls === undefined ? 2 : 4,
       stepTimeoutMs,
       challenges: options.challenges,
+      replaces: options.replaces,
       ...(signal && { signal }),
     })
     return runConnection(socket, reader, { ...options, peer, creation: remote.creation, replaced })

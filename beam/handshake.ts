@@ -59,19 +59,23 @@ export interface Handshake {
 /**
  * Does the handshake of version 6 as the node that dials, on a new socket. Resolves when both nodes have proven that they know the
  * cookie. If it rejects, the caller must destroy the socket. Codes: `cookie_rejected`, `digest_wrong`, `challenge_reflected`,
- * `wrong_node`, `name_kind_mismatch`, `not_allowed`, `handshake_refused`, `handshake_nok` (the peer is dialling this node),
+ * `wrong_node`, `name_kind_mismatch`, `not_allowed`, `name_in_use`, `handshake_refused`, `handshake_nok` (the peer is dialling this node),
  * `handshake_closed`, `handshake_timeout`, `handshake_garbled`, `tls_failed` (the peer refuses this node's certificate).
  * https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html
  */
 export async function initiate(
   socket: Socket,
   reader: FrameReader,
-  { peer, ...options }: HandshakeOptions & { readonly peer: NodeName },
+  {
+    peer,
+    replaces,
+    ...options
+  }: HandshakeOptions & { readonly peer: NodeName; readonly replaces?: boolean | undefined },
 ): Promise<Handshake> {
   const { self, cookie, challenges = new Set() } = options
   return await converse(socket, reader, { ...options, peer }, async (dialogue) => {
     const { send, receive } = dialogue
-    const { status, challenged } = await introduce(dialogue, { self, peer })
+    const { status, challenged } = await introduce(dialogue, { self, peer, replaces })
     if (challenged.name !== peer) throw otherName(peer, challenged.name)
     if (challenges.has(challenged.challenge)) throw reflected(peer)
     await challengePeer(challenges, async (challenge) => {
@@ -97,11 +101,15 @@ export async function askName(
 }
 
 /** Sends the own name, and resolves with the status and the challenge of the peer. */
-async function introduce({ send, receive }: Dialogue, { self, peer }: { self: Introduction; peer: string }) {
+async function introduce(
+  { send, receive }: Dialogue,
+  { self, peer, replaces = true }: { self: Introduction; peer: string; replaces?: boolean | undefined },
+) {
   send(encodeName(self))
   const status = decodeStatus(await receive('status'))
-  if (status === 'alive') send(encodeStatus('true'))
-  else if (status !== 'ok' && status !== 'ok_simultaneous') throw refused(status, peer, self.name)
+  if (status === 'alive') send(encodeStatus(replaces ? 'true' : 'false'))
+  const isAccepted = status === 'ok' || status === 'ok_simultaneous' || (status === 'alive' && replaces)
+  if (!isAccepted) throw refused(status, peer, self.name)
   return { status, challenged: decodeChallenge(await receive('challenge')) }
 }
 
@@ -239,6 +247,10 @@ function refused(status: string, peer: NodeName, self: NodeName): RollcallError 
   if (status === 'nok')
     return failure('handshake_nok', `status ok from ${peer}, got nok: that node is dialling this one at the same time`)
   if (status === 'not_allowed') return notAllowed(peer, [self])
+  if (status === 'alive') {
+    const message = `[handshake] Another agent named ${self} is connected to ${peer}. Give each controller its own name with node: in its config.`
+    return new RollcallError('name_in_use', message)
+  }
   return failure('handshake_refused', `status ok from ${peer}, got ${excerpt(status)}: is it an Erlang node?`)
 }
 

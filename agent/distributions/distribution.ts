@@ -25,6 +25,26 @@ export interface PairInquiry {
   listen(hear: (complaint: Complaint) => void): void
   /** Whether this node can connect to a peer. */
   canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
+  /** Why the last `canMeet` for a peer failed, and what to check. */
+  causeOf?(peer: NodeName): string | undefined
+}
+
+/** The nodes of a plan. */
+export interface PlannedMembers {
+  /** All nodes that the plan still knows, including those that it is about to disconnect. */
+  readonly known: ReadonlySet<NodeName>
+  /** The nodes in the last response of a source, without those that are leaving. */
+  readonly listed: ReadonlySet<NodeName>
+  /** `pending`: the first lookup of a source has not ended. `failed`: a source has never responded. */
+  readonly sources: 'pending' | 'failed' | 'answered'
+}
+
+/** Nodes that an operator should know about, sorted by name. */
+export interface OddNodes {
+  /** Visible nodes in the cluster that no source lists, such as a removed node that has connected itself again. */
+  readonly unlisted: readonly NodeName[]
+  /** Listed nodes that run with `-hidden`. No other node has them in `nodes()`. */
+  readonly hidden: readonly NodeName[]
 }
 
 /** Makes, lists and cuts the connections of one node. libcluster calls these functions connect, disconnect and list_nodes. */
@@ -60,6 +80,12 @@ export interface Distribution {
    * none. Without it, the agent sees only the connections of its own node.
    */
   linksOf?(nodes: readonly NodeName[], options: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks[]>
+  /** Called after each plan. */
+  notePlan?(members: PlannedMembers): void
+  /** Asks a node of the last list whether it is still connected. Rejects with the cause if it is not. Without it, the last list counts. */
+  confirm?(node: NodeName): Promise<void>
+  /** The nodes that are in the cluster in another way than the sources say. */
+  oddNodes?(): OddNodes
   /** Why the last list may be old. Undefined if it is right. */
   trouble?(): { code: string; message: string } | undefined
   /** The nodes whose last dial failed because they were down, and that answer now. */

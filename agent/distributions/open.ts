@@ -11,7 +11,7 @@ export function fullMeshes(topologies: Config['topologies']): string[] {
 
 /** Opens the distribution in the config, and loads only its code. Throws `config` if the config has none. */
 export async function openDistribution(
-  { distribution, topologies }: Config,
+  { distribution, topologies, node, isDefaultName = node === undefined }: Config,
   { self, log, known = [] }: { self: NodeName; log: Log; known?: readonly NodeName[] },
 ): Promise<Distribution> {
   if (distribution === undefined) {
@@ -26,7 +26,7 @@ export async function openDistribution(
   }
   if ('beam' in distribution && distribution.beam.mode === 'controller') {
     const { createController } = await import('./controller/controller.ts')
-    return createController(distribution.beam, { self, log, known })
+    return createController(distribution.beam, { self, isDefaultName, log, known })
   }
   if ('beam' in distribution) {
     const { createBeamDistribution } = await import('./sidecar/sidecar.ts')

@@ -127,7 +127,8 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   }
 
   function describe(peer: NodeName, outside: NodeName): string {
-    return `[mesh] expected ${self} and ${peer} to connect to each other, got a refusal: ${outside} stays out of the mesh until they can. Check the route, the firewall and the cookies between them`
+    const cause = pairs?.causeOf?.(peer) ?? 'Check the route, the firewall and the cookies between them.'
+    return `[mesh] ${self} and ${peer} cannot connect to each other, so ${outside} stays out of the mesh until they can. ${cause}`
   }
 
   async function run(): Promise<void> {

@@ -52,7 +52,8 @@ export async function serveHealth(
     const [path = '', query] = request.url?.split('?', 2) ?? []
     if (Object.hasOwn(open, path)) return open[path]?.() ?? notFound()
     const mayRead = isKnown || isFromHere(request)
-    if (path.startsWith(ONE_NODE)) return readinessOf(path.slice(ONE_NODE.length), { view, mayRead }) ?? notFound()
+    if (path.startsWith(ONE_NODE))
+      return (await readinessOf(path.slice(ONE_NODE.length), { view, mayRead })) ?? notFound()
     if (PAGE.test(path)) {
       const refused =
         token === undefined ? 'elsewhere' : request.headers.authorization ? 'wrong-token' : 'without-token'
@@ -138,10 +139,13 @@ function readiness(view: HealthView): AgentAnswer {
 }
 
 /** Answers for one node, whose name may be URL-encoded. The message of an error can name other nodes, so only some callers get it. */
-function readinessOf(path: string, { view, mayRead }: { view: HealthView; mayRead: boolean }): AgentAnswer | undefined {
+async function readinessOf(
+  path: string,
+  { view, mayRead }: { view: HealthView; mayRead: boolean },
+): Promise<AgentAnswer | undefined> {
   const node = decoded(path)
   if (node === undefined || !isNodeName(node)) return undefined
-  const cause = whyOutside(node, view)
+  const cause = await whyOutside(node, view)
   if (cause === undefined) return json(200, { status: 'ready', node })
   const got = mayRead ? cause.message : `${cause.code}: rollcall status says more`
   return problem(503, cause.code, `expected ${node} to be in the mesh, got ${got}`, { node })

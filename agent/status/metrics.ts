@@ -1,6 +1,7 @@
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
 import type { Log } from '../../runtime/log.ts'
+import type { OddNodes } from '../distributions/distribution.ts'
 import type { AgentPlan } from '../loop/dialler.ts'
 import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
@@ -39,6 +40,10 @@ export interface HealthView extends MetricsView {
   trouble(): { code: string; message: string } | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
+  /** As `confirm` of the distribution. */
+  confirm?(node: NodeName): Promise<void>
+  /** As `oddNodes` of the distribution. Undefined if it does not know them. */
+  oddNodes?(): OddNodes | undefined
   readonly survey: Survey
   /** The current time in ms since the Unix epoch. */
   now(): number

@@ -1,3 +1,4 @@
+import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { HealthView } from './metrics.ts'
 import { peersOf } from './peer-states.ts'
@@ -10,9 +11,9 @@ export interface Cause {
 
 /**
  * Returns why a node is not in the mesh, as this agent sees it: no source lists it, it leaves, or its last dial failed. Undefined if it is in. An
- * agent beside a node knows of another one only whether both are connected.
+ * agent beside a node knows of another one only whether both are connected. A controller asks the node.
  */
-export function whyOutside(node: NodeName, view: HealthView): Cause | undefined {
+export async function whyOutside(node: NodeName, view: HealthView): Promise<Cause | undefined> {
   const [first, ...others] = view.missing()
   const plan = view.plan()
   if (node === view.self && !view.isController) {
@@ -23,6 +24,6 @@ export function whyOutside(node: NodeName, view: HealthView): Cause | undefined 
   if (peer === undefined) return { code: 'not_listed', message: 'no source lists it' }
   const isLeaving = [...plan.disconnect, ...plan.hold].some((each) => each.node === node && each.reason === 'leaving')
   if (isLeaving || peer.state === 'leaving') return { code: 'leaving', message: 'it leaves the mesh' }
-  if (peer.state === 'connected') return undefined
+  if (peer.state === 'connected') return await view.confirm?.(node).then(() => undefined, describeError)
   return peer.lastError ?? { code: 'not_connected', message: 'its first dial has not ended yet' }
 }

@@ -23,6 +23,10 @@ export interface AgentStatus {
   /** Empty before the first plan. */
   topologies: Record<string, PlanTopologyReport>
   peers: PeerReport[]
+  /** At a controller: visible nodes in the cluster that no source lists. Absent if there are none. */
+  unlisted?: readonly NodeName[]
+  /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
+  hidden?: readonly NodeName[]
   /** The last events, the newest first. */
   events: readonly RecentEvent[]
 }
@@ -30,6 +34,7 @@ export interface AgentStatus {
 /** Collects the status of an agent. */
 export function statusOf(view: HealthView): AgentStatus {
   const [plan, error] = [view.plan(), view.trouble()]
+  const { unlisted = [], hidden = [] } = view.oddNodes?.() ?? {}
   return {
     at: view.now(),
     version: VERSION,
@@ -40,6 +45,8 @@ export function statusOf(view: HealthView): AgentStatus {
     ...(plan?.paused && { paused: true }),
     topologies: plan?.topologies ?? {},
     peers: peersOf(plan, view.links()),
+    ...(unlisted.length > 0 && { unlisted }),
+    ...(hidden.length > 0 && { hidden }),
     events: view.events.recent(),
   }
 }

@@ -2,7 +2,7 @@ import type { Config } from '../../core/config/config.ts'
 import type { PlanTopology } from '../../core/plan/types.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { wholeMesh } from '../../agent/distributions/controller/largest-mesh.ts'
+import { createClusterView } from '../../agent/distributions/controller/cluster-view.ts'
 import { askLinks } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { planAnew } from '../doctor/sources.ts'
@@ -36,14 +36,19 @@ export async function findLinks(
     }
   }
   const { connect } = planAnew(topologies, { config, links: [] })
-  const views = await viewNodes(connect, { beam: distribution.beam, self, env: process.env })
-  const seen = [...views].flatMap(([node, view]) => ('error' in view ? [] : [[node, view.links] as const]))
+  const views = await viewNodes(connect, {
+    beam: distribution.beam,
+    self,
+    isDefaultName: config.isDefaultName,
+    env: process.env,
+  })
+  const seen = [...views].flatMap(([node, view]) => ('error' in view ? [] : [[node, view] as const]))
   const [failure] = [...views.values()].flatMap((view) => ('error' in view ? [describeError(view.error).message] : []))
   if (seen.length === 0 && failure !== undefined) {
     return { unknown: `neither its agent nor a listed node answers: ${failure}` }
   }
   // A node that does not answer is still in the mesh if all others say so. The controller counts it too.
-  const mesh = wholeMesh(new Map(seen), views.keys())
+  const mesh = [...createClusterView(seen).mesh(views.keys())]
   // One node alone is connected to nobody.
   return { links: mesh.length > 1 ? mesh : [], by: 'the nodes say' }
 }

@@ -1,6 +1,7 @@
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { isApart, type PeerReport } from '../../agent/status/peer-states.ts'
+import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
 import { describeMesh } from './describe-mesh.ts'
@@ -44,6 +45,7 @@ export function describeStatus({
   topologies,
   peers,
   events,
+  ...odd
 }: AgentStatus): string[] {
   const ago = (then: number) => `${describeDuration(at - then)} ago`
   // The lines of a topology below say why it is not formed.
@@ -59,6 +61,7 @@ export function describeStatus({
     ...Object.entries(topologies).flatMap(([name, report]) => describeTopology(name, report, at)),
     '',
     ...describePeers(peers, { now: at, isController: controller === true }),
+    ...describeOddNodes(odd).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'last events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
   ]

@@ -5,7 +5,7 @@
  */
 export const TEXTS: Readonly<Record<string, string>> = {
   $schema: 'Where an editor finds this JSON Schema.',
-  node: 'The name of this node, like app@10.0.0.5. Default: ROLLCALL_NODE, then RELEASE_NODE; for a controller rollcall@<host>. Only an agent reads it.',
+  node: 'The name of this node, like app@10.0.0.5. Default: ROLLCALL_NODE, then RELEASE_NODE; for a controller rollcall@<host>, which nodes see as remsh-rollcall@<host>. Only an agent reads it.',
   distribution: 'How the agent lists, makes and cuts connections: beam or exec. Only an agent reads it.',
   topologies: 'The topologies by name: a set of sources and a policy each.',
   agent: 'What the agent does beside its node.',
@@ -19,7 +19,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'distribution.beam.cookie':
     'The cookie of the mesh. Write "${RELEASE_COOKIE}", not the cookie itself. Without that variable it is the cookie in ~/.erlang.cookie, as for erl.',
   'distribution.beam.name':
-    'The node name of the sidecar’s own connection. Default: rollcall-<basename>@<host>. Only in mode sidecar. Keep it stable: a BEAM node never frees the atom of a name.',
+    'The node name of the sidecar’s own connection. Default: remsh-rollcall-<basename>@<host>. Only in mode sidecar. Keep it stable: a BEAM node never frees the atom of a name.',
   'distribution.beam.epmd': 'The epmd to ask for the port of a node.',
   'distribution.beam.epmd.host': 'Its host. Default: the host of each node.',
   'distribution.beam.epmd.port': 'Its port. Default: ERL_EPMD_PORT, then 4369.',

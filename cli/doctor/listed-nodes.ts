@@ -4,11 +4,13 @@ import { AnyCodeError, describeError, RollcallError } from '../../core/common/er
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
-import { wholeMesh } from '../../agent/distributions/controller/largest-mesh.ts'
+import { createClusterView, type LinkView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
+import { wireNames } from '../../agent/distributions/erlang/identity.ts'
+import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 import { describeClocks } from './clock.ts'
+import { checkRings } from './hash-rings.ts'
 import { type NodeView, viewNodes } from './node-views.ts'
-import { allowsSome } from './peers.ts'
 import { helpToStart, type StartHelp } from './start-help.ts'
 
 /** The state of the nodes that a controller connects to each other. */
@@ -31,7 +33,8 @@ export async function checkListedNodes(
   { config, env, running, beam }: CheckContext & { readonly beam: BeamConfig },
 ): Promise<ListedNodes> {
   if (connect.length === 0) return { results: [passed('there is no node to check')], start: undefined }
-  const views = await viewNodes(connect, { beam, self: config.node, env })
+  const { node: self, isDefaultName = false } = config
+  const views = await viewNodes(connect, { beam, self, isDefaultName, env })
   const peers = new Map(running?.peers.map((peer) => [peer.node, peer]))
   const odd = oddNames([...views.keys()])
   const unready: NodeName[] = []
@@ -48,7 +51,7 @@ export async function checkListedNodes(
       const { code, message } = describeError(view.error)
       // It has accepted the cookie, and does not know the functions of Erlang.
       if (code === 'rpc_failed') return passed(`${accepts}. It is no Erlang node, so it connects itself`)
-      if (code === 'not_allowed') return allowsSome(node, config.node)
+      if (code === 'name_in_use') return passed(`${node} accepts only the name of the controller, which is connected`)
       if (code === 'timeout') return warned(`${node} ${message}`, code)
       if (!SLOW.has(code)) unready.push(node)
       return failed(new AnyCodeError(code, UNNAMED.has(code) ? `${message} ${UNNAMED_ADVICE}` : message), node)
@@ -64,8 +67,23 @@ export async function checkListedNodes(
   const sorted = [...views].toSorted(([one], [other]) => (one < other ? -1 : 1))
   const results = sorted.map(([node, view]) => check(node, view))
   const seen = sorted.flatMap(([node, view]) => ('error' in view ? [] : [{ node, ...view }]))
+  const odds = describeOddNodes({
+    // The running agent also knows the nodes that the last response omits, and keeps for their grace period.
+    unlisted: unlistedPeers(seen, (node) => views.has(node) || peers.has(node)),
+    hidden: seen.flatMap(({ node, isHidden }) => (isHidden ? [node] : [])),
+  })
+  const [name] = wireNames(self, { isDefault: isDefaultName })
   return {
-    results: [...results, ...(running === undefined ? describeMesh(seen) : []), ...describeClocks(seen)],
+    results: [
+      ...results,
+      ...(running === undefined ? describeMesh(seen) : []),
+      ...odds.map(({ message, code }) => warned(message, code)),
+      ...checkRings(
+        seen.flatMap(({ rings }) => rings),
+        { name, option: 'node' },
+      ),
+      ...describeClocks(seen),
+    ],
     start: helpToStart(unready, { beam, env, isLong: odd.isLong }),
   }
 }
@@ -80,9 +98,9 @@ function oddNames(nodes: readonly NodeName[]): { isLong: boolean; names: readonl
 }
 
 /** Says which of the nodes that answer are connected to each other, and what an agent would do. */
-function describeMesh(seen: readonly { node: NodeName; links: ReadonlySet<NodeName> }[]): CheckResult[] {
+function describeMesh(seen: readonly (LinkView & { node: NodeName })[]): CheckResult[] {
   if (seen.length < 2) return []
-  const mesh = wholeMesh(new Map(seen.map(({ node, links }) => [node, links])))
+  const mesh = [...createClusterView(seen.map((view) => [view.node, view])).mesh()]
   const outside = seen.flatMap(({ node }) => (mesh.includes(node) ? [] : [node]))
   if (outside.length === 0) return [passed(`the ${seen.length} nodes that answer are connected to each other`)]
   const [found, rest] =

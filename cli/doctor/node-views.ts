@@ -2,13 +2,14 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { dial } from '../../beam/dial.ts'
 import { atom, textOf } from '../../beam/etf/term.ts'
-import { call } from '../../beam/rpc.ts'
+import { call, evaluate } from '../../beam/rpc.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
-import { namesOf } from '../../agent/distributions/erlang/peer-links.ts'
+import { wireNames } from '../../agent/distributions/erlang/identity.ts'
+import { ALL_LINKS, type LinkType, readHiddenFlag, readLinks } from '../../agent/distributions/erlang/link-types.ts'
 import { forEachNode } from './concurrency.ts'
-import { createDoctorNode, STEP_MS } from './node.ts'
+import { findRings } from './hash-rings.ts'
+import { dialForCheck, STEP_MS } from './node.ts'
 
 /** What a listed node says about itself, or why it could not be asked. */
 export type NodeView =
@@ -16,7 +17,11 @@ export type NodeView =
       /** The release of OTP, as `28`. */
       readonly release: string | undefined
       /** The nodes that it is connected to. */
-      readonly links: ReadonlySet<NodeName>
+      readonly links: ReadonlyMap<NodeName, LinkType>
+      /** Whether it runs with `-hidden`. */
+      readonly isHidden: boolean
+      /** Its libraries whose hash rings can include hidden nodes. */
+      readonly rings: readonly string[]
       /** How far its clock is ahead of the one of this machine, in ms. */
       readonly aheadMs: number
     }
@@ -27,33 +32,48 @@ export interface ViewOptions {
   readonly beam: BeamConfig
   /** The name of the controller. The check has one of its own. */
   readonly self: NodeName
+  /** Whether the config has no name for the controller. */
+  readonly isDefaultName: boolean | undefined
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
 /** Asks each of these nodes for its connections. The hidden connection ends at once, and no other one is made. */
 export async function viewNodes(
   nodes: readonly Pick<Plan['connect'][number], 'node' | 'address'>[],
-  { beam, self, env }: ViewOptions,
+  { beam, self, isDefaultName = false, env }: ViewOptions,
 ): Promise<Map<NodeName, NodeView>> {
   const { cookie, tls } = beam
-  const local = createDoctorNode(self)
+  const agentNames = wireNames(self, { isDefault: isDefaultName })
   const epmd = { port: epmdOf(beam, env).port }
 
   async function view({ node, address }: (typeof nodes)[number]): Promise<NodeView> {
     const { host, port = beam.port } = address ?? {}
     try {
-      const connection = await dial(node, { self: local, cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS })
+      const connection = await dialForCheck(node, {
+        self,
+        agentNames,
+        cookie,
+        host,
+        port,
+        tls,
+        epmd,
+        stepTimeoutMs: STEP_MS,
+      })
       try {
         const before = Date.now()
         const limits = { timeoutMs: STEP_MS }
-        const [time, release, links] = await Promise.all([
+        const [time, release] = await Promise.all([
           call(connection, 'erlang', 'system_time', [atom('millisecond')], limits),
           call(connection, 'erlang', 'system_info', [atom('otp_release')], limits),
-          call(connection, 'erlang', 'nodes', [atom('connected')], limits),
         ])
         // The node answered between these two instants.
         const aheadMs = Number(time) - (before + Date.now()) / 2
-        return { release: textOf(release), links: new Set(namesOf(links)), aheadMs }
+        const [links, hidden, rings] = await Promise.all([
+          evaluate(connection, ALL_LINKS, {}, limits),
+          call(connection, 'init', 'get_argument', [atom('hidden')], limits),
+          findRings(connection, limits),
+        ])
+        return { release: textOf(release), links: readLinks(links), isHidden: readHiddenFlag(hidden), rings, aheadMs }
       } finally {
         connection.close()
       }

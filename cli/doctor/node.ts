@@ -1,20 +1,27 @@
 import type { BeamConfig, DistributionConfig } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
+import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
-import type { LocalNode } from '../../beam/channel.ts'
 import type { Connection } from '../../beam/connection.ts'
-import { dial, type DialOptions } from '../../beam/dial.ts'
+import type { DialOptions } from '../../beam/dial.ts'
 import { registeredNames } from '../../beam/epmd/client.ts'
 import { atom, textOf } from '../../beam/etf/term.ts'
-import { createNode } from '../../beam/node.ts'
 import { call } from '../../beam/rpc.ts'
-import { sidecarName } from '../../agent/distributions/sidecar/sidecar.ts'
+import {
+  createIdentity,
+  type Identity,
+  isRefusalOfName,
+  type WireNames,
+  wireNames,
+} from '../../agent/distributions/erlang/identity.ts'
+import { sidecarNames } from '../../agent/distributions/sidecar/sidecar.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { createExecDistribution } from '../../agent/distributions/exec.ts'
 import { namesOf } from '../../agent/distributions/erlang/peer-links.ts'
 import { type CheckContext, type CheckResult, failed, passed } from './check.ts'
 import { checkClocks } from './clock.ts'
+import { checkRings, findRings } from './hash-rings.ts'
 
 /** The state of the own node. */
 export interface OwnNode {
@@ -27,11 +34,27 @@ export interface OwnNode {
 export const STEP_MS = 3_000
 
 /**
- * Returns the name that the checks use on other nodes. It is not that of the agent, whose connection it would replace. It is always the same,
- * because a BEAM node never forgets a name.
+ * Returns the names that the checks use on other nodes. They are not those of the agent, whose connection they would replace. They are always the
+ * same, because a BEAM node never forgets a name.
  */
-export function createDoctorNode(self: NodeName): LocalNode {
-  return createNode(nodeName(`rollcall-doctor-${basenameOf(self)}`, hostOf(self)))
+export function doctorIdentity(self: NodeName): Identity {
+  return createIdentity(wireNames(nodeName(`rollcall-doctor-${basenameOf(self)}`, hostOf(self)), { isDefault: true }))
+}
+
+/**
+ * Dials a node for a check. A node may accept only the agent's name, by an allow list or a cookie for that name. So if it refuses the check's own
+ * names, those of the agent are tried, without replacing a connection. `name_in_use` then means that the agent is connected.
+ */
+export async function dialForCheck(
+  node: NodeName,
+  { self, agentNames, ...options }: Omit<DialOptions, 'self'> & { self: NodeName; agentNames: WireNames },
+): Promise<Connection> {
+  return await doctorIdentity(self)
+    .dial(node, options)
+    .catch((error: unknown) => {
+      if (!isRefusalOfName(error)) throw error
+      return createIdentity(agentNames).dial(node, { ...options, replaces: false })
+    })
 }
 
 /** Checks whether the own node runs and lets an agent connect. Asks it for its connections. */
@@ -66,7 +89,7 @@ export async function askLinks(
     // Each of its programs runs for one call, so there is nothing to close.
     return await createExecDistribution(distribution.exec, { self }).list()
   }
-  const connection = await dial(self, dialOptions(distribution.beam, { self, env }))
+  const connection = await dialOwnNode(distribution.beam, { self, env })
   try {
     return await listLinks(connection, distribution.beam)
   } finally {
@@ -74,9 +97,13 @@ export async function askLinks(
   }
 }
 
-function dialOptions(beam: BeamConfig, { self, env }: { self: NodeName; env: CheckContext['env'] }): DialOptions {
+function dialOwnNode(
+  beam: BeamConfig,
+  { self, env }: { self: NodeName; env: CheckContext['env'] },
+): Promise<Connection> {
   const { cookie, port, tls } = beam
-  return { self: createDoctorNode(self), cookie, port, tls, epmd: epmdOf(beam, env), stepTimeoutMs: STEP_MS }
+  const agentNames = sidecarNames(beam, self)
+  return dialForCheck(self, { self, agentNames, cookie, port, tls, epmd: epmdOf(beam, env), stepTimeoutMs: STEP_MS })
 }
 
 async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContext): Promise<OwnNode> {
@@ -93,7 +120,7 @@ async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContex
       const names = (await registeredNames({ host, port: epmd.port, timeoutMs: STEP_MS })).map(({ name }) => name)
       results.push(passed(`the epmd at ${host} port ${epmd.port} answers, and knows ${listNames(names) || 'no node'}`))
     }
-    const connection = await dial(self, dialOptions(beam, { self, env }))
+    const connection = await dialOwnNode(beam, { self, env })
     try {
       const accepted = `${self} answers and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
       if (isMember) return { results: [...results, passed(accepted)], ...linksOf(running) }
@@ -106,7 +133,11 @@ async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContex
       connection.close()
     }
   } catch (error) {
-    return { results: [...results, failed(error)], ...linksOf(running) }
+    const isConnected = describeError(error).code === 'name_in_use'
+    const result = isConnected
+      ? passed(`${self} accepts only the name of its agent, which is connected`)
+      : failed(error)
+    return { results: [...results, result], ...linksOf(running) }
   }
 }
 
@@ -119,19 +150,23 @@ function linksOf(running: CheckContext['running']): Pick<OwnNode, 'links'> {
 /** The connections of the node, without that of its agent and this one. */
 async function listLinks(connection: Connection, beam: BeamConfig): Promise<NodeName[]> {
   const [module = '', name = '', ...args] = beam.list ?? ['erlang', 'nodes', 'connected']
-  const own = [connection.self.name, sidecarName(beam, connection.peer)]
+  const own = [connection.self.name, ...sidecarNames(beam, connection.peer)]
   return namesOf(await call(connection, module, name, args.map(atom))).filter((node) => !own.includes(node))
 }
 
 async function askNode(connection: Connection, beam: BeamConfig) {
-  const [release, links, visible] = await Promise.all([
+  const [release, links, visible, rings] = await Promise.all([
     call(connection, 'erlang', 'system_info', [atom('otp_release')]),
     listLinks(connection, beam),
     call(connection, 'erlang', 'nodes', []),
+    findRings(connection),
   ])
   return {
     release: textOf(release),
     links,
-    results: await checkClocks(connection, namesOf(visible)),
+    results: [
+      ...checkRings(rings, { name: sidecarNames(beam, connection.peer)[0], option: 'distribution.beam.name' }),
+      ...(await checkClocks(connection, namesOf(visible))),
+    ],
   }
 }

@@ -3,13 +3,12 @@ import type { Plan } from '../../core/plan/types.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown } from '../../core/plan/state.ts'
-import type { LocalNode } from '../../beam/channel.ts'
-import { dial } from '../../beam/dial.ts'
+import type { Identity } from '../../agent/distributions/erlang/identity.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, otherKind } from '../../agent/distributions/erlang/diagnosis.ts'
 import { forEachNode } from './concurrency.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
-import { createDoctorNode, STEP_MS } from './node.ts'
+import { doctorIdentity, STEP_MS } from './node.ts'
 
 /**
  * Checks each member that an agent would dial, and closes each connection at once. Members that are connected need no dial. `links` are the
@@ -30,10 +29,10 @@ export async function checkPeers(
     return [...standing, ...connect.map(({ node }) => warned(`${node} is not connected: ${advice}`, 'not_connected'))]
   }
   const { beam } = distribution
-  const local = createDoctorNode(config.node)
+  const identity = doctorIdentity(config.node)
   const results = await forEachNode(
     connect,
-    (peer) => checkPeer(peer, { ...context, beam, local, isAsked: links !== undefined }),
+    (peer) => checkPeer(peer, { ...context, beam, identity, isAsked: links !== undefined }),
     ({ node }) =>
       warned(`${node} was not checked, because too many nodes do not answer: see rollcall status`, 'timeout'),
   )
@@ -41,20 +40,20 @@ export async function checkPeers(
 }
 
 /** The result for a node that refuses the name of the check. It may allow that of `self`. */
-export function allowsSome(node: NodeName, self: NodeName): CheckResult {
+function allowsSome(node: NodeName, self: NodeName): CheckResult {
   return warned(`${node} lets only some names connect: check that net_kernel:allow/1 there has ${self}`, 'not_allowed')
 }
 
 interface PeerContext extends CheckContext {
   readonly beam: BeamConfig
-  readonly local: LocalNode
+  readonly identity: Identity
   /** Whether the own node could be asked for its connections. */
   readonly isAsked: boolean
 }
 
 async function checkPeer(
   { node, address }: Plan['connect'][number],
-  { config, env, running, beam, local, isAsked }: PeerContext,
+  { config, env, running, beam, identity, isAsked }: PeerContext,
 ): Promise<CheckResult> {
   const { cookie, tls } = beam
   const { node: self } = config
@@ -66,8 +65,8 @@ async function checkPeer(
   const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}
   const epmd = { port: epmdOf(beam, env).port }
   try {
-    const options = { self: local, cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS }
-    const connection = await dial(node, options)
+    const options = { cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS }
+    const connection = await identity.dial(node, options)
     connection.close()
   } catch (error) {
     const { code } = describeError(error)

@@ -6,7 +6,7 @@ import { matches } from '../../core/common/glob.ts'
 import { askNameAt } from '../../beam/dial.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
 import { withCookie } from '../../agent/config/read.ts'
-import { createDoctorNode, STEP_MS } from '../doctor/node.ts'
+import { doctorIdentity, STEP_MS } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
 import { configText } from './config-text.ts'
@@ -27,7 +27,7 @@ export async function localFiles(
   const alike = running.filter((node) => hostOf(node) === host)
   const views = await viewNodes(
     alike.map((node) => ({ node })),
-    { beam, self, env },
+    { beam, self, isDefaultName: true, env },
   )
   const isRefused = (node: NodeName) => {
     const view = views.get(node)
@@ -88,7 +88,7 @@ async function findNodes(self: NodeName, env: NodeJS.ProcessEnv): Promise<EpmdEn
     if (describeError(error).code === 'epmd_unreachable') return []
     throw error
   })
-  const options = { self: createDoctorNode(self), stepTimeoutMs: STEP_MS }
+  const options = { self: doctorIdentity(self).nodes[0], stepTimeoutMs: STEP_MS }
   const sorted = registered.toSorted((one, other) => (one.name < other.name ? -1 : 1))
   return await Promise.all(
     sorted.map(async ({ name, port }) => {

@@ -33,7 +33,8 @@ export async function open(given: CommonOptions, read = readConfig): Promise<{ c
 /** As {@link open}, for a command that needs the name of this node: `config.node` is set. */
 export async function openAsNode(given: CommonOptions): Promise<{ config: Config & { node: NodeName }; log: Log }> {
   const { config, log } = await open(given)
-  return { config: { ...config, node: requireSelf(config, { file: given.config, env: process.env }) }, log }
+  const node = requireSelf(config, { file: given.config, env: process.env })
+  return { config: { ...config, node, isDefaultName: config.node === undefined }, log }
 }
 
 /** As {@link openAsNode}, for a command that dials. Throws `config` if the config has no distribution. */

@@ -33,6 +33,8 @@ export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './s
 /** The whole config after parsing: durations in ms, defaults filled in, each source with its id. */
 export interface Config extends ServedConfig {
   node?: string | undefined
+  /** Whether `node` was filled in because the file has none. @default false */
+  isDefaultName?: boolean
   distribution?: DistributionConfig | undefined
   agent: {
     listen?: string | undefined

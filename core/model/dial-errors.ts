@@ -9,7 +9,12 @@ const REFUSALS: ReadonlySet<string> = new Set<ErrorCode>([
   'tls_failed',
   'wrong_node',
 ])
-const DOWN: ReadonlySet<string> = new Set<ErrorCode>(['epmd_unreachable', 'not_registered', 'port_unreachable'])
+const DOWN: ReadonlySet<string> = new Set<ErrorCode>([
+  'epmd_unreachable',
+  'node_stopping',
+  'not_registered',
+  'port_unreachable',
+])
 
 /** Whether a peer that runs repeats this error until somebody changes a config. Each dial writes a line into its log. */
 export function isLasting(code = ''): boolean {

@@ -1,124 +1,175 @@
+// The controller: one agent that connects all nodes to each other, and is none of them. docs/controller-design.md explains its protocols.
+//
+// To the agent's loop it is a distribution in which "connected" means connected to all others. plan() decides who belongs to the cluster, and
+// planJoins() how a node gets in.
 import type { BeamConfig } from '../../../core/config/config.ts'
-import { RollcallError } from '../../../core/common/error.ts'
+import { AnyCodeError, RollcallError } from '../../../core/common/error.ts'
+import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import { isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
-import { createNode } from '../../../beam/node.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { createStream } from '../../../runtime/stream.ts'
-import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { epmdOf } from '../erlang/diagnosis.ts'
-import type { Distribution } from '../distribution.ts'
+import type { Distribution, PlannedMembers } from '../distribution.ts'
 import { createEvictions } from '../erlang/evictions.ts'
+import { createIdentity, wireNames } from '../erlang/identity.ts'
 import { createFarewells, type Farewells, SPEAKER, type Word } from '../erlang/leave-notices.ts'
+import { haveStrayLink, unlistedPeers } from './cluster-view.ts'
+import { type Connector, createConnector } from './connector.ts'
 import { createJoins } from './joins.ts'
-import { createReach, type Watch } from './watched-nodes.ts'
-import { watchNode } from './watched-node.ts'
+import type { WatchedNode } from './watched-node.ts'
+import { createWatchedNodes } from './watched-nodes.ts'
 
 /** What a program or a test gives to the controller beside its config. */
 export interface ControllerSeams {
-  /** The name of this agent. It is no node of the mesh. */
+  /** The name of this agent. It is not a node of the mesh. */
   self: NodeName
+  /** Whether the config has no name. The nodes then see `self` with a prefix that hash rings skip. @default false */
+  isDefaultName?: boolean
   log: Log
   clock?: Clock
   /** The nodes that an earlier run has listed. */
   known?: readonly NodeName[]
-  /** Opens the hidden connection to a node. @default the Erlang distribution */
-  watch?: Watch
+  /** Opens the hidden connections. @default over the Erlang distribution */
+  connector?: Connector
   /** @default process.env */
   env?: Record<string, string | undefined>
 }
 
-// All nodes report the end of one, and each connection has two ends. The mesh is looked at after the last report.
+// All nodes report the end of one, and each connection has two ends. The mesh is read after the last report.
 const QUIET_MS = 60
 const BUSY_MS = 240
 // `global` connects a node to the others within this time.
 const GLOBAL_MS = 1_000
+// These two waits together stay below the 10 s that the agent gives `list`.
 const SPLIT_MS = 5_000
-// How long a node that is taken out waits for `global`.
+const KNOWN_MS = 4_000
+// The first attempt to reach a node ends within this time.
+const FIRST_ATTEMPT_MS = 30_000
+// How long a node that is removed waits for `global`.
 const SYNC_MS = 1_000
-// A healthy node answers within milliseconds.
-const ANSWER_MS = 2_000
+// A probe of Kubernetes waits for 1 s by default.
+const CONFIRM_MS = 800
+// The other controller's source usually drops the node a moment later.
+const LISTED_ELSEWHERE_MS = 5_000
 
-/**
- * The distribution of one agent for all nodes. It is no node of the mesh, and has a hidden connection to each. Here, "connected" means: connected
- * to all others in the mesh.
- */
+/** Creates the distribution of a controller. It opens no connection before `list` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): Distribution {
-  const { self, log, clock = systemClock, known = [], env = process.env } = seams
+  const { self, isDefaultName = false, log, clock = systemClock, known = [], env = process.env } = seams
   const ending = new AbortController()
   const { signal } = ending
   const subscribers = new Set<() => void>()
   const evictions = createEvictions()
   const farewells = createFarewells(clock.now)
-  const local = createNode(self)
-  hearFarewells(local, farewells)
-  const onChange = () => {
-    for (const tell of subscribers) tell()
-  }
-  const reach = createReach({
-    watch: seams.watch ?? watchOver(config, { local, log, clock, env }),
-    clock,
-    signal,
-    onChange,
-  })
-  const joins = createJoins(reach, { clock, signal })
+  const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
+  for (const local of identity.nodes) hearFarewells(local, farewells)
+  const connector = seams.connector ?? createConnector(config, { identity, log, clock, env })
+  const nodes = createWatchedNodes({ connector, clock, signal, onChange: () => subscribers.forEach((tell) => tell()) })
+  const { views } = nodes
+  const joins = createJoins(nodes, { clock, signal })
   const leaving = new Map<NodeName, Promise<void>>()
-  let opened: Promise<unknown> | undefined
-  let listed: readonly NodeName[] = []
+  let opened: Promise<void> | undefined
+  /** The result of the last `list`. */
+  let connected: ReadonlySet<NodeName> = new Set()
+  let marking: Promise<unknown> | undefined
 
-  /** Opens the connections to the nodes in the state of an earlier run. Without them, a node that has left the list since would be kept. */
-  function openKnown(): Promise<unknown> {
-    const open = (node: NodeName) =>
-      withTimeout({ ms: ANSWER_MS, signal, clock }, (own) => reach.open(node, { signal: own }))
-    return Promise.allSettled(known.map(open))
+  /** Connects to the nodes in the state of an earlier run. Without them, a node that has left the list since would be kept. */
+  async function openKnown(): Promise<void> {
+    // The plan dials each of them that is not in the mesh, and reports the error then.
+    void Promise.allSettled(known.map((node) => nodes.open(node)))
+    await nodes.settle(nodes.isMeshKnown, Infinity, KNOWN_MS)
+    connected = nodes.mesh()
   }
 
-  /** Whether a node is still in the mesh. While others join, the mesh changes from moment to moment, and a node that answers has not left it. */
+  /** While others join, the mesh changes from moment to moment, and a node that answers has not left it. */
   function isStillIn(node: NodeName): boolean {
-    return reach.mesh().includes(node) || (joins.isUnderWay() && reach.nodes.has(node))
+    return nodes.mesh().has(node) || (joins.isConnecting() && views.has(node))
+  }
+
+  /** Throws `name_in_use` if another agent with this name has the nodes. This one then knows nothing about the mesh. */
+  function requireOwnName(): void {
+    if (views.size > 0) return
+    const taken = Array.from(nodes.wanted(), nodes.errorOf).find((error) => error?.code === 'name_in_use')
+    if (taken !== undefined) throw new AnyCodeError(taken.code, taken.message)
+  }
+
+  async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
+    const isJoined = () => nodes.mesh().has(node)
+    await nodes.settle(() => !isJoined() || nodes.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+    // Another controller joins its nodes itself. After a netsplit it may see another mesh than this one, and it can hang.
+    if (!watched.isOwned) await nodes.settle(isJoined, GLOBAL_MS)
+    if (isJoined()) return
+    // In a netsplit, a node that both sides can reach stays on one.
+    const hasUnseenPeer = [...watched.links.keys()].some(
+      (peer) => nodes.isWanted(peer) && !views.has(peer) && !nodes.mesh().has(peer),
+    )
+    if (!watched.isOwned && hasUnseenPeer) throw decidedElsewhere(node)
+    await joins.join(node)
+  }
+
+  /** Whether the mesh is all of the cluster that runs. One node alone is, only if every source has answered and no other node runs. */
+  function isWholeCluster({ listed, sources }: PlannedMembers): boolean {
+    if (sources === 'pending' || joins.isConnecting() || !nodes.isMeshKnown()) return false
+    const mesh = nodes.mesh()
+    const left = farewells.ages()
+    const isAbsent = (node: NodeName) =>
+      views.get(node)?.isStopping ||
+      isDown(nodes.errorOf(node)?.code) ||
+      nodes.errorOf(node)?.code === 'timeout' ||
+      Object.hasOwn(left, node)
+    return mesh.size > 1 || (sources === 'answered' && [...listed].every((node) => mesh.has(node) || isAbsent(node)))
+  }
+
+  function forget(node: NodeName): void {
+    nodes.forget(node)
+    joins.forget(node)
   }
 
   return {
     self,
     isController: true,
+    awake: () => nodes.awake,
+    farewells: farewells.ages,
 
     async list() {
       await (opened ??= openKnown())
-      await reach.settle(() => false, QUIET_MS, BUSY_MS)
+      await nodes.settle(() => false, QUIET_MS, BUSY_MS)
       // In a netsplit the connections end one after the other, and the mesh is clear after the last one.
-      const isClear = () => !listed.some((node) => reach.nodes.has(node) && !isStillIn(node))
-      await reach.settle(isClear, GLOBAL_MS, SPLIT_MS)
-      reach.forgetUnwanted()
-      listed = [...new Set([...reach.mesh(), ...listed.filter(isStillIn)])]
-      return [...listed]
+      await nodes.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
+      requireOwnName()
+      connected = new Set([...(nodes.isMeshKnown() ? nodes.mesh() : []), ...[...connected].filter(isStillIn)])
+      return [...connected]
     },
 
-    trouble: () => reach.trouble(),
-    awake: () => reach.awake,
-    farewells: farewells.ages,
+    trouble() {
+      const { size } = nodes.mesh()
+      if (views.size > 0 || size === 0) return undefined
+      const message = `[mesh] expected an answer from one of ${size} nodes, got none: has this machine lost its network? No node counts as down until one answers`
+      return { code: 'no_node_answers', message }
+    },
 
-    async connect(node, options) {
-      const isJoined = () => reach.mesh().includes(node)
+    async connect(node, { address }) {
       // A node that is listed again while it leaves would leave once more.
-      await leaving.get(node)?.catch(() => undefined)
-      const { isMine } = await reach.open(node, options)
-      // Another controller joins its nodes itself. After a netsplit it may see another mesh than this one, and it can hang.
-      if (!isMine) await reach.settle(isJoined, GLOBAL_MS)
-      if (isJoined()) return
-      // In a netsplit, a node that both sides can reach stays on one.
-      if (!isMine && !reach.seesPeersOf(node)) throw decidedElsewhere(node)
-      await joins.join(node)
+      if (leaving.has(node)) await leaving.get(node)?.catch(() => undefined)
+      const watched = await nodes.open(node, address).catch(async (error: unknown) => {
+        if (nodes.mesh().has(node)) return undefined
+        if (!nodes.unreachable().has(node)) throw error
+        // The members may reach it. If they do not, the controller's own error says most about the cause.
+        await joins.join(node).catch(() => Promise.reject(error as Error))
+        return undefined
+      })
+      if (watched !== undefined) await joinWatched(node, watched)
     },
 
     async disconnect(node, { signal: own }) {
       const refusal = evictions.refusal(node, clock.now())
       if (refusal !== undefined) throw refusal
-      const watched = reach.nodes.get(node)
-      if (watched === undefined && reach.mesh().includes(node)) throw notAsked(node)
-      if (watched?.isMine === false) throw decidedElsewhere(node)
-      const left = watched?.leave([...reach.nodes.keys()], own, SYNC_MS)
+      const watched = views.get(node)
+      if (watched === undefined && nodes.mesh().has(node)) throw notAsked(node)
+      if (watched?.isOwned === false) throw decidedElsewhere(node)
+      if (await watched?.isListedElsewhere(own)) throw listedElsewhere(node)
+      const left = watched?.leave([...views.keys()], own, SYNC_MS)
       if (left !== undefined) leaving.set(node, left)
       try {
         await left
@@ -126,15 +177,40 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
         leaving.delete(node)
       }
       evictions.note(node, clock.now())
-      reach.forget(node)
+      forget(node)
     },
 
+    notePlan(members) {
+      for (const node of nodes.wanted()) if (!members.known.has(node) && !leaving.has(node)) forget(node)
+      for (const [node, watched] of views) watched.setListed(members.listed.has(node))
+      if (isWholeCluster(members))
+        marking = Promise.all(Array.from(nodes.mesh(), async (node) => await views.get(node)?.markJoined()))
+    },
+
+    async confirm(node) {
+      // The others vouch for a node that this controller has never reached, such as a JavaScript node.
+      if (nodes.hasAnswered(node)) {
+        const watched = views.get(node)
+        if (watched === undefined) throw notAnswering(node)
+        await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notAnswering(node)))
+        if (watched.isStopping) throw new RollcallError('node_stopping', `[mesh] ${node} is shutting down.`)
+      }
+      const isIn = isStillIn(node) && (nodes.mesh().has(node) || nodes.hasLinks(node))
+      if (!isIn) throw new RollcallError('not_connected', `[mesh] ${node} is not connected to all others.`)
+    },
+
+    oddNodes: () => ({
+      unlisted: unlistedPeers(views.values(), nodes.isWanted),
+      hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
+    }),
+
     leave: async () => undefined,
-    linksOf: async (nodes) =>
-      nodes.map((node) => {
-        const links = reach.nodes.get(node)?.links
-        const message = `[mesh] expected a connection to ${node}, got none`
-        return links === undefined ? { code: 'not_connected', message } : [...links]
+    linksOf: async (asked) =>
+      asked.map((node) => {
+        const links = views.get(node)?.links
+        if (links === undefined)
+          return { code: 'not_connected', message: `[mesh] expected a connection to ${node}, got none` }
+        return [...links.keys()].filter((peer) => !haveStrayLink(views, node, peer))
       }),
 
     async *changes(until) {
@@ -153,8 +229,9 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     },
 
     async close() {
+      // A round of `once` ends right after its last plan.
+      await marking
       ending.abort()
-      for (const watched of reach.nodes.values()) watched.close()
     },
   }
 }
@@ -170,16 +247,8 @@ function hearFarewells(local: LocalNode, farewells: Farewells): void {
   local.register(SPEAKER, mailbox)
 }
 
-function watchOver(
-  config: BeamConfig,
-  { local, log, clock, env }: { local: LocalNode } & Required<Pick<ControllerSeams, 'log' | 'clock' | 'env'>>,
-): Watch {
-  const { cookie, port, tls } = config
-  const epmd = { port: epmdOf(config, env).port }
-  return async (node, { address, signal, onChange, onEnd }) => {
-    const own = { self: local, cookie, tls, epmd, host: address?.host, port: address?.port ?? port }
-    return await watchNode(node, { ...own, clock, log, signal, onChange, onEnd })
-  }
+function notAnswering(node: NodeName): RollcallError {
+  return new RollcallError('peer_silent', `[mesh] ${node} does not answer the controller.`)
 }
 
 function notAsked(node: NodeName): RollcallError {
@@ -189,4 +258,9 @@ function notAsked(node: NodeName): RollcallError {
 
 function decidedElsewhere(node: NodeName): RollcallError {
   return new RollcallError('disputed', `[mesh] expected to decide about ${node}, got another controller that does`)
+}
+
+function listedElsewhere(node: NodeName): RollcallError {
+  const message = `[mesh] ${node} stays, because the sources of another controller still list it.`
+  return new RollcallError('disputed', message, { retryAfterMs: LISTED_ELSEWHERE_MS })
 }

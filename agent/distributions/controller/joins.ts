@@ -1,202 +1,187 @@
+// The loop around planJoins(): it collects the newcomers, runs the probes and dials that the plan asks for, and plans again with their results.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { explainStep, type FailedStep } from '../erlang/preflight.ts'
-import type { Reach } from './watched-nodes.ts'
+import { areLinked } from './cluster-view.ts'
+import { createPairs } from './pairs.ts'
+import { type JoinPlan, type Pair, planJoins, planUndo, type ProbeState, type Refusal } from './plan-joins.ts'
+import type { WatchedNodes } from './watched-nodes.ts'
 
 /** Connects nodes to the mesh. */
 export interface Joins {
   /**
    * Connects a node to all members of the mesh. Resolves when they are connected. Rejects with `pair_apart`, which names two nodes that cannot
-   * connect to each other, or with `not_joined`.
+   * connect to each other, with `node_stopping` or with `not_joined`.
    */
   join(node: NodeName): Promise<void>
-  /** Whether a join has not ended. Until then, the mesh changes from moment to moment. */
-  isUnderWay(): boolean
+  /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
+  isConnecting(): boolean
+  /** Forgets everything about a node. */
+  forget(node: NodeName): void
 }
-
-type Ticket = PromiseWithResolvers<void>
 
 // Nodes that are reached within this time join together.
 const GATHER_MS = 50
-// `global` connects the others within this time. A join that takes longer holds up no other one.
-const LONG_MS = 1_000
+// `global` connects the others within this time.
+const GLOBAL_MS = 1_000
 // Hundreds of nodes are reached within this time.
 const START_MS = 5_000
-// A healthy node answers within milliseconds. One that hangs would keep the others out.
-const ANSWER_MS = 2_000
 // The dials that all joining nodes make at once. Where each of 100 makes three, some take longer than the 7 s after which net_kernel gives up, and
 // `global` then disconnects others.
 const DIALS_AT_ONCE = 16
 
-/** Creates the joins to the mesh of the nodes in `reach`. */
-export function createJoins(reach: Reach, { clock, signal }: { clock: Clock; signal: AbortSignal }): Joins {
-  const waiting = new Map<NodeName, Ticket>()
-  /** For each node, those that it cannot connect to, with the cause. Both have an entry. */
-  const apart = new Map<NodeName, Map<NodeName, string>>()
-  /** The nodes that others cannot dial, and that can dial others, for example through a firewall. */
-  const outboundOnly = new Set<NodeName>()
-  /** The nodes whose join has not ended. */
-  const joining = new Set<NodeName>()
+/** Creates the joins to the mesh of the watched nodes. */
+export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clock; signal: AbortSignal }): Joins {
+  const { views } = nodes
+  const pairs = createPairs(nodes, { clock, signal })
+  const newcomers = new Map<NodeName, PromiseWithResolvers<void>>()
+  /** The probes of the current attempt, by the node that is joining. */
+  const probes = new Map<NodeName, Map<NodeName, ProbeState>>()
+  /** The nodes of each join that was admitted and has not ended. */
+  const admissions = new Set<readonly NodeName[]>()
+  /** The newcomers that came after the last refresh of the views. They wait for the next one. */
+  const arrivals = new Set<NodeName>()
+  let isDue = false
   let isRunning = false
 
-  const isJoined = (node: NodeName) => reach.mesh().includes(node)
-
   async function run(): Promise<void> {
+    isDue = true
     if (isRunning) return
     isRunning = true
-    while (waiting.size > 0 && !signal.aborted) {
-      // At the start of a mesh all nodes are reached at about the same time. Those that come later would need a preflight.
-      if (reach.mesh().length < 2) await reach.settle(() => !reach.isOpening(), LONG_MS, START_MS)
-      await reach.settle(() => false, GATHER_MS, LONG_MS)
-      const batch = new Map(waiting)
-      waiting.clear()
-      // Nodes that cannot be dialled hold up the others for a moment only.
-      await Promise.race([joinAll(batch), clock.sleep(LONG_MS, signal)])
+    while (isDue && !signal.aborted) {
+      if (arrivals.size > 0) await gather()
+      // Results that come together share one plan.
+      else await clock.sleep(GATHER_MS / 5, signal)
+      isDue = arrivals.size > 0
+      step()
     }
     isRunning = false
   }
 
-  async function joinAll(batch: ReadonlyMap<NodeName, Ticket>): Promise<void> {
-    await Promise.all([...reach.nodes.values()].map((node) => node.requireAnswer(ANSWER_MS, signal)))
-    const joiners = [...batch.keys()].filter((node) => reach.nodes.has(node) && !isJoined(node))
-    const members = reach.mesh().filter((node) => reach.nodes.has(node) && !joiners.includes(node))
-    // Those of an earlier batch do not know of these.
-    const earlier = [...joining].filter((node) => reach.nodes.has(node) && ![...joiners, ...members].includes(node))
-    for (const node of batch.keys()) joining.add(node)
-    const alone = joiners.filter((node) => !reach.hasLinks(node))
-    // A preflight takes as long as the connections. Where most nodes are new, two that cannot meet disturb few others.
-    const ready = joiners.length > members.length ? joiners : await preflightAll(joiners, members)
-    // Do not ask `apart`: it also has nodes that are not here now.
+  /** Waits for more newcomers, and brings the views up to date. */
+  async function gather(): Promise<void> {
+    // At the start of a cluster all nodes are reached at about the same time. Those that come later would need probes.
+    if (nodes.mesh().size < 2) await nodes.settle(() => !nodes.isOpening(), GLOBAL_MS, START_MS)
+    await nodes.settle(() => false, GATHER_MS, GLOBAL_MS)
+    arrivals.clear()
+    await Promise.all(Array.from(views.values(), (node) => node.requireAnswer(signal)))
+  }
+
+  function step(): void {
+    const mesh = nodes.mesh()
+    const connecting = new Set([...admissions].flat())
+    for (const node of newcomers.keys()) if (mesh.has(node) && !connecting.has(node)) conclude(node)
+    const plan = planJoins({
+      newcomers: [...newcomers.keys()].filter((node) => !arrivals.has(node)),
+      views,
+      mesh,
+      connecting,
+      unreachable: nodes.unreachable(),
+      failedPairs: pairs.failed,
+      probeOf: (a, b) => probes.get(a)?.get(b) ?? probes.get(b)?.get(a),
+    })
+    for (const [node, refusal] of plan.out) conclude(node, explain(node, refusal))
+    if (newcomers.size === 0) probes.clear()
+    else if (plan.out.size > 0) isDue = true
+    void probeAll(plan.probe)
+    if (plan.admit.length > 0) void connectAll(plan, mesh)
+  }
+
+  /** Ends the attempt of a node. Its next attempt probes anew. */
+  function conclude(node: NodeName, error?: RollcallError): void {
+    const ticket = newcomers.get(node)
+    newcomers.delete(node)
+    probes.delete(node)
+    for (const own of probes.values()) if (error !== undefined && own.get(node) === 'failed') own.delete(node)
+    if (error === undefined) ticket?.resolve()
+    else ticket?.reject(error)
+  }
+
+  async function probeAll(all: readonly Pair[]): Promise<void> {
+    for (const [node, other] of all) probes.set(node, (probes.get(node) ?? new Map()).set(other, 'running'))
+    const attempts = new Map(probes)
+    await forEachPair(all, async (node, other) => {
+      const attempt = attempts.get(node)
+      if (attempt === undefined || attempt !== probes.get(node)) return
+      const outcome = await pairs.probe(node, other)
+      if (outcome === 'unknown') attempt.delete(other)
+      else attempt.set(other, outcome)
+      void run()
+    })
+    // Another newcomer may wait for a probe that was skipped.
+    if (all.length > 0) void run()
+  }
+
+  async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {
+    const admission = [...admit, ...mesh]
+    admissions.add(admission)
+    const alone = admit.filter((node) => !nodes.hasLinks(node))
     const failed = new Set<NodeName>()
-    await forPairs(ready, [...members, ...earlier], async (a, b) => {
-      const before = [a, b].map((node) => reach.nodes.get(node))
-      const isLinked = await link(a, b, 'connect')
-      // A node that has stopped or started again meanwhile says nothing about the other one.
-      const isSame = [a, b].every((node, index) => reach.nodes.get(node) === before[index])
-      if (!isLinked && isSame) failed.add(a).add(b)
+    await forEachPair(connect, async (a, b) => {
+      if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)
     })
-    await reach.settle(() => ready.every((node) => isJoined(node) || failed.has(node)), LONG_MS)
-    const halfway = alone.filter((node) => failed.has(node))
-    await Promise.all([...batch].map(([node, ticket]) => conclude(node, ticket, halfway)))
-    for (const node of batch.keys()) joining.delete(node)
+    const isDecided = (node: NodeName) => nodes.mesh().has(node) || failed.has(node) || !nodes.isWanted(node)
+    await nodes.settle(() => admit.every(isDecided), GLOBAL_MS)
+    const undo = planUndo(
+      alone.filter((node) => failed.has(node)),
+      { views, mesh: nodes.mesh() },
+    )
+    // A node that cannot leave has lost its connection to the controller, or has an agent that decides for it.
+    await Promise.allSettled(undo.map(async (node) => await views.get(node)?.leave([...views.keys()], signal)))
+    admissions.delete(admission)
+    for (const node of admit) conclude(node, nodes.mesh().has(node) ? undefined : whyNotJoined(node))
+    void run()
   }
 
-  async function conclude(node: NodeName, { resolve, reject }: Ticket, halfway: readonly NodeName[]): Promise<void> {
-    if (isJoined(node)) return resolve()
-    const watched = reach.nodes.get(node)
-    // Connected to a part of the mesh, the node would make `global` disconnect healthy ones. Undo only what was done here: in a netsplit each
-    // node is connected to a part of the others. If it is connected to older nodes outside the mesh, it belongs to the other half.
-    const peers = [...reach.nodes.keys()].filter((other) => reach.areLinked(node, other) && !halfway.includes(other))
-    if (halfway.includes(node) && peers.length > 0 && peers.every(isJoined) && watched?.cutsOthers) {
-      await watched.leave([...reach.nodes.keys()], signal).catch(() => undefined)
-    }
-    reject(whyOutside(node))
+  function explain(node: NodeName, refusal: Refusal): RollcallError {
+    if (refusal.reason === 'pair_failed') return pairApart(node, refusal.pair)
+    if (refusal.reason === 'no_answer') return whyNotJoined(node)
+    return new RollcallError('node_stopping', `[mesh] ${node} is shutting down, so it is not connected again.`)
   }
 
-  /** Checks that each joiner can connect to each member, so that a broken pair costs the others no connection. Returns the joiners that can. */
-  async function preflightAll(joiners: readonly NodeName[], members: readonly NodeName[]): Promise<NodeName[]> {
-    const refused = new Set<NodeName>()
-    await forPairs(joiners, members, async (a, b) => {
-      if (!refused.has(a) && !(await link(a, b, 'preflight'))) refused.add(a)
-    })
-    return joiners.filter((node) => !refused.has(node))
+  function pairApart(node: NodeName, [a, b]: Pair): RollcallError {
+    const why = `${a} and ${b} cannot connect to each other. ${pairs.failed.get(a)?.get(b) ?? ''}`.trimEnd()
+    const message = a === node ? why : `${node} stays out, because it would bring in ${a}. ${why}`
+    return new RollcallError('pair_apart', `[mesh] ${message}`)
   }
 
-  /** Calls `work` for each joiner with each member and each other joiner that it is not connected to. Each pair comes once. */
-  async function forPairs(
-    joiners: readonly NodeName[],
-    members: readonly NodeName[],
-    work: (a: NodeName, b: NodeName) => Promise<unknown>,
-  ): Promise<void> {
-    const eachJoiner = joiners.map(async (node, index) => {
-      // All nodes meet the first ones first. If each began with another one, `global` would have many groups to merge, which takes twice as long.
-      const others = joiners.slice(index + 1)
-      const missing = [...members, ...others].filter((other) => !reach.areLinked(node, other))
-      // The pairs that failed before come first: if one fails again, the others need not be tried.
-      const doubt = (other: NodeName) => Number(apart.get(node)?.has(other) ?? false)
-      const queue = missing.toSorted((a, b) => doubt(b) - doubt(a)).values()
-      const atOnce = Math.max(1, Math.floor(DIALS_AT_ONCE / joiners.length))
-      const dials = Array.from({ length: atOnce }, async () => {
-        for (const other of queue) await work(node, other)
-      })
-      await Promise.all(dials)
-    })
-    await Promise.all(eachJoiner)
-  }
-
-  /** Has one of two nodes dial the other one, and if that fails the other way round. */
-  async function link(a: NodeName, b: NodeName, how: 'connect' | 'preflight'): Promise<boolean> {
-    // `global` connects pairs too.
-    if (reach.areLinked(a, b)) {
-      noteApart(a, b, undefined)
-      return true
-    }
-    if (how === 'connect' && reach.haveHiddenLink(a, b)) {
-      // If this fails, the node does not join, and the next attempt tries again.
-      await reach.nodes
-        .get(a)
-        ?.disconnectHidden(b, signal)
-        .catch(() => undefined)
-    }
-    const ways = [[a, b] as const, [b, a] as const]
-    const causes = new Map<FailedStep, string>()
-    for (const [from, to] of outboundOnly.has(b) && !outboundOnly.has(a) ? ways.toReversed() : ways) {
-      // A node that does not answer, or has just stopped, gives no cause.
-      const step = await attempt(from, to, how).catch(() => 'dial' as const)
-      if (step === undefined) {
-        if (from === b) outboundOnly.add(b)
-        noteApart(a, b, undefined)
-        return true
-      }
-      if (!causes.has(step)) causes.set(step, explainStep(step, from, to))
-    }
-    noteApart(a, b, [...causes.values()].join(' '))
-    return false
-  }
-
-  /** Resolves with the step at which the dial or its preflight fails, or with undefined. */
-  async function attempt(from: NodeName, to: NodeName, how: 'connect' | 'preflight'): Promise<FailedStep | undefined> {
-    if (how === 'connect') return (await reach.nodes.get(from)?.connect(to, signal)) ? undefined : 'dial'
-    const rules = await reach.nodes.get(to)?.handshakeRules(from, signal)
-    const dialler = reach.nodes.get(from)
-    return rules === undefined || dialler === undefined ? 'dial' : await dialler.preflight({ node: to, rules }, signal)
-  }
-
-  /** Records why two nodes cannot connect to each other, or without a cause that they can. */
-  function noteApart(a: NodeName, b: NodeName, cause: string | undefined): void {
-    for (const [node, other] of [
-      [a, b],
-      [b, a],
-    ] as const) {
-      const others = apart.get(node) ?? new Map<NodeName, string>()
-      if (cause === undefined) others.delete(other)
-      else others.set(other, cause)
-      if (others.size > 0) apart.set(node, others)
-      else apart.delete(node)
-    }
-  }
-
-  function whyOutside(node: NodeName): RollcallError {
-    const pairs = [...(apart.get(node) ?? [])]
-    const pair = pairs.find(([other]) => isJoined(other)) ?? pairs[0]
-    if (pair !== undefined) {
-      const [other, cause] = pair
-      const message = `[mesh] ${node} and ${other} cannot connect to each other. ${cause}`
-      return new RollcallError('pair_apart', message)
-    }
-    const missing = reach.mesh().filter((member) => !reach.areLinked(node, member))
-    const got = reach.nodes.has(node) ? `no connection to ${missing.slice(0, 3).join(', ')}` : 'no answer'
+  function whyNotJoined(node: NodeName): RollcallError {
+    const mesh = nodes.mesh()
+    const peers = [...(pairs.failed.get(node)?.keys() ?? [])]
+    const other = peers.find((peer) => mesh.has(peer)) ?? peers[0]
+    if (other !== undefined) return pairApart(node, [node, other])
+    const missing = [...mesh].filter((member) => !areLinked(views, node, member))
+    const got = views.has(node) ? `no connection to ${missing.slice(0, 3).join(', ')}` : 'no answer'
     return new RollcallError('not_joined', `[mesh] expected ${node} to be connected to all others, got ${got}`)
   }
 
   return {
-    isUnderWay: () => joining.size > 0,
+    isConnecting: () => admissions.size > 0,
+
     join(node) {
-      const ticket = waiting.get(node) ?? Promise.withResolvers<void>()
-      waiting.set(node, ticket)
+      const ticket = newcomers.get(node) ?? Promise.withResolvers<void>()
+      newcomers.set(node, ticket)
+      arrivals.add(node)
       void run()
       return ticket.promise
     },
+
+    forget(node) {
+      conclude(node, new RollcallError('not_listed', `[mesh] ${node} is not listed by any source.`))
+      pairs.forget(node)
+    },
   }
+}
+
+/** Calls `work` for each pair. Each joining node works through its own pairs in order, and all share {@link DIALS_AT_ONCE}. */
+async function forEachPair(pairs: readonly Pair[], work: (a: NodeName, b: NodeName) => Promise<void>): Promise<void> {
+  const byNode = Map.groupBy(pairs, ([node]) => node)
+  const atOnce = Math.max(1, Math.floor(DIALS_AT_ONCE / byNode.size))
+  const workers = [...byNode.values()].flatMap((own) => {
+    const queue = own.values()
+    return Array.from({ length: atOnce }, async () => {
+      for (const [a, b] of queue) await work(a, b)
+    })
+  })
+  await Promise.all(workers)
 }

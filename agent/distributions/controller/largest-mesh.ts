@@ -1,37 +1,28 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 
-/** The connections of each node that was reached, as the node itself lists them. The node that was reached first comes first. */
-export type Views = ReadonlyMap<NodeName, Pick<ReadonlySet<NodeName>, 'has'>>
+/** The peers of each node, among the nodes of the graph. Symmetric: if `a` has `b`, then `b` has `a`. */
+export type Graph = ReadonlyMap<NodeName, ReadonlySet<NodeName>>
 
-/** Whether two nodes are connected. Both must say so, but a node that was not reached says nothing. */
-export function areLinked(views: Views, a: NodeName, b: NodeName): boolean {
-  const [ofA, ofB] = [views.get(a)?.has(b), views.get(b)?.has(a)]
-  return ofA !== false && ofB !== false && (ofA ?? ofB) === true
+/** Builds the graph of these nodes. `areLinked` must give the same result in both directions. */
+export function graphOf(nodes: readonly NodeName[], areLinked: (a: NodeName, b: NodeName) => boolean): Graph {
+  return new Map(
+    nodes.map((node) => [node, new Set(nodes.filter((other) => other !== node && areLinked(node, other)))]),
+  )
 }
 
 /**
- * Returns the nodes that are all connected to each other. It drops the node that misses most others, again and again, until nobody misses one.
- * Of equal nodes the one that was reached last goes, so that a mesh stays as it was. `unseen` are nodes that could not be reached: they belong to
- * the mesh if all others in it say that they are connected.
+ * Finds a large set of nodes that are all connected to each other. It drops the node that lacks most connections until none lacks one. Of equal
+ * nodes the later one in the graph is dropped, so that a mesh stays as it was.
+ *
+ * It takes one pass over the nodes, and another for each dropped node.
  */
-export function wholeMesh(views: Views, unseen: Iterable<NodeName> = []): NodeName[] {
-  const nodes = [...views.keys()]
-  const missing = new Map(nodes.map((node) => [node, 0]))
-  const add = (node: NodeName, count: number) => missing.set(node, (missing.get(node) ?? 0) + count)
-  nodes.forEach((node, index) => {
-    for (const other of nodes.slice(index + 1)) {
-      if (areLinked(views, node, other)) continue
-      add(node, 1)
-      add(other, 1)
-    }
-  })
+export function largestMesh(graph: Graph): Set<NodeName> {
+  const missing = new Map(Array.from(graph, ([node, peers]) => [node, graph.size - 1 - peers.size]))
   for (;;) {
     let [worst, most] = ['', 1]
     for (const [node, count] of missing) if (count >= most) [worst, most] = [node, count]
-    if (!missing.delete(worst)) break
-    for (const node of missing.keys()) if (!areLinked(views, worst, node)) add(node, -1)
+    if (!missing.delete(worst)) return new Set(missing.keys())
+    const peers = graph.get(worst)
+    for (const [node, count] of missing) if (!peers?.has(node)) missing.set(node, count - 1)
   }
-  const members = [...missing.keys()]
-  const isSeen = (node: NodeName) => members.length > 0 && members.every((member) => views.get(member)?.has(node))
-  return [...members, ...[...unseen].filter((node) => !views.has(node) && isSeen(node))]
 }

@@ -1,25 +1,24 @@
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { atom, isAtom, isKind, isTuple, type Term, tuple } from '../../../beam/etf/term.ts'
-import { type DialOptions, dial } from '../../../beam/dial.ts'
-import { call, evaluateLinked } from '../../../beam/rpc.ts'
+import type { Connection } from '../../../beam/connection.ts'
+import { atom, isAtom, isKind, type Term, tuple } from '../../../beam/etf/term.ts'
+import { callServer } from '../../../beam/gen.ts'
+import { call } from '../../../beam/rpc.ts'
+import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import type { Log } from '../../../runtime/log.ts'
 import { SPEAKER } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
-import { namesOf } from '../erlang/peer-links.ts'
 import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
+import { startHeartbeat } from './heartbeat.ts'
+import type { JoinView } from './plan-joins.ts'
+import { startWatcher } from './watcher.ts'
 
 /** A node to which the controller has a hidden connection. */
-export interface WatchedNode {
-  /** The nodes that it is connected to, as it says itself. */
-  readonly links: ReadonlySet<NodeName>
-  /** The `links` that are hidden although this node would connect to that peer visibly. */
-  readonly hiddenLinks: ReadonlySet<NodeName>
-  /** Whether this controller decides about the node. Another agent that has reached it earlier decides until its connection ends. */
-  readonly isMine: boolean
-  /** Whether its `global` disconnects nodes that are connected to a part of the mesh. */
-  readonly cutsOthers: boolean
+export interface WatchedNode extends JoinView {
+  /** Whether this controller decides about the node. The controller that reached it first does, until its connection ends. */
+  readonly isOwned: boolean
+  /** Whether the node runs with `-hidden`. */
+  readonly isHidden: boolean
   /** Has the node connect to a peer. Resolves with false if it could not. */
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** What the node requires in the handshake with a peer. */
@@ -30,132 +29,83 @@ export interface WatchedNode {
   disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
   /** Has the node end its connections to all `members`. Rejects with `disputed` if it has an agent of its own, which decides for itself. */
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
-  /** Ends the hidden connection if the node does not answer within `timeoutMs`. Never rejects. */
-  requireAnswer(timeoutMs: number, signal: AbortSignal): Promise<void>
+  /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not answer within `timeoutMs`. */
+  refresh(timeoutMs: number): Promise<void>
+  /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
+  requireAnswer(signal: AbortSignal): Promise<void>
+  /** Tells other controllers whether the sources of this one list the node. */
+  setListed(isListed: boolean): void
+  /** Whether the sources of another controller list the node. Only the owner gets a true answer. */
+  isListedElsewhere(signal: AbortSignal): Promise<boolean>
+  /** Sets the persistent term `rollcall_joined` in the node. If that fails, the next call tries again. Never rejects. */
+  markJoined(): Promise<void>
   /** Ends the hidden connection. The node keeps all others. */
   close(): void
 }
 
 /** What the controller hears from a node. */
-export interface WatchOptions extends DialOptions {
-  readonly clock: Clock
-  readonly log: Log
-  /** Called after each change of {@link WatchedNode.links} or `isMine`. */
-  readonly onChange: () => void
+export interface WatchListeners {
+  /** Called when the node's connection to `peer` has changed, or without a peer when anything else may have. */
+  readonly onChange: (peer?: NodeName) => void
   /** Called when the hidden connection has ended. */
   readonly onEnd: () => void
 }
 
+/** What {@link watchNode} needs. */
+export interface WatchOptions extends WatchListeners {
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Whether the node's host is up and knows the node. Never rejects. */
+  readonly isRegistered: () => Promise<boolean>
+}
+
 // net_kernel:connect_node/1 gives up after 7 s.
 const CONNECT_TIMEOUT_MS = 10_000
+// A healthy node answers within milliseconds. One that hangs would keep newcomers out.
+const ANSWER_MS = 2_000
 
 /**
- * The watcher reports the connections of its node. It ends with the connection of this controller. The controller whose watcher has the name
- * rollcall_controller decides about the node. The watchers of others wait for its end, and one of them takes over at once.
+ * Starts the watcher in the node of a new connection. Resolves when the node has listed its connections. Rejects with `rpc_failed` if it is not an
+ * Erlang node, and closes the connection then.
  */
-const WATCHER = `
-  ok = net_kernel:monitor_nodes(true, [{node_type, all}]),
-  Is = fun(Key, Value) -> application:get_env(kernel, Key) =:= {ok, Value} end,
-  All = not Is(connect_all, false) andalso init:get_argument(hidden) =:= error,
-  Claim = fun() ->
-    case catch register(rollcall_controller, self()) of
-      true -> Agent ! mine;
-      _ -> monitor(process, rollcall_controller)
-    end
-  end,
-  IsPublished = fun(Node) -> (catch net_kernel:publish_on_node(Node)) =:= true end,
-  Claim(),
-  Hidden = lists:filter(IsPublished, nodes(hidden)),
-  Agent ! {links, nodes(connected), Hidden, self(), All andalso Is(prevent_overlapping_partitions, true)},
-  Watch = fun Watch() ->
-    receive
-      {nodeup, Node, Info} -> Agent ! {up, Node, lists:member({node_type, hidden}, Info) andalso IsPublished(Node)};
-      {nodedown, Node, _} -> Agent ! {down, Node};
-      {'DOWN', _, process, _, _} -> Claim();
-      {rollcall, From, {disconnect_hidden, Node}} ->
-        gen:reply(From, lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node));
-      _ -> ok
-    end,
-    Watch()
-  end,
-  Watch().`
-
-/**
- * Connects to a node and starts the watcher there. Resolves when the node has listed its connections. Rejects with the errors of `dial`, and with
- * `rpc_failed` if it is no BEAM.
- */
-export async function watchNode(node: NodeName, options: WatchOptions): Promise<WatchedNode> {
-  const { signal = new AbortController().signal, clock, log, onChange, onEnd } = options
-  const connection = await dial(node, options)
-  if (connection.replaced) {
-    const advice = 'replaced the connection of another agent with the same name: give each controller a name of its own'
-    log.warn({ type: 'agent_replaced', node, as: connection.self.name }, advice)
-  }
-  const links = new Set<NodeName>()
-  const hiddenLinks = new Set<NodeName>()
-  let isMine = false
-  let cutsOthers = false
-  let watcher: Term = atom('rollcall_controller')
-  const { promise: listed, resolve, reject } = Promise.withResolvers<void>()
-  listed.catch(() => {})
-  connection.onEnd(reject)
-  try {
-    const tickTime = await call(connection, 'net_kernel', 'get_net_ticktime', [], { signal }).catch(
-      (cause: unknown) => {
-        if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') throw cause
-        const message = `[mesh] expected an Erlang node at ${node}, got another program: a member in JavaScript connects to the others by itself, and it has not yet. Its own agent says why`
-        throw new RollcallError('rpc_failed', message, { cause })
-      },
-    )
-    // While the tick time changes, OTP returns {ongoing_change_to, Seconds}.
-    const seconds = isTuple(tickTime, 2) ? tickTime.elements[1] : tickTime
-    if (typeof seconds === 'number') connection.setTickTime(seconds * 1_000)
-    await evaluateLinked(connection, WATCHER, (received) => {
-      if (received.type === 'exit') connection.close()
-      if (received.type !== 'message') return
-      const [kind, subject, hidden, pid, cuts] = isTuple(received.term) ? received.term.elements : [received.term]
-      if (isAtom(kind, 'mine')) isMine = true
-      if (isAtom(kind, 'up') && isAtom(subject)) {
-        links.add(subject.name)
-        if (isAtom(hidden, 'true')) hiddenLinks.add(subject.name)
-      }
-      if (isAtom(kind, 'down') && isAtom(subject)) {
-        links.delete(subject.name)
-        hiddenLinks.delete(subject.name)
-      }
-      if (isAtom(kind, 'links')) {
-        for (const other of namesOf(subject)) links.add(other)
-        for (const other of namesOf(hidden)) hiddenLinks.add(other)
-        watcher = pid ?? watcher
-        cutsOthers = isAtom(cuts, 'true')
-        resolve()
-      }
-      onChange()
+export async function watchNode(connection: Connection, options: WatchOptions): Promise<WatchedNode> {
+  const { clock, signal, onChange, onEnd, isRegistered } = options
+  const node = connection.peer
+  let noteHeartbeat = (): void => undefined
+  const watcher = await adoptTickTime(connection, { signal })
+    .catch((cause: unknown) => explainFirstCall(node, cause))
+    .then(() => startWatcher(connection, { signal, onChange, onHeartbeat: () => noteHeartbeat() }))
+    .catch((error: unknown) => {
+      connection.close()
+      throw error
     })
-    await listed
-  } catch (error) {
-    connection.close()
-    throw error
-  }
+  connection.closed.throwIfAborted()
   connection.onEnd(onEnd)
+  noteHeartbeat = startHeartbeat(connection, { send: () => watcher.send(atom('heartbeat')), isRegistered })
 
   const limitsOf = (own: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
+  const ask = (request: Term, timeoutMs: number, own?: AbortSignal) =>
+    callServer(connection, watcher.pid, request, { timeoutMs, signal: own })
+  let isListed = false
+  let marking: Promise<void> | undefined
 
   return {
-    links,
-    hiddenLinks,
-    get isMine() {
-      return isMine
+    links: watcher.links,
+    isHidden: watcher.isHidden,
+    preventsPartitions: watcher.preventsPartitions,
+    get isOwned() {
+      return watcher.isOwned()
     },
-    cutsOthers,
+    get isStopping() {
+      return watcher.isStopping()
+    },
     async connect(peer, own) {
       return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(own)), 'true')
     },
     handshakeRules: (peer, own) => readHandshakeRules(connection, peer, limitsOf(own)),
     preflight: (peer, own) => runPreflight(connection, peer, limitsOf(own)),
     async disconnectHidden(peer, own) {
-      const args = [watcher, atom('rollcall'), tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS]
-      await call(connection, 'gen', 'call', args, limitsOf(own))
+      await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, own)
     },
     async leave(members, own, syncMs) {
       const agent = await call(connection, 'erlang', 'whereis', [atom(SPEAKER)], { signal: own })
@@ -165,9 +115,30 @@ export async function watchNode(node: NodeName, options: WatchOptions): Promise<
       }
       await leaveMesh(connection, { members, clock, signal: own, syncMs })
     },
-    async requireAnswer(timeoutMs, own) {
-      await call(connection, 'erlang', 'node', [], { timeoutMs, signal: own }).catch(() => connection.close())
+    refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
+    async requireAnswer(own) {
+      // The request of net_adm:ping/1. A node whose net_kernel is blocked accepts no connection.
+      const ping = tuple(atom('is_auth'), atom(connection.self.name))
+      const kernel = callServer(connection, { node, name: 'net_kernel' }, ping, { timeoutMs: ANSWER_MS, signal: own })
+      await Promise.all([kernel, ask(atom('ping'), ANSWER_MS, own)]).catch(() => connection.close())
     },
+    setListed(next) {
+      if (next !== isListed) watcher.send(tuple(atom('listed'), atom(String(next))))
+      isListed = next
+    },
+    isListedElsewhere: async (own) => isAtom(await ask(atom('is_listed_elsewhere'), CONNECT_TIMEOUT_MS, own), 'true'),
+    markJoined: () =>
+      (marking ??= ask(atom('joined'), ANSWER_MS).then(
+        () => undefined,
+        () => (marking = undefined),
+      )),
     close: () => connection.close(),
   }
+}
+
+/** The first call to a node is the one that fails at a JavaScript node. */
+function explainFirstCall(node: NodeName, cause: unknown): never {
+  if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') throw cause
+  const message = `[mesh] expected an Erlang node at ${node}, got another program: a member in JavaScript connects to the others by itself, and it has not yet. Its own agent says why`
+  throw new RollcallError('rpc_failed', message, { cause })
 }

@@ -1,219 +1,243 @@
+// The hidden connections of a controller: one to each node that its plan knows, opened again when it ends.
 import { isDown, isLasting } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { Member } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { isOverdue, withTimeout } from '../../../runtime/with-timeout.ts'
+import { createClusterView, haveStrayLink, type Views } from './cluster-view.ts'
+import type { Connector } from './connector.ts'
 import type { WatchedNode } from './watched-node.ts'
-import { areLinked, wholeMesh } from './largest-mesh.ts'
 
-/** Opens the hidden connection to a node. */
-export type Watch = (
-  node: NodeName,
-  options: {
-    readonly address: Member['address']
-    readonly signal: AbortSignal
-    readonly onChange: () => void
-    readonly onEnd: () => void
-  },
-) => Promise<WatchedNode>
-
-/** The nodes that the controller wants to reach, and what they say about their connections. */
-export interface Reach {
-  /** The nodes with a hidden connection. The one that was reached first comes first. */
-  readonly nodes: ReadonlyMap<NodeName, WatchedNode>
+/** The nodes that the controller wants to watch, and what they say about their connections. */
+export interface WatchedNodes {
+  /** The nodes with a hidden connection. */
+  readonly views: Views<WatchedNode>
   /**
-   * Reaches a node, and keeps the connection until `forget`. If the node is down, it is tried again and again: see `awake`. Rejects with the error of
-   * this attempt.
+   * Connects to a node, and keeps the connection until `forget`. If the node is down, it is tried again and again: see `awake`. Rejects with the
+   * error of this attempt.
    */
-  open(node: NodeName, options: { address?: Member['address']; signal: AbortSignal }): Promise<WatchedNode>
+  open(node: NodeName, address?: Member['address']): Promise<WatchedNode>
+  /** Ends the hidden connection and the attempts to open one. */
+  forget(node: NodeName): void
+  /** The nodes between `open` and `forget`. */
+  wanted(): Iterable<NodeName>
+  readonly isWanted: (node: NodeName) => boolean
   /** Whether a hidden connection is being opened. */
   isOpening(): boolean
-  /** Ends the hidden connection, and the attempts to open one. */
-  forget(node: NodeName): void
-  /** Forgets the nodes outside the mesh that nobody has asked for in 10 min. */
-  forgetUnwanted(): void
   /** The nodes that are all connected to each other. */
-  mesh(): readonly NodeName[]
-  areLinked(a: NodeName, b: NodeName): boolean
+  mesh(): ReadonlySet<NodeName>
   /**
-   * Whether two visible nodes have a hidden connection to each other, as an interrupted preflight can leave it. It is not part of the mesh, and OTP
-   * makes no visible connection while it lasts. A node that runs with `-hidden` has only hidden connections, so those count.
+   * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is open: the nearest node alone looks
+   * like a whole mesh.
    */
-  haveHiddenLink(a: NodeName, b: NodeName): boolean
-  /** Whether a node is connected to any other one that the controller wants to reach. */
+  readonly isMeshKnown: () => boolean
+  /** The nodes that may run although the controller cannot watch them. A member that answered earlier is not among them: it is dead or hangs. */
+  unreachable(): ReadonlySet<NodeName>
+  /** Why the last attempt to connect to a node failed. Undefined while it is connected, and until an attempt has ended. */
+  readonly errorOf: (node: NodeName) => Failure | undefined
+  /** Whether a node has ever answered since `open`. */
+  hasAnswered(node: NodeName): boolean
+  /** Whether a node is connected to any other wanted node. */
   hasLinks(node: NodeName): boolean
-  /** Whether the controller has reached all wanted nodes that a node is connected to. */
-  seesPeersOf(node: NodeName): boolean
   /** The nodes that were down at the last `open`, and that answer now. */
   readonly awake: ReadonlySet<NodeName>
-  /** Why the mesh is not known: no node answers, and nothing says that they are down. */
-  trouble(): { code: string; message: string } | undefined
   /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
   settle(isDone: () => boolean, quietMs: number, maxMs?: number): Promise<void>
 }
 
-const REFUSED_MS = 300_000
+/** A failed attempt to connect to a node. */
+export interface Failure {
+  readonly code: string
+  readonly message: string
+  /** Whether the host itself said that the node does not run. Then the network between them works. */
+  readonly isRefusal: boolean
+}
+
+/** What {@link createWatchedNodes} needs. */
+export interface WatchedNodesOptions {
+  readonly connector: Connector
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Called after each change. */
+  readonly onChange: () => void
+}
+
+interface WantedNode {
+  address: Member['address']
+  /** Aborts when the node is forgotten. */
+  readonly forgotten: AbortController
+  attempt?: Promise<WatchedNode> | undefined
+  failure?: Failure | undefined
+  hasAnswered: boolean
+  isRetrying: boolean
+}
+
 // A node that starts again should be back within half a second. After some minutes nobody waits for it.
 const OFTEN = { everyMs: 250, forMs: 120_000 }
 const SELDOM_MS = 5_000
-// With so many nodes that are down, each attempt costs this much time more.
+// Somebody must change a config first, and each attempt writes to the log of the node.
+const REFUSED_MS = 300_000
+const NAME_IN_USE_MS = 1_000
+// Each node that is down adds this much to the wait of all.
 const SHARE_MS = 5
-const ATTEMPT_MS = 2_000
-// The plan dials a node that it wants at least every 5 min.
-const UNWANTED_MS = 600_000
-
+const RETRY_TIMEOUT_MS = 2_000
+// Each step of a dial has a shorter limit of its own, and a better error.
+const OPEN_TIMEOUT_MS = 60_000
+// Where many nodes connect, each pair is a change. One look at the mesh is enough for all that come together.
 const TOGETHER_MS = 10
 
-/** Creates the reach of one controller. `onChange` is called after each change. */
-export function createReach({
-  watch,
-  clock,
-  signal,
-  onChange,
-}: {
-  watch: Watch
-  clock: Clock
-  signal: AbortSignal
-  onChange: () => void
-}): Reach {
-  const nodes = new Map<NodeName, WatchedNode>()
-  const views = new Map<NodeName, Pick<WatchedNode['links'], 'has'>>()
-  const opening = new Map<NodeName, Promise<WatchedNode>>()
-  const wanted = new Map<NodeName, { address: Member['address']; askedAt: number }>()
-  const awaited = new Set<NodeName>()
+/** Creates the watched nodes of one controller. */
+export function createWatchedNodes({ connector, clock, signal, onChange }: WatchedNodesOptions): WatchedNodes {
+  const cluster = createClusterView<WatchedNode>()
+  const { views } = cluster
+  const entries = new Map<NodeName, WantedNode>()
   const awake = new Set<NodeName>()
-  /** The nodes whose host said that they do not run. */
-  const down = new Set<NodeName>()
   /** The mesh, until something changes. */
-  let current: readonly NodeName[] | undefined
-  let last: readonly NodeName[] = []
+  let current: ReadonlySet<NodeName> | undefined
+  let last: ReadonlySet<NodeName> = new Set()
   let changedAt = clock.now()
   /** Wakes those that wait for a change. */
-  let news: AbortController | undefined
+  let changed: AbortController | undefined
 
-  function note(): void {
+  function noteChange(): void {
     current = undefined
     changedAt = clock.now()
-    news?.abort()
-    news = undefined
+    changed?.abort()
+    changed = undefined
     onChange()
   }
 
-  function mesh(): readonly NodeName[] {
+  function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node answers, this machine has probably lost its network. The mesh stands without it.
-    last = nodes.size > 0 ? wholeMesh(views, wanted.keys()) : last.filter((node) => wanted.has(node) && !down.has(node))
+    const mayRun = (node: NodeName) => entries.has(node) && !entries.get(node)?.failure?.isRefusal
+    last = views.size > 0 ? cluster.mesh(entries.keys()) : new Set([...last].filter(mayRun))
     return (current = last)
   }
 
-  function haveHiddenLink(a: NodeName, b: NodeName): boolean {
-    return nodes.get(a)?.hiddenLinks.has(b) === true && nodes.get(b)?.hiddenLinks.has(a) === true
-  }
-
-  async function reach(node: NodeName, own: AbortSignal): Promise<WatchedNode> {
+  async function connect(node: NodeName, entry: WantedNode, own: AbortSignal): Promise<WatchedNode> {
     try {
-      const { address } = wanted.get(node) ?? {}
-      const onEnd = () => {
-        nodes.delete(node)
-        views.delete(node)
-        const known = wanted.get(node)
-        if (known !== undefined) wanted.set(node, { ...known, askedAt: clock.now() })
-        note()
-        void awaitNode(node)
-      }
-      const found = await watch(node, { address, signal: own, onChange: note, onEnd })
-      nodes.set(node, found)
-      views.set(node, { has: (peer) => found.links.has(peer) && !haveHiddenLink(node, peer) })
-      down.delete(node)
-      note()
-      return found
-    } catch (error) {
-      if (isRefusal(error) && !down.has(node)) {
-        down.add(node)
-        note()
-      }
-      if (isOverdue(own)) throw new RollcallError('timeout', `[mesh] expected an answer from ${node}, got none in time`)
+      const watched = await connector.watch(node, {
+        address: entry.address,
+        signal: own,
+        onChange(peer) {
+          const view = views.get(node)
+          if (view === undefined) return
+          if (peer === undefined) cluster.set(node, view)
+          else cluster.update(node, peer)
+          noteChange()
+        },
+        onEnd() {
+          if (entry.forgotten.signal.aborted) return
+          cluster.delete(node)
+          noteChange()
+          void retry(node, entry)
+        },
+      })
+      if (entry.forgotten.signal.aborted) watched.close()
+      entry.forgotten.signal.throwIfAborted()
+      cluster.set(node, watched)
+      entry.failure = undefined
+      entry.hasAnswered = true
+      noteChange()
+      return watched
+    } catch (thrown) {
+      const error = isOverdue(own) ? new RollcallError('timeout', `[mesh] ${node} did not answer in time.`) : thrown
+      const before = entry.failure
+      entry.failure = { ...describeError(error), isRefusal: isRefusal(error) }
+      if (before?.isRefusal !== entry.failure.isRefusal) noteChange()
       throw error
     } finally {
-      opening.delete(node)
+      entry.attempt = undefined
     }
   }
 
-  function openOnce(node: NodeName, own: AbortSignal): Promise<WatchedNode> {
-    const attempt = opening.get(node) ?? reach(node, own)
-    opening.set(node, attempt)
-    return attempt
+  function attempt(node: NodeName, entry: WantedNode, ms: number): Promise<WatchedNode> {
+    const limit = { ms, signal: entry.forgotten.signal, clock }
+    return (entry.attempt ??= withTimeout(limit, (own) => connect(node, entry, own)))
   }
 
-  function isWanted(node: NodeName): boolean {
-    return clock.now() - (wanted.get(node)?.askedAt ?? -Infinity) < UNWANTED_MS
-  }
-
-  /** Tries to reach a node that is down, until it answers or nobody wants it any more. */
-  async function awaitNode(node: NodeName): Promise<void> {
-    if (awaited.has(node)) return
-    awaited.add(node)
+  /** Tries to reach a node until it answers or is forgotten. */
+  async function retry(node: NodeName, entry: WantedNode): Promise<void> {
+    if (entry.isRetrying) return
+    entry.isRetrying = true
     const startedAt = clock.now()
-    // The plan does not dial a member of the mesh, even if this agent has lost the network for long.
-    while ((isWanted(node) || mesh().includes(node)) && !nodes.has(node) && !signal.aborted) {
+    while (!views.has(node) && !entry.forgotten.signal.aborted) {
       try {
-        await withTimeout({ ms: ATTEMPT_MS, signal, clock }, (own) => openOnce(node, own))
+        await attempt(node, entry, RETRY_TIMEOUT_MS)
         awake.add(node)
         onChange()
       } catch (error) {
-        const oftenMs = clock.now() - startedAt < OFTEN.forMs ? OFTEN.everyMs : SELDOM_MS
-        // Somebody must change a config first, and each attempt writes to the log of the node.
-        const { code } = describeError(error)
-        const everyMs = isLasting(code) || code === 'rpc_failed' ? REFUSED_MS : oftenMs
-        await clock.sleep(Math.max(everyMs, SHARE_MS * awaited.size), signal)
+        const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
+        await clock.sleep(Math.max(waitMs, SHARE_MS * (entries.size - views.size)), entry.forgotten.signal)
       }
     }
-    awaited.delete(node)
+    entry.isRetrying = false
   }
 
   function forget(node: NodeName): void {
-    wanted.delete(node)
+    const entry = entries.get(node)
+    if (entry === undefined) return
+    entry.forgotten.abort(new RollcallError('not_listed', `[mesh] ${node} is not listed by any source.`))
+    views.get(node)?.close()
+    cluster.delete(node)
+    connector.forget(node)
+    entries.delete(node)
     awake.delete(node)
-    current = undefined
-    nodes.get(node)?.close()
+    noteChange()
   }
 
+  signal.addEventListener('abort', () => [...entries.keys()].forEach(forget), { once: true })
   return {
-    nodes,
+    views,
     awake,
     mesh,
     forget,
-    haveHiddenLink,
-    isOpening: () => opening.size > 0,
-    areLinked: (a, b) => areLinked(views, a, b),
-    seesPeersOf: (node) => [...(nodes.get(node)?.links ?? [])].every((peer) => !wanted.has(peer) || nodes.has(peer)),
-    hasLinks: (node) =>
-      [...(nodes.get(node)?.links ?? [])].some((other) => wanted.has(other) && !haveHiddenLink(node, other)),
+    wanted: () => entries.keys(),
+    isWanted: (node) => entries.has(node),
+    isOpening: () => [...entries.values()].some(({ attempt }) => attempt !== undefined),
+    errorOf: (node) => entries.get(node)?.failure,
+    hasAnswered: (node) => entries.get(node)?.hasAnswered === true,
 
-    async open(node, { address, signal: own }) {
-      wanted.set(node, { address, askedAt: clock.now() })
+    isMeshKnown: () =>
+      2 * mesh().size > entries.size ||
+      [...entries.values()].every(({ hasAnswered, failure }) => hasAnswered || failure),
+
+    hasLinks: (node) =>
+      [...(views.get(node)?.links.keys() ?? [])].some((peer) => entries.has(peer) && !haveStrayLink(views, node, peer)),
+
+    unreachable() {
+      const mayRun = ({ code, isRefusal }: Failure) =>
+        !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
+      const found = [...entries].filter(
+        ([node, { failure, hasAnswered }]) =>
+          !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasAnswered && mesh().has(node)),
+      )
+      return new Set(found.map(([node]) => node))
+    },
+
+    async open(node, address) {
+      signal.throwIfAborted()
+      const entry = entries.get(node) ?? {
+        address,
+        forgotten: new AbortController(),
+        hasAnswered: false,
+        isRetrying: false,
+      }
+      if (!entries.has(node)) current = undefined
+      entries.set(node, entry)
+      entry.address = address
       awake.delete(node)
-      const known = nodes.get(node)
-      if (known !== undefined) return known
+      // A retry gives up early, before a dial could say what is wrong. So its failure is not the result.
+      if (entry.isRetrying) await entry.attempt?.catch(() => undefined)
       try {
-        return await openOnce(node, own)
+        return views.get(node) ?? (await attempt(node, entry, OPEN_TIMEOUT_MS))
       } catch (error) {
         const { code } = describeError(error)
-        if (isDown(code) || code === 'timeout') void awaitNode(node)
+        if (isDown(code) || code === 'timeout' || code === 'name_in_use') void retry(node, entry)
         throw error
       }
-    },
-
-    forgetUnwanted() {
-      const members = new Set(mesh())
-      for (const node of wanted.keys()) if (!members.has(node) && !isWanted(node)) forget(node)
-    },
-
-    trouble() {
-      if (nodes.size > 0 || mesh().length === 0) return undefined
-      const message = `[mesh] expected an answer from one of ${mesh().length} nodes, got none: has this machine lost its network? No node counts as down until one answers`
-      return { code: 'no_node_answers', message }
     },
 
     async settle(isDone, quietMs, maxMs = Infinity) {
@@ -221,16 +245,20 @@ export function createReach({
       while (!isDone() && !signal.aborted) {
         const leftMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
         if (leftMs <= 0) return
-        news ??= new AbortController()
-        await clock.sleep(leftMs, news.signal)
-        // Where many nodes connect, each pair is a change. One look at the mesh is enough for all that come together.
+        changed ??= new AbortController()
+        await clock.sleep(leftMs, changed.signal)
         await clock.sleep(TOGETHER_MS, signal)
       }
     },
   }
 }
 
-/** Whether the host itself said that the node does not run: then the network between them works. */
+function retryWaitMs(code: string, downForMs: number): number {
+  if (isLasting(code) || code === 'rpc_failed') return REFUSED_MS
+  if (downForMs >= OFTEN.forMs) return SELDOM_MS
+  return code === 'name_in_use' ? NAME_IN_USE_MS : OFTEN.everyMs
+}
+
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof RollcallError)) return false
   return error.code === 'not_registered' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'

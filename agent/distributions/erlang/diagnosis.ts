@@ -5,11 +5,10 @@ import type { BeamConfig } from '../../../core/config/config.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import { readList } from '../../../core/model/parse-name.ts'
-import type { LocalNode } from '../../../beam/channel.ts'
-import { dial } from '../../../beam/dial.ts'
 import { epmdPortIn, lookUpPort } from '../../../beam/epmd/client.ts'
 import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
+import type { Identity } from './identity.ts'
 
 /** Finds out why a BEAM node could not connect to a peer. The node itself says only that it failed. */
 export interface Diagnosis {
@@ -26,8 +25,8 @@ export interface Diagnosis {
 export interface DiagnosisOptions {
   /** The BEAM node that could not connect. */
   self: NodeName
-  /** The node of this agent. */
-  local: LocalNode
+  /** The names of this agent. */
+  identity: Identity
   epmdPort: number
 }
 
@@ -67,8 +66,9 @@ export function epmdOf(
 /** Makes the diagnosis for one BEAM node. */
 export function createDiagnosis(
   { cookie, port: configuredPort, tls }: Pick<BeamConfig, 'cookie' | 'port' | 'tls'>,
-  { self, local, epmdPort }: DiagnosisOptions,
+  { self, identity, epmdPort }: DiagnosisOptions,
 ): Diagnosis {
+  const [local] = identity.nodes
   const remembered = new Map<NodeName, { port: number; error: RollcallError }>()
 
   async function find(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
@@ -94,8 +94,7 @@ export function createDiagnosis(
     let fault: string | undefined
     const onHandshake = (socket: Socket) => (fault = certificateFault(socket, hostOf(peer)))
     try {
-      const connection = await dial(peer, {
-        self: local,
+      const connection = await identity.dial(peer, {
         cookie,
         port,
         tls,

@@ -17,8 +17,8 @@ import { evaluate } from '../../../beam/rpc.ts'
 
 /** What a node requires in the handshake with one peer. */
 export interface HandshakeRules {
-  /** The hash of its cookie for that peer. The cookie itself stays in the node. */
-  readonly cookieHash: number
+  /** The hash of its cookie for that peer. The cookie itself stays in the node. Absent if the node could not be asked. */
+  readonly cookieHash?: number
   /** Whether `net_kernel:allow/1` limits its peers. Such a node would refuse the probe's name, and log it. */
   readonly hasAllowList: boolean
 }
@@ -126,7 +126,7 @@ const PREFLIGHT = `
   end,
   case {lists:member(Peer, nodes(connected)), ${RULES}, PeerRules} of
     {true, _, _} -> ok;
-    {_, {Hash, _}, {PeerHash, _}} when Hash =/= PeerHash -> cookie;
+    {_, {Hash, _}, {PeerHash, _}} when is_integer(PeerHash), Hash =/= PeerHash -> cookie;
     {_, {_, false}, {_, false}} ->
       {Prober, _} = spawn_monitor(fun() -> exit(try Probe() catch throw:failed -> failed; _:_ -> unsupported end) end),
       Await(Prober, resolution);
@@ -154,7 +154,10 @@ export async function runPreflight(
   limits: CallOptions,
 ): Promise<FailedStep | undefined> {
   const { cookieHash, hasAllowList } = peer.rules
-  const variables = { Peer: atom(peer.node), PeerRules: tuple(cookieHash, atom(String(hasAllowList))) }
+  const variables = {
+    Peer: atom(peer.node),
+    PeerRules: tuple(cookieHash ?? atom('unknown'), atom(String(hasAllowList))),
+  }
   return failedStepOf(await evaluate(channel, PREFLIGHT, variables, limits))
 }
 

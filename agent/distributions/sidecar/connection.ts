@@ -6,9 +6,10 @@ import { backoffMs, type Clock } from '../../../runtime/clock.ts'
 import { createStream } from '../../../runtime/stream.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import type { Term } from '../../../beam/etf/term.ts'
-import { type DialOptions, dial } from '../../../beam/dial.ts'
+import type { DialOptions } from '../../../beam/dial.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
+import type { Identity } from '../erlang/identity.ts'
 import type { Word } from '../erlang/leave-notices.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
@@ -42,7 +43,8 @@ export interface SidecarConnection {
 /** What a sidecar needs to connect to its node. */
 export interface SidecarConnectionOptions {
   self: NodeName
-  dial: DialOptions
+  identity: Identity
+  dial: Omit<DialOptions, 'self'>
   log: Log
   clock: Clock
   /** Called when the node has connected to another node. */
@@ -58,6 +60,7 @@ const RECONNECT = { baseMs: 500, maxMs: 5_000 }
 /** Creates the connection of a sidecar to its node. It opens on the first call of `connection` or `changes`. */
 export function createSidecarConnection({
   self,
+  identity,
   dial: dialOptions,
   log,
   clock,
@@ -82,7 +85,7 @@ export function createSidecarConnection({
   }
 
   async function open(): Promise<Connection> {
-    const opened = await dial(self, { ...dialOptions, signal: ending.signal })
+    const opened = await identity.dial(self, { ...dialOptions, signal: ending.signal })
     try {
       await adoptTickTime(opened)
       // A node that has started again has not said yet that it leaves.

@@ -1,23 +1,30 @@
 import type { BeamConfig } from '../../../core/config/config.ts'
+import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { LocalNode } from '../../../beam/channel.ts'
-import { dial } from '../../../beam/dial.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
 import type { Complaint, PairInquiry } from '../distribution.ts'
+import type { Identity } from '../erlang/identity.ts'
 import { SPEAKER } from '../erlang/leave-notices.ts'
 import { namesOf } from '../erlang/peer-links.ts'
+import {
+  explainStep,
+  type FailedStep,
+  type HandshakeRules,
+  readHandshakeRules,
+  runPreflight,
+} from '../erlang/preflight.ts'
 import type { SidecarConnection } from './connection.ts'
 
 /** What the pairs of one node need. */
 export interface PairsOptions {
-  /** The node of this agent. */
-  readonly local: LocalNode
+  /** The BEAM node. */
+  readonly self: NodeName
+  /** The names of this agent. */
+  readonly identity: Identity
   readonly epmdPort: number
-  /** Calls a function at the node. */
-  readonly run: (mfa: readonly string[], args: readonly Term[], signal?: AbortSignal) => Promise<Term>
-  readonly sidecar: Pick<SidecarConnection, 'complain' | 'onComplaint'>
+  readonly sidecar: Pick<SidecarConnection, 'connection' | 'complain' | 'onComplaint'>
   /** Rejects if a dial of the peer would hang. */
   readonly requireOpen: (peer: NodeName, signal: AbortSignal) => Promise<void>
 }
@@ -26,6 +33,9 @@ export interface PairsOptions {
 const ANSWER_MS = 2_000
 // One of them is mostly enough. More would only cost time where this agent reaches nobody.
 const MAX_WITNESSES = 3
+const MAX_REMEMBERED = 1_000
+/** The step for each error of `requireOpen`. */
+const SILENT_STEPS: Readonly<Record<string, FailedStep>> = { epmd_unreachable: 'epmd', port_unreachable: 'port' }
 /**
  * Runs at a witness. It asks the agents of the peers without connecting to one that has just left. It tries for a second: while `global` disconnects
  * nodes, a connection may last for 200 ms only.
@@ -51,12 +61,36 @@ function complaintsIn(term: Term | undefined): Complaint[] {
 
 /** What a node can find out about a peer that it cannot connect to. It makes no connection that `global` notices. */
 export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOptions): PairInquiry {
-  const { local, epmdPort, run, sidecar, requireOpen } = options
+  const { self, identity, epmdPort, sidecar, requireOpen } = options
+  const dialOptions = { cookie, port, tls, epmd: { port: epmdPort }, stepTimeoutMs: ANSWER_MS }
+  /** The step at which the last check of each peer failed. */
+  const failedSteps = new Map<NodeName, FailedStep>()
+
+  /** Asks a peer what it requires in the handshake with this node. Rejects if the agent cannot reach it, or if it runs no Erlang. */
+  async function rulesOf(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules> {
+    const connection = await identity.dial(peer, { ...dialOptions, signal })
+    try {
+      return await readHandshakeRules(connection, self, { timeoutMs: ANSWER_MS, signal })
+    } finally {
+      connection.close()
+    }
+  }
+
+  async function findFailedStep(peer: NodeName, signal: AbortSignal): Promise<FailedStep | undefined> {
+    try {
+      await requireOpen(peer, signal)
+      // Without the peer's rules the probe would miss a wrong cookie. An allow list makes the node try a hidden connection instead.
+      const rules = await rulesOf(peer, signal).catch(() => ({ hasAllowList: true }))
+      return await runPreflight(await sidecar.connection(), { node: peer, rules }, { signal })
+    } catch (error) {
+      signal.throwIfAborted()
+      return SILENT_STEPS[describeError(error).code] ?? 'dial'
+    }
+  }
 
   /** Asks all peers over one connection to a witness: a second one with the same name would replace it. */
   async function askOne(witness: NodeName, question: Term, signal: AbortSignal) {
-    const epmd = { port: epmdPort }
-    const connection = await dial(witness, { self: local, cookie, port, tls, epmd, signal, stepTimeoutMs: ANSWER_MS })
+    const connection = await identity.dial(witness, { ...dialOptions, signal })
     const end = () => connection.close()
     signal.addEventListener('abort', end, { once: true })
     try {
@@ -92,18 +126,17 @@ export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOpt
     },
 
     async canMeet(peer, signal) {
-      try {
-        await requireOpen(peer, signal)
-        const isConnected = async (kind: string) =>
-          namesOf(await run(['erlang', 'nodes', kind], [], signal)).includes(peer)
-        if (await isConnected('connected')) return true
-        const isMet = isAtom(await run(['net_kernel', 'hidden_connect_node'], [atom(peer)], signal), 'true')
-        if (isMet && (await isConnected('hidden'))) await run(['erlang', 'disconnect_node'], [atom(peer)], signal)
-        return isMet
-      } catch {
-        signal.throwIfAborted()
-        return false
-      }
+      const step = await findFailedStep(peer, signal)
+      failedSteps.delete(peer)
+      const [oldest] = failedSteps.keys()
+      if (failedSteps.size >= MAX_REMEMBERED && oldest !== undefined) failedSteps.delete(oldest)
+      if (step !== undefined) failedSteps.set(peer, step)
+      return step === undefined
+    },
+
+    causeOf(peer) {
+      const step = failedSteps.get(peer)
+      return step && explainStep(step, self, peer)
     },
   }
 }

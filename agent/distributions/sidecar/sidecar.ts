@@ -6,14 +6,14 @@ import type { Log } from '../../../runtime/log.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple, type Term } from '../../../beam/etf/term.ts'
 import { createSidecarConnection } from './connection.ts'
-import { dial } from '../../../beam/dial.ts'
-import { createNode } from '../../../beam/node.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { Distribution } from '../distribution.ts'
 import { namesOf, notLinked, type PeerLinks } from '../erlang/peer-links.ts'
 import { createEvictions } from '../erlang/evictions.ts'
+import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
+import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairs } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
 import { createFarewells, SPEAKER } from '../erlang/leave-notices.ts'
@@ -35,9 +35,9 @@ export interface BeamSeams {
 const CONNECT_TIMEOUT_MS = 12_000
 const SYNC_TIMEOUT_MS = 1_000
 
-/** The name of a sidecar's own hidden connection to the node `self`. */
-export function sidecarName({ name }: Pick<BeamConfig, 'name'>, self: NodeName): NodeName {
-  return name ?? nodeName(`rollcall-${basenameOf(self)}`, hostOf(self))
+/** The names of a sidecar's own hidden connection to the node `self`. */
+export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName): WireNames {
+  return wireNames(name ?? nodeName(`rollcall-${basenameOf(self)}`, hostOf(self)), { isDefault: name === undefined })
 }
 
 /**
@@ -46,9 +46,10 @@ export function sidecarName({ name }: Pick<BeamConfig, 'name'>, self: NodeName):
  */
 export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Distribution {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
-  const local = createNode(sidecarName(config, self))
+  const names = sidecarNames(config, self)
+  const identity = createIdentity(names, log)
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
-  const diagnosis = createDiagnosis(config, { self, local, epmdPort })
+  const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
   const evictions = createEvictions()
   const farewells = createFarewells(clock.now)
   /** The last connection whose node does not connect all nodes by itself. */
@@ -57,8 +58,8 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
     self,
     log,
     clock,
+    identity,
     dial: {
-      self: local,
       cookie: config.cookie,
       port: config.port,
       tls: config.tls,
@@ -106,7 +107,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
     const own = await sidecar.connection()
     const { cookie, port, tls } = config
     const epmd = { port: epmdPort }
-    const connection = await dial(peer, { self: local, cookie, port, tls, epmd, signal }).catch((error: unknown) => {
+    const connection = await identity.dial(peer, { cookie, port, tls, epmd, signal }).catch((error: unknown) => {
       signal.throwIfAborted()
       const message = `[beam] expected ${peer} to say whether it has an agent, got no answer (${factOf(describeError(error).message)}): if the peer is dead, its connection ends after the tick time`
       throw new RollcallError('peer_not_asked', message, { cause: error })
@@ -136,7 +137,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
 
   async function list(): Promise<NodeName[]> {
     const answer = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
-    return namesOf(answer).filter((node) => node !== local.name)
+    return namesOf(answer).filter((node) => !names.includes(node))
   }
 
   const linksOf: Distribution['linksOf'] = async (nodes, { timeoutMs, signal }) => {
@@ -197,7 +198,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
       await sidecar.say('leaves')
       const left = await leaveGlobal(connection, { clock })
       // `global` does not cut connections to hidden nodes, nor any connection of a hidden node. Cut these one by one.
-      const isHidden = isTuple(await run(['init', 'get_argument', 'hidden'], []))
+      const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
       if (!left && !isHidden) await refuseUnsafe(connection)
       const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
       const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
@@ -210,7 +211,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
     // Other meshes have no `global` that disconnects nodes.
     ...(!isPartial &&
       config.connect === undefined && {
-        pairs: createPairs(config, { local, epmdPort, run, sidecar, requireOpen }),
+        pairs: createPairs(config, { self, identity, epmdPort, sidecar, requireOpen }),
       }),
     life: sidecar.creation,
     close: () => sidecar.close(),

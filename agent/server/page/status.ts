@@ -4,6 +4,7 @@ import { searchField } from '../../../runtime/page/search.ts'
 import type { SourceReport } from '../../../core/plan/types.ts'
 import type { RecentEvent } from '../../loop/events.ts'
 import { summarizeMesh } from '../../status/mesh-faults.ts'
+import { describeOddNodes } from '../../status/odd-nodes.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import { type PeerReport, peersOf } from '../../status/peer-states.ts'
 import { isWhole } from '../../loop/survey.ts'
@@ -75,6 +76,7 @@ function summarize(
   return html`<section class="summary"><h1>${view.self}</h1>
 ${describeHealth(view, words, wanted.length - connected)}
 ${typeof mesh !== 'string' && !isWhole(mesh.report) && html`<p class="bad">${summarizeMesh(mesh.report, mesh.faults)}.</p>`}
+${describeOddNodes(view.oddNodes?.()).map(({ message }) => html`<p class="wait">${message}</p>`)}
 <dl>${fact(words.connected, `${connected} of ${wanted.length}`, connected < wanted.length)}
 ${fact('Sources that answer', `${answering} of ${all}`, answering < all)}
 ${fact('Nodes that do not answer', silent ?? 'unknown', (silent ?? 0) > 0)}

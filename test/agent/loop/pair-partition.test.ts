@@ -52,7 +52,7 @@ async function watch(
 test('of two nodes that are apart the one whose name sorts last stays out, until they can meet', async (t) => {
   const { apart, clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
   await clock.advance(60_000)
-  assert.match(apart.reasons().join(), /b@h and a@h to connect to each other.* b@h stays out/)
+  assert.match(apart.reasons().join(), /b@h and a@h cannot connect to each other.* b@h stays out/)
   met.add('a@h')
   await clock.advance(20_000)
   assert.deepEqual([woken, apart.reasons(), clock.sleeping()], [[true, false], [], 0])
@@ -82,7 +82,7 @@ test('the other node stays, names the pair once, and looks until its agent stops
   const { apart, clock, named, woken, ending } = await watch(t, 'a@h', { 'b@h': ['a@h'] })
   await clock.advance(60_000)
   assert.deepEqual([woken, named], [[], ['b@h']])
-  assert.match(apart.causeOf('b@h')?.message ?? '', /: b@h stays out/)
+  assert.match(apart.causeOf('b@h')?.message ?? '', /so b@h stays out/)
   ending.abort()
   await clock.advance(0)
   assert.equal(clock.sleeping(), 0)
@@ -106,7 +106,7 @@ test('a node stays if its peer is out already, and names the pair', async (t) =>
   await complain('a@h', true)
   await clock.advance(10_000)
   assert.deepEqual(woken, [])
-  assert.match(apart.causeOf('a@h')?.message ?? '', /: a@h stays out/)
+  assert.match(apart.causeOf('a@h')?.message ?? '', /so a@h stays out/)
 })
 
 test('a node stays out while its peer is silent for some seconds, and comes back if that lasts', async (t) => {

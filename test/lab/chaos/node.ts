@@ -69,7 +69,7 @@ export interface NodeOptions {
 /** The name of the node on a host. */
 export const nodeOn = ({ address }: Host): NodeName => `${BASENAME}@${address}`
 
-/** Whether this is a node of the mesh. A sidecar that checks why its node was refused connects with another name, `rollcall-app@…`. */
+/** Whether this is a node of the mesh. A sidecar that checks why its node was refused connects with another name, `remsh-rollcall-app@…`. */
 export const isOfMesh = (node: unknown): node is NodeName => typeof node === 'string' && node.startsWith(`${BASENAME}@`)
 
 /** Updates the set of connected nodes from an agent's events. */

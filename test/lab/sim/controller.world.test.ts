@@ -31,6 +31,9 @@ async function play(steps: Step[], controllers: readonly NodeName[] = [FIRST]) {
 const partition = (left: readonly NodeName[], right: readonly NodeName[], forMs: number): Step => {
   return { at: AT, do: 'network', fault: { kind: 'partition', left, right }, forMs }
 }
+const refuse = (from: NodeName, to: NodeName): Step => {
+  return { at: AT, do: 'network', fault: { kind: 'firewall', from: [from], to: [to] }, forMs: 60 * MINUTE }
+}
 const WHOLE = SIX.map(() => 5)
 const restart = (node: NodeName, at: number): Step[] => [
   { at, do: 'crash', node, unlistMs: 5 * MINUTE },
@@ -78,11 +81,48 @@ describe('a controller of six nodes without agents', () => {
   })
 
   test('leaves out one of two nodes that cannot connect to each other, at no cost for the others', async () => {
-    const refuse = (from: NodeName, to: NodeName): Step => {
-      return { at: AT, do: 'network', fault: { kind: 'firewall', from: [from], to: [to] }, forMs: 60 * MINUTE }
-    }
     const { lost, links } = await play([refuse(N1, N2), refuse(N2, N1), ...restart(N1, 3 * MINUTE)])
     assert.deepEqual([lost.length, links], [5, [0, 4, 4, 4, 4, 4]])
+  })
+
+  test('keeps out the one newcomer of a scale-up that cannot reach a member', async () => {
+    const newcomers = nodes(3, 7)
+    const [broken] = newcomers as [NodeName]
+    const starts = newcomers.map((node): Step => ({ at: 3 * MINUTE, do: 'start', node }))
+    const { lost, links } = await play([refuse(N1, broken), refuse(broken, N1), ...starts])
+    assert.deepEqual([lost, links], [[], SIX.map(() => 7)])
+  })
+
+  test('has the members dial the nodes that no controller reaches together with them', async () => {
+    const halves = [partition([FIRST], RIGHT, 60 * MINUTE), partition([SECOND_ONE], LEFT, 60 * MINUTE)]
+    const { links } = await play([...halves, partition(LEFT, RIGHT, 5 * MINUTE)], [FIRST, SECOND_ONE])
+    assert.deepEqual(links, WHOLE)
+  })
+
+  for (const wrong of [FIRST, SECOND_ONE]) {
+    test(`keeps a node that only the source of ${wrong} omits`, async () => {
+      const fault = { kind: 'omitting', nodes: [N1] } as const
+      const omit: Step = { at: AT, do: 'source', source: 'dns', fault, forMs: 20 * MINUTE, seenBy: [wrong] }
+      assert.deepEqual(await play([omit], [FIRST, SECOND_ONE]), { lost: [], links: WHOLE })
+    })
+  }
+
+  test('does not connect a stopping node again, although its source still lists it', async () => {
+    const { lost } = await play([
+      { at: AT, do: 'source', source: 'dns', fault: { kind: 'frozen' }, forMs: 10 * MINUTE },
+      { at: 3 * MINUTE, do: 'stop', node: N1, drainMs: 5 * MINUTE },
+      partition([N1], SIX.slice(1), 2 * MINUTE + SECOND),
+    ])
+    assert.equal(lost.length, 5)
+  })
+
+  test('waits for its name after a restart that the nodes did not notice, and then goes on', async () => {
+    const { lost, links } = await play([
+      partition([FIRST], SIX, 2 * SECOND),
+      { at: AT + SECOND, do: 'restartAgent', node: FIRST, keepState: true },
+      ...restart(N1, 3 * MINUTE),
+    ])
+    assert.deepEqual([lost.length, links], [5, WHOLE])
   })
 
   test('passes its work on to another controller when it hangs', async () => {

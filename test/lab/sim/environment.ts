@@ -46,5 +46,5 @@ export interface AgentEnvironment {
   readonly pairs: PairInquiry | undefined
   readonly decide: Decide
   /** What a controller has instead of connections: see `ControllerSeams`. Undefined for the agent of a node. */
-  readonly controls?: Required<Pick<ControllerSeams, 'watch' | 'known'>> | undefined
+  readonly controls?: Required<Pick<ControllerSeams, 'connector' | 'known'>> | undefined
 }

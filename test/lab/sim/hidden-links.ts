@@ -13,6 +13,8 @@ export interface HiddenLinks {
     ends: { controller: Machine; node: Machine; here: (run: () => void) => void },
     heard: { onReport: () => void; onEnd: () => void },
   ): HiddenLink
+  /** Whether a node still has a connection with this controller's name. */
+  hasName(controller: NodeName, node: Machine): boolean
   /** To be called when the machines or the network have changed. */
   recheck(): void
   /** To be called when the connections of a node have changed. It reports that to its controllers. */
@@ -25,6 +27,10 @@ export interface HiddenLinks {
 export interface HiddenLink {
   /** Whether it is the oldest one to its node. Then its controller decides about the node. */
   isFirst(): boolean
+  /** Tells the node whether the controller's sources list it. */
+  readonly setListed: (isListed: boolean) => void
+  /** Whether another controller has told the node that its sources list it. */
+  isListedElsewhere(): boolean
   /** Has the node do something that takes time. Rejects as `call` of beam/rpc.ts. */
   ask<Answer>(
     limits: { timeoutMs: number; signal: AbortSignal },
@@ -43,11 +49,14 @@ interface Link {
   /** What waits for packets to pass again. */
   readonly waiting: (() => void)[]
   isOpen: boolean
+  isListed: boolean
   cancelTick: (() => void) | undefined
 }
 
 // The nodes do not report at the same moment.
 const REPORT_MS = 20
+// As in heartbeat.ts and watcher.ts: how long each end keeps a silent connection.
+const SILENCE_MS = { controller: [3_000, 5_500], node: [8_000, 10_000] } as const
 
 /** Creates the hidden connections of a world that has none yet. */
 export function createHiddenLinks(world: { time: VirtualTime; network: Network; random: () => number }): HiddenLinks {
@@ -76,7 +85,7 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
     link.cancelTick?.()
     for (const end of link.ended) link.here(end)
     const isHeard = answers(link.node) && network.isReachable(link.controller.node, link.node.node)
-    time.after(isHeard ? network.latencyMs() : between(...TICK_MS, random), () => release(link))
+    time.after(isHeard ? network.latencyMs() : between(...SILENCE_MS.node, random), () => release(link))
   }
 
   /** The connection ends at the node. Another controller may decide from now on. */
@@ -114,14 +123,23 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
         release(old)
       }
       const ended = new Set([onEnd])
-      const link: Link = { ...ends, onReport, ended, waiting: [], isOpen: true, cancelTick: undefined }
+      const link: Link = { ...ends, onReport, ended, waiting: [], isOpen: true, isListed: false, cancelTick: undefined }
       links.add(link)
+      let wasListed = false
       return {
+        setListed(isListed) {
+          if (isListed !== wasListed) pass(link, () => (link.isListed = wasListed))
+          wasListed = isListed
+        },
+        isListedElsewhere: () =>
+          [...links].some((other) => other !== link && other.node === link.node && other.isListed),
         isFirst: () => [...links].find(({ node }) => node === link.node) === link,
         ask: (limits, work) => ask(link, limits, work),
         close: () => close(link),
       }
     },
+
+    hasName: (controller, node) => [...links].some((link) => link.node === node && link.controller.node === controller),
 
     recheck() {
       for (const link of links) {
@@ -133,7 +151,10 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
           link.cancelTick = undefined
           for (const send of link.waiting.splice(0)) send()
         } else {
-          link.cancelTick ??= time.after(between(...TICK_MS, random), () => close(link))
+          // The epmd of a node that hangs still answers, so the controller keeps that connection.
+          const isHanging = !answers(link.node) && network.isReachable(link.controller.node, link.node.node)
+          const [shortest, longest] = isHanging ? TICK_MS : SILENCE_MS.controller
+          link.cancelTick ??= time.after(between(shortest, longest, random), () => close(link))
         }
       }
     },

@@ -8,6 +8,8 @@ export interface Machine {
   readonly startedAt: number
   /** `down`: the process has stopped, and its host refuses connections. `off`: nothing answers. */
   power: 'up' | 'down' | 'off'
+  /** Its node is in `init:stop`. */
+  isStopping?: boolean
   /** The machine does nothing and does not answer, as in a long GC, after SIGSTOP or in a sleeping laptop. Its work waits in `backlog`. */
   paused: boolean
   /** When its last pause was over. */

@@ -47,7 +47,8 @@ export function watchMissingLinks(world: World): MissingLinks {
           // dialled when its farewell is over.
           const { plan, apart = false } = agents.get(node) ?? {}
           const isLeaving = !apart && (plan?.leave === true || (farewells[node] ?? Infinity) < FAREWELL_MS + ms)
-          return isReady(node, since) && !isLeaving
+          const staysOut = scenario.controllers !== undefined && machines.get(node)?.isStopping === true
+          return isReady(node, since) && !isLeaving && !staysOut
         })
         return (scenario.controllers === undefined ? [agent.self] : peers).flatMap((self) =>
           peers.flatMap((node): [NodeName, NodeName][] => {

@@ -92,6 +92,7 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
   function stop(node: NodeName, drainMs: number): void {
     const machine = machines.get(node)
     if (machine?.power !== 'up') return
+    machine.isStopping = true
     platform.markLeaving(node)
     disruptFor(drainMs, () => {
       if (machines.get(node) !== machine) return

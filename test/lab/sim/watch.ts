@@ -1,4 +1,5 @@
-import type { Watch } from '../../../agent/distributions/controller/watched-nodes.ts'
+import type { Connector } from '../../../agent/distributions/controller/connector.ts'
+import type { LinkType } from '../../../agent/distributions/erlang/link-types.ts'
 import type { WatchedNode } from '../../../agent/distributions/controller/watched-node.ts'
 import { AnyCodeError, type RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -20,12 +21,16 @@ export interface WatchOptions {
 
 // As in watched-node.ts, rpc.ts and leave-mesh.ts.
 const CONNECT_TIMEOUT_MS = 10_000
+const ANSWER_MS = 2_000
 const RPC_TIMEOUT_MS = 15_000
 const LEAVES = { times: 5, everyMs: 100 }
+const NEVER = new AbortController().signal
 
-/** Returns what a controller has in the place of `watchNode`, over the simulated BEAM. */
-export function watchFrom(controller: Machine, here: (run: () => void) => void, options: WatchOptions): Watch {
+/** Returns the connector of a controller, over the simulated BEAM. */
+export function connectorOf(controller: Machine, here: (run: () => void) => void, options: WatchOptions): Connector {
   const { time, beam, hidden, machine, dialled, cut } = options
+  /** The nodes that this process has watched. As in connector.ts, it replaces only a connection of its own. */
+  const own = new WeakSet<Machine>()
 
   function leave(node: NodeName, times: number, done: () => void): void {
     if (times === 0 || beam.links(node).size === 0) return done()
@@ -35,21 +40,29 @@ export function watchFrom(controller: Machine, here: (run: () => void) => void, 
 
   function watched(node: Machine, { onChange, onEnd }: { onChange: () => void; onEnd: () => void }): WatchedNode {
     const self = node.node
-    const links = new Set(beam.links(self))
+    // Simulated nodes have no hidden connections to each other.
+    const links = new Map<NodeName, LinkType>(Array.from(beam.links(self), (peer) => [peer, 'visible']))
+    let { isStopping = false } = node
     function onReport(): void {
+      isStopping = node.isStopping === true
       links.clear()
-      for (const peer of beam.links(self)) links.add(peer)
+      for (const peer of beam.links(self)) links.set(peer, 'visible')
       onChange()
     }
     const link = hidden.open({ controller, node, here }, { onReport, onEnd })
+    async function ping(timeoutMs: number, signal: AbortSignal): Promise<void> {
+      isStopping = await link.ask({ timeoutMs, signal }, (reply) => reply(node.isStopping === true))
+    }
     return {
       links,
-      get isMine() {
+      get isOwned() {
         return link.isFirst()
       },
-      cutsOthers: true,
-      // Simulated nodes have no hidden connections to each other.
-      hiddenLinks: new Set(),
+      get isStopping() {
+        return isStopping
+      },
+      isHidden: false,
+      preventsPartitions: true,
       disconnectHidden: async () => undefined,
       connect: (peer, signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => {
@@ -68,13 +81,18 @@ export function watchFrom(controller: Machine, here: (run: () => void) => void, 
           cut(controller.node, self)
           leave(self, LEAVES.times, reply)
         }),
-      requireAnswer: (timeoutMs, signal) =>
-        link.ask<void>({ timeoutMs, signal }, (reply) => reply()).catch(() => link.close()),
+      refresh: (timeoutMs) => ping(timeoutMs, NEVER),
+      requireAnswer: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
+      setListed: link.setListed,
+      isListedElsewhere: (signal) =>
+        link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(link.isListedElsewhere())),
+      // No application waits for it.
+      markJoined: async () => undefined,
       close: () => link.close(),
     }
   }
 
-  return (name, { signal, onChange, onEnd }) => {
+  const watch: Connector['watch'] = (name, { signal, onChange, onEnd }) => {
     const { promise, resolve, reject } = Promise.withResolvers<WatchedNode>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
@@ -83,12 +101,17 @@ export function watchFrom(controller: Machine, here: (run: () => void) => void, 
         signal.removeEventListener('abort', abort)
         const node = machine(name)
         if (signal.aborted) return
-        if (error === undefined && node !== undefined) resolve(watched(node, { onChange, onEnd }))
-        else reject(dialError(name, error?.code, node?.paused))
+        if (error !== undefined || node === undefined) return reject(dialError(name, error?.code, node?.paused))
+        if (hidden.hasName(controller.node, node) && !own.has(node))
+          return reject(new AnyCodeError('name_in_use', `${name} has a connection to ${controller.node}`))
+        own.add(node)
+        resolve(watched(node, { onChange, onEnd }))
       }),
     )
     return promise
   }
+
+  return { watch, forget: () => undefined }
 }
 
 /** The error of `dial` in beam/dial.ts. The epmd of a node that hangs still answers. */

@@ -17,7 +17,7 @@ import type { Scenario } from './scenario.ts'
 import { createSource, type SimulatedSource } from './source.ts'
 import type { Decide, AgentEnvironment } from './environment.ts'
 import { createVirtualTime, type VirtualTime } from './virtual-time.ts'
-import { watchFrom, type WatchOptions } from './watch.ts'
+import { connectorOf, type WatchOptions } from './watch.ts'
 import { pairsOf, type PairsWorld } from './pairs.ts'
 import { createWords, type Words } from './words.ts'
 
@@ -348,7 +348,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       },
       ...(controllers.has(self) && {
         controls: {
-          watch: watchFrom(machine, here, watching),
+          connector: connectorOf(machine, here, watching),
           known: knownNodes(states.get(self)?.topologies.web),
         },
       }),

@@ -70,7 +70,7 @@ describe('the controller in the runtime client of Lambda', {
   })
 
   it('has a fixed name, costs the nodes no atom at later calls, and leaves no connection of its own', async (t) => {
-    assert.equal(await answers('is_atom(list_to_existing_atom("rollcall@lambda"))'), 'true')
+    assert.equal(await answers('is_atom(list_to_existing_atom("remsh-rollcall@lambda"))'), 'true')
     await call()
     const atoms = await answers('erlang:system_info(atom_count)')
     t.diagnostic(`finds the mesh formed: ${JSON.stringify((await call()).cost)}`)

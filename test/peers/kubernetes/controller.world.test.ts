@@ -99,6 +99,6 @@ test('two controllers in pods, with nothing but their manifests, connect the nod
   await until('the nodes to be connected', async () => {
     return (await linksOf('visible')) === `['app@${two.address}'] ['app@${one.address}']`
   })
-  const both = "['rollcall@rollcall-0','rollcall@rollcall-1']"
+  const both = "['remsh-rollcall@rollcall-0','remsh-rollcall@rollcall-1']"
   await until('both controllers at each node', async () => (await linksOf('hidden')) === `${both} ${both}`)
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type TestContext, test } from 'node:test'
 import { createSidecarConnection } from '../../../../agent/distributions/sidecar/connection.ts'
-import { createNode } from '../../../../beam/node.ts'
+import { createIdentity } from '../../../../agent/distributions/erlang/identity.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { acceptAs, startFake } from '../../../support/fake-node.ts'
 
@@ -23,14 +23,14 @@ async function waitsOf(t: TestContext, port: number, count: number): Promise<num
       while (waits.length >= count && !signal.aborted) await turn()
     },
   }
-  const self = createNode('rollcall-app@127.0.0.1')
   const sidecar = createSidecarConnection({
     self: SELF,
     log: quiet,
     clock,
     onUp() {},
     onWord() {},
-    dial: { self, cookie: 'right', port },
+    identity: createIdentity(['rollcall-app@127.0.0.1']),
+    dial: { cookie: 'right', port },
   })
   t.after(() => sidecar.close())
   const stop = new AbortController()

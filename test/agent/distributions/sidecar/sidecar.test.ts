@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { openDistribution } from '../../../../agent/distributions/open.ts'
-import { atom, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
+import { atom, charlist, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../../beam/member.ts'
 import { type BeamConfig, parseConfig } from '../../../../core/config/config.ts'
 import { freePort } from '../../../support/free-ports.ts'
@@ -26,7 +26,8 @@ interface Beam {
   answer: Term
   hasDisconnect: boolean
   isUnsafe: boolean
-  isHidden: boolean
+  /** The values after `-hidden`, if the node has that flag. */
+  hiddenFlag?: string[]
   agent: Term
   tick: Term
   /** Ends the watcher before its first message. */
@@ -43,7 +44,6 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
     answer: atom('true'),
     hasDisconnect: true,
     isUnsafe: true,
-    isHidden: false,
     agent: atom('undefined'),
     tick: 60,
     fault: '',
@@ -92,7 +92,9 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
     application: { get_env: () => tuple(atom('ok'), atom(String(beam.isUnsafe))) },
     global: { disconnect: note('leave', () => (beam.visible.shift() ?? []).map(atom)) },
     erpc: { multicall: () => beam.answers },
-    init: { get_argument: () => (beam.isHidden ? tuple(atom('ok'), [[]]) : atom('error')) },
+    init: {
+      get_argument: () => (beam.hiddenFlag ? tuple(atom('ok'), [beam.hiddenFlag.map(charlist)]) : atom('error')),
+    },
   })
   return {
     beam,
@@ -265,10 +267,10 @@ test('a node that `global` connects again while it leaves disconnects again', as
 
 test('a hidden node cuts all its connections, and so does one with an old OTP, if that is safe', async (t) => {
   const { self, distribution } = await setUp(t)
-  Object.assign(self.beam, { links: [B, C], isHidden: true, hasDisconnect: false })
+  Object.assign(self.beam, { links: [B, C], hiddenFlag: [], hasDisconnect: false })
   await distribution.leave([B])
   assert.deepEqual(self.calls(), ['says leaves', `cut ${B}`, `cut ${C}`])
-  self.beam.isHidden = false
+  self.beam.hiddenFlag = ['false']
   await assert.rejects(distribution.leave([B]), { code: 'cut_unsafe' })
   self.beam.isUnsafe = false
   await distribution.leave([B])

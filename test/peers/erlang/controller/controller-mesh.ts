@@ -1,7 +1,7 @@
-import { writeFile } from 'node:fs/promises'
+import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { type Ended, type Running, startCli, temporaryFolder } from '../../../support/cli-process.ts'
 import { type Epmd, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { compile } from '../client/erlang-client.ts'
 import { until } from '../../../support/until.ts'
@@ -19,6 +19,7 @@ export interface Logged {
   readonly node?: string
   readonly code?: string
   readonly msg?: string
+  readonly url?: string
 }
 
 /** A controller in a process of its own. */
@@ -27,10 +28,25 @@ export interface Controller {
   events(type?: string): readonly Logged[]
   /** Waits until it has as many events of a type, or one that fits. Resolves with the last one. */
   emits(type: string, wanted?: number | ((event: Logged) => boolean)): Promise<Logged>
+  /** Runs a command with its config. */
+  run(...args: string[]): Promise<Ended>
   /** With `SIGSTOP` it keeps its connections but does not answer. */
   signal(name: NodeJS.Signals): void
   /** Ends it, and waits for its end. @default SIGTERM */
   end(name?: NodeJS.Signals): Promise<void>
+}
+
+/** The config of a controller, and where it runs. */
+export interface ControllerOptions {
+  /** With null, the config has no name. @default rollcall@127.0.0.1 */
+  name?: string | null
+  enter?: readonly string[]
+  /** Added to the options of the distribution. */
+  beam?: object
+  agent?: object
+  cookie?: string
+  /** The list that its source reads. @default the one of all controllers */
+  list?: string
 }
 
 /** Nodes with an application on them, and controllers that read the same list of nodes. */
@@ -38,10 +54,14 @@ export interface ControlledMesh {
   readonly epmd: Epmd
   /** Starts a node with the application of `controller_app.erl`. */
   start(name: string, options?: Partial<PeerOptions>): Promise<Peer>
-  /** Writes the list that all controllers read. */
-  list(nodes: readonly (string | { node: string })[]): Promise<void>
-  /** Starts a controller. `beam` is added to its options of the distribution. */
-  control(options?: { name?: string; enter?: readonly string[]; beam?: object; cookie?: string }): Promise<Controller>
+  /** Writes a list of nodes: by default the one that all controllers read. */
+  list(nodes: readonly (string | { node: string; address?: object })[], list?: string): Promise<void>
+  /** The config of a controller, before parsing. */
+  configOf(options?: ControllerOptions): object
+  /** Starts a controller. */
+  control(options?: ControllerOptions): Promise<Controller>
+  /** Runs a command with the config of a controller. */
+  run(args: readonly string[], options?: ControllerOptions): Promise<Ended>
   /** Waits until these nodes are connected to each other and to no other node, and know each other's groups and global names. */
   whole(peers: readonly Peer[]): Promise<void>
   /** Ends everything that was started here. */
@@ -60,6 +80,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
   const epmd = given ?? (await startEpmd())
   const peers: Peer[] = []
   const controllers: Controller[] = []
+  let configs = 0
 
   async function start(name: string, options: Partial<PeerOptions> = {}): Promise<Peer> {
     const flags = ['-pa', folder.path, ...(options.flags ?? [])]
@@ -69,30 +90,42 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     return peer
   }
 
-  const control: ControlledMesh['control'] = async ({
+  function configOf({
     name = 'rollcall@127.0.0.1',
-    enter = [],
     beam,
+    agent,
     cookie = COOKIE,
-  } = {}) => {
-    const file = `${name}.json`
-    const config = {
-      node: name,
+    list = 'nodes',
+  }: ControllerOptions = {}): object {
+    return {
+      ...(name !== null && { node: name }),
+      agent,
       distribution: { beam: { mode: 'controller', cookie, epmd: { port: epmd.port }, ...beam } },
       topologies: {
         web: {
           interval: '500ms',
-          sources: [{ exec: { command: ['cat', join(folder.path, 'nodes')] } }],
+          sources: [{ exec: { command: ['cat', join(folder.path, list)] } }],
           policy: { grace: '2s', confirm: '3s' },
         },
       },
     }
-    await writeFile(join(folder.path, file), JSON.stringify(config))
-    const [program, ...args] = [...enter, process.execPath, CLI]
-    const { child, ended, says } = startCli(['agent', '--config', file], {
-      cwd: folder.path,
-      program: [program, ...args],
-    })
+  }
+
+  /** Each config has a file of its own, and so a control socket of its own. */
+  async function writeConfig(options: ControllerOptions): Promise<string> {
+    const file = `config-${++configs}.json`
+    await writeFile(join(folder.path, file), JSON.stringify(configOf(options)))
+    return file
+  }
+
+  function startCommand(args: readonly string[], file: string, { enter = [] }: ControllerOptions): Running {
+    const [program, ...first] = [...enter, process.execPath, CLI]
+    return startCli([...args, '--config', file], { cwd: folder.path, program: [program, ...first] })
+  }
+
+  async function control(options: ControllerOptions = {}): Promise<Controller> {
+    const file = await writeConfig(options)
+    const { child, ended, says } = startCommand(['agent'], file, options)
     let log = ''
     child.stderr?.on('data', (chunk: string) => (log += chunk))
     const controller: Controller = {
@@ -105,9 +138,10 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
           const events = controller.events(type)
           return typeof wanted === 'number' ? events[Math.max(events.length, wanted) - 1] : events.find(wanted)
         }
-        await until(`${type} from ${name}`, () => found() !== undefined, { timeoutMs: LIMIT_MS, hint: () => log })
+        await until(`${type} from ${file}`, () => found() !== undefined, { timeoutMs: LIMIT_MS, hint: () => log })
         return found() ?? {}
       },
+      run: (...args) => startCommand(args, file, options).ended,
       signal: (signal) => void child.kill(signal),
       async end(signal = 'SIGTERM') {
         if (child.exitCode === null && child.signalCode === null) child.kill(signal)
@@ -140,7 +174,12 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     start,
     control,
     whole,
-    list: (nodes) => writeFile(join(folder.path, 'nodes'), JSON.stringify(nodes)),
+    configOf,
+    run: async (args, options = {}) => await startCommand(args, await writeConfig(options), options).ended,
+    async list(nodes, list = 'nodes') {
+      await writeFile(join(folder.path, `${list}.next`), JSON.stringify(nodes))
+      await rename(join(folder.path, `${list}.next`), join(folder.path, list))
+    },
     async end() {
       await Promise.all(controllers.map((controller) => controller.end('SIGKILL')))
       await Promise.all(peers.map((peer) => peer.kill()))

@@ -83,7 +83,7 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
 
   test('lets a node in while a member hangs, and that member too when it goes on', async () => {
     const [hanging = assert.fail()] = nodes
-    hanging.signal('SIGSTOP')
+    await hanging.freeze()
     const added = await mesh.start('n9@127.0.0.9')
     await listed(...nodes, added)
     const others = [...without(hanging), added]

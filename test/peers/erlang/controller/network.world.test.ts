@@ -35,16 +35,6 @@ suite('A controller in a network that breaks', {
     return mesh.control({ name: `rollcall@${address}`, enter, beam: { epmd: undefined, port: PORT } })
   }
 
-  /** Drops all packets between two groups of hosts. Returns a function that ends it. */
-  function split(some: readonly Host[], others: readonly Host[]): () => void {
-    const ways = some.flatMap((a) =>
-      others.flatMap((b) => [network.lose({ from: a, to: b }), network.lose({ from: b, to: a })]),
-    )
-    return () => {
-      for (const heal of ways) heal()
-    }
-  }
-
   /**
    * Waits until the dials that the nodes started at the netsplit have timed out. OTP queues the `lost_connection` messages of `global` behind
    * such a dial. If the dial succeeds, they arrive after the netsplit has healed and disconnect healthy nodes, with or without a controller.
@@ -71,7 +61,7 @@ suite('A controller in a network that breaks', {
 
   test('leaves both halves of a netsplit whole, and makes one mesh of them when it heals', async () => {
     const [half, other] = [nodes.slice(0, 3), nodes.slice(3)]
-    const heal = split(network.hosts.slice(0, 3), network.hosts.slice(3, 5))
+    const heal = network.split(network.hosts.slice(0, 3), network.hosts.slice(3, 5))
     await Promise.all([mesh.whole(half), mesh.whole(other)])
     await dialsEnded()
     heal()

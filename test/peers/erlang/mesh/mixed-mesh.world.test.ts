@@ -114,7 +114,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     if (member !== undefined) return member.nodes().toSorted()
     const text = (await peers.get(node)?.evaluate('lists:sort(nodes(connected))')) ?? ''
     // The sidecars' own connections do not count.
-    return [...text.matchAll(/'([^']+)'/g)].flatMap(([, name = '']) => (name.startsWith('rollcall-') ? [] : name))
+    return [...text.matchAll(/'([^']+)'/g)].flatMap(([, name = '']) => (name.startsWith('remsh-') ? [] : name))
   }
 
   async function isMesh(nodes: readonly string[]): Promise<boolean> {

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
 import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
@@ -73,9 +72,7 @@ test('one agent sees which real nodes miss each other, and makes no connection f
   assert.deepEqual([missingConnections, by], [3, a.node])
 
   // A frozen node keeps its connection, and is a row of its own.
-  d.signal('SIGSTOP')
-  // Until one thread has received the signal, the others still answer.
-  await until('d to be stopped', async () => /\) T /.test(await readFile(`/proc/${d.pid}/stat`, 'utf8')))
+  await d.freeze()
   const frozen = await read('/v1/mesh?fresh')
   d.signal('SIGCONT')
   const row = frozen.nodes.find(({ node }) => node === d.node)

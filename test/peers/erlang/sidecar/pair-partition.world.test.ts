@@ -109,10 +109,10 @@ for (const otp of releases) {
       // Beside the node that stays, the name of the pair comes with a failed dial, and may go once while the other one leaves.
       await until('the reports beside the other node to name the pair', async () => {
         if (!JSON.stringify(ofA.plan()?.hold).includes('pair_apart')) return false
-        return (await reportsBeside(ofA)).every((report) => report.includes(`${a.node} and ${b.node} to connect`))
+        return (await reportsBeside(ofA)).every((report) => report.includes(`${a.node} and ${b.node} cannot connect`))
       })
       for (const report of await reportsBeside(ofB)) {
-        assert.match(report, /expected b@\S+ and a@\S+ to connect to each other, got a refusal: b@\S+ stays out/)
+        assert.match(report, /b@\S+ and a@\S+ cannot connect to each other, so b@\S+ stays out .* different cookies/)
         assert.doesNotMatch(report, /dials it soon|3 nodes do not answer/)
       }
       await a.evaluate(`erlang:set_cookie('${b.node}', ${cookie})`)

@@ -138,7 +138,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await distribution.connect(hidden.node, { signal })
     assert.deepEqual((await distribution.list()).sort(), [b.node, hidden.node].sort())
     assert.equal(await a.evaluate('nodes()'), `['${b.node}']`)
-    assert.match(await a.evaluate('nodes(hidden)'), new RegExp(`'rollcall-${a.node}'`))
+    assert.match(await a.evaluate('nodes(hidden)'), new RegExp(`'remsh-rollcall-${a.node}'`))
     await linked(b, [a])
     assert.equal(await b.evaluate('nodes(connected)'), `['${a.node}']`)
   })
@@ -513,14 +513,14 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     test('epmd_unreachable, not_registered and port_unreachable, with where it was seen', async (t) => {
       const [a] = (await start(t, 1)) as [Peer]
       const distribution = sidecar(t, a)
-      const message = /seen from the agent rollcall-n\d+@127\.0\.0\.2/
+      const message = /seen from the agent remsh-rollcall-n\d+@127\.0\.0\.2/
       await assert.rejects(distribution.connect('nobody@127.0.0.2', { signal }), { code: 'not_registered', message })
       await assert.rejects(distribution.connect('b@256.1.1.1', { signal }), { code: 'epmd_unreachable', message })
       await register(t, 'ghost', await freePort())
       await assert.rejects(distribution.connect('ghost@127.0.0.2', { signal }), { code: 'port_unreachable', message })
     })
 
-    test('cookie_rejected, with one handshake however often the peer is dialled', async (t) => {
+    test('cookie_rejected, with one handshake for each name however often the peer is dialled', async (t) => {
       const [a] = (await start(t, 1)) as [Peer]
       const [b] = (await start(t, 1, { name: `other${++names}@127.0.0.3`, cookie: 'other' })) as [Peer]
       const distribution = sidecar(t, a)
@@ -530,13 +530,13 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       // Another process writes the log. After this call it has written everything.
       await b.evaluate('logger_std_h:filesync(default)')
       const refusals = b.output().match(/rollcall-n\d+@127\.0\.0\.2'? rejected/g)
-      assert.equal(refusals?.length, 1, b.output())
+      assert.equal(refusals?.length, 2, b.output())
     })
 
     test('not_allowed', async (t) => {
       const [a, b] = (await start(t, 2)) as [Peer, Peer]
       await b.evaluate("net_kernel:allow(['friend@127.0.0.9'])")
-      const message = new RegExp(`net_kernel:allow\\(\\['${a.node}', 'rollcall-${a.node}'\\]\\)`)
+      const message = new RegExp(`net_kernel:allow\\(\\['${a.node}', 'remsh-rollcall-${a.node}'\\]\\)`)
       await assert.rejects(sidecar(t, a).connect(b.node, { signal }), { code: 'not_allowed', message })
     })
 

@@ -1,0 +1,94 @@
+// What the nodes say about their connections, and the mesh that follows from it. This module does no I/O.
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { LinkType } from '../erlang/link-types.ts'
+import { largestMesh } from './largest-mesh.ts'
+
+/** What a node says about itself. */
+export interface LinkView {
+  readonly links: ReadonlyMap<NodeName, LinkType>
+  /** Whether `init:stop/0` has begun. */
+  readonly isStopping?: boolean
+}
+
+/** The views of the nodes that answer. The node that answered first comes first. */
+export type Views<View extends LinkView = LinkView> = ReadonlyMap<NodeName, View>
+
+/**
+ * Whether two visible nodes have a hidden connection to each other. It is not part of the mesh, and OTP makes no visible connection while it
+ * lasts.
+ */
+export function haveStrayLink(views: Views, a: NodeName, b: NodeName): boolean {
+  return views.get(a)?.links.get(b) === 'hidden' && views.get(b)?.links.get(a) === 'hidden'
+}
+
+/** Whether two nodes have a connection of the mesh. Each of the two that answers must say so. */
+export function areLinked(views: Views, a: NodeName, b: NodeName): boolean {
+  const [ofA, ofB] = [views.get(a)?.links.has(b), views.get(b)?.links.has(a)]
+  return ofA !== false && ofB !== false && (ofA ?? ofB) === true && !haveStrayLink(views, a, b)
+}
+
+/** The views of a cluster's nodes, indexed so that the work for one change is at most linear in the nodes. */
+export interface ClusterView<View extends LinkView> {
+  readonly views: Views<View>
+  /** Adds a node, or reads all its connections again. */
+  set(node: NodeName, view: View): void
+  /** Reads the connection between two nodes again, after one of their views has changed. */
+  update(node: NodeName, peer: NodeName): void
+  delete(node: NodeName): void
+  /**
+   * The largest set of nodes that are all connected to each other. Those of `listed` that do not answer belong to it if all others say that they
+   * are connected.
+   */
+  mesh(listed?: Iterable<NodeName>): Set<NodeName>
+}
+
+/** Creates the view of a cluster that begins with these nodes. */
+export function createClusterView<View extends LinkView>(
+  initial: Iterable<readonly [NodeName, View]> = [],
+): ClusterView<View> {
+  const views = new Map<NodeName, View>()
+  const graph = new Map<NodeName, Set<NodeName>>()
+
+  function update(node: NodeName, peer: NodeName): void {
+    const [ofNode, ofPeer] = [graph.get(node), graph.get(peer)]
+    if (ofNode === undefined || ofPeer === undefined || node === peer) return
+    const change = areLinked(views, node, peer) ? 'add' : 'delete'
+    ofNode[change](peer)
+    ofPeer[change](node)
+  }
+
+  function set(node: NodeName, view: View): void {
+    views.set(node, view)
+    if (!graph.has(node)) graph.set(node, new Set())
+    for (const peer of graph.keys()) update(node, peer)
+  }
+
+  for (const [node, view] of initial) set(node, view)
+  return {
+    views,
+    set,
+    update,
+
+    delete(node) {
+      for (const peer of graph.get(node) ?? []) graph.get(peer)?.delete(node)
+      graph.delete(node)
+      views.delete(node)
+    },
+
+    mesh(listed = []) {
+      // A stopping node must lose a tie. Otherwise it could be the mesh, and the healthy node would be connected to it again.
+      const rank = ([node]: [NodeName, unknown]) => Number(views.get(node)?.isStopping === true)
+      const answering = [...largestMesh(new Map([...graph].sort((a, b) => rank(a) - rank(b))))]
+      const isVouchedFor = (node: NodeName) =>
+        !views.has(node) && answering.length > 0 && answering.every((member) => views.get(member)?.links.has(node))
+      return new Set([...answering, ...Array.from(listed).filter(isVouchedFor)])
+    },
+  }
+}
+
+/** The nodes that any of `nodes` has in its `nodes()`, without those for which `isListed` holds. Sorted by name. */
+export function unlistedPeers(nodes: Iterable<LinkView>, isListed: (node: NodeName) => boolean): NodeName[] {
+  const visible = new Set<NodeName>()
+  for (const { links } of nodes) for (const [peer, type] of links) if (type === 'visible') visible.add(peer)
+  return [...visible].filter((node) => !isListed(node)).sort()
+}

@@ -1,0 +1,74 @@
+// Opens the controller's hidden connections over the Erlang distribution.
+//
+// A node has one connection for each name, and a new one replaces the old. So two controllers with one name could take the node from each other
+// without end. Invariant: a controller replaces only a connection that it gave up itself. The dead connection of another process is ended by its
+// watcher.
+import type { BeamConfig } from '../../../core/config/config.ts'
+import { describeError } from '../../../core/common/error.ts'
+import type { Member } from '../../../core/model/member.ts'
+import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { lookUpPort } from '../../../beam/epmd/client.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import type { Log } from '../../../runtime/log.ts'
+import { epmdOf } from '../erlang/diagnosis.ts'
+import type { Identity } from '../erlang/identity.ts'
+import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
+
+/** Opens hidden connections. The simulator has one of its own. */
+export interface Connector {
+  /** Connects to a node and starts the watcher there. Rejects with the errors of `dial` and `watchNode`, and with `name_in_use`. */
+  watch(
+    node: NodeName,
+    options: WatchListeners & { readonly address: Member['address']; readonly signal: AbortSignal },
+  ): Promise<WatchedNode>
+  /** Forgets everything about a node. */
+  forget(node: NodeName): void
+}
+
+/** What {@link createConnector} needs beside the config. */
+export interface ConnectorOptions {
+  readonly identity: Identity
+  readonly log: Log
+  readonly clock: Clock
+  readonly env: Readonly<Record<string, string | undefined>>
+}
+
+const EPMD_TIMEOUT_MS = 1_500
+
+/** Creates the connector of one controller. */
+export function createConnector(config: BeamConfig, { identity, log, clock, env }: ConnectorOptions): Connector {
+  const { cookie, tls } = config
+  const epmd = { port: epmdOf(config, env).port }
+  /** The nodes that may not know yet that this controller has ended its last connection. */
+  const givenUp = new Set<NodeName>()
+  /** The nodes at which the controller's name is in use. */
+  const taken = new Set<NodeName>()
+
+  return {
+    async watch(node, { address, ...options }) {
+      const { host = hostOf(node), port = config.port } = address ?? {}
+      const dialOptions = { cookie, tls, epmd, host, port, signal: options.signal, replaces: givenUp.has(node) }
+      const connection = await identity.dial(node, dialOptions).catch((error: unknown) => {
+        const { code, message } = describeError(error)
+        if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)
+        if (code === 'name_in_use') taken.add(node)
+        throw error
+      })
+      givenUp.delete(node)
+      taken.delete(node)
+      connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
+      const isRegistered = async () =>
+        port === undefined &&
+        (await lookUpPort(basenameOf(node), { ...epmd, host, timeoutMs: EPMD_TIMEOUT_MS }).then(Boolean, () => false))
+      const watched = await watchNode(connection, { ...options, clock, isRegistered })
+      if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
+      return watched
+    },
+
+    forget(node) {
+      givenUp.delete(node)
+      taken.delete(node)
+      identity.forget(node)
+    },
+  }
+}

@@ -1,0 +1,203 @@
+// The controller's join decision, as a pure function: who is probed, who connects to whom, and who stays out. joins.ts carries it out, and calls it
+// again with the results.
+//
+// When a node connects to one member, OTP's `global` has it dial all others, together with every node that it is already connected to. If one of
+// these dials fails, `global` makes the cluster disconnect both ends, and one of them is a healthy member.
+//
+// Invariant: while a cluster exists, a newcomer gets its first connection only after it, and every node that it would pull in, has passed a probe
+// with each member and each newcomer that was admitted before it.
+import type { NodeName } from '../../../core/model/node-name.ts'
+import { areLinked, type LinkView, type Views } from './cluster-view.ts'
+import { type Graph, graphOf, largestMesh } from './largest-mesh.ts'
+
+/** What the decision needs to know about a node that answers. */
+export interface JoinView extends LinkView {
+  /** Whether its `global` connects it to all peers of its peers, and disconnects nodes if that fails. */
+  readonly preventsPartitions: boolean
+}
+
+/** The state of the probe between two nodes, in the current attempt. */
+export type ProbeState = 'running' | 'passed' | 'failed'
+
+/** The input of {@link planJoins}. */
+export interface JoinInput {
+  /** The nodes that are to join, in the order of their arrival. */
+  readonly newcomers: readonly NodeName[]
+  readonly views: Views<JoinView>
+  /** The largest set of nodes that are all connected to each other. */
+  readonly mesh: ReadonlySet<NodeName>
+  /** The nodes of joins that were admitted and have not ended. */
+  readonly connecting: ReadonlySet<NodeName>
+  /** Listed nodes that the controller cannot reach, although they may run. Other nodes can probe and dial them. */
+  readonly unreachable: ReadonlySet<NodeName>
+  /** For each node, the peers that it could not connect to at the last attempt. Symmetric. */
+  readonly failedPairs: ReadonlyMap<NodeName, Pick<ReadonlySet<NodeName>, 'has' | 'size'>>
+  /** The state of a probe between two nodes, in either direction. Undefined if none was started. */
+  readonly probeOf: (a: NodeName, b: NodeName) => ProbeState | undefined
+}
+
+/** Two nodes. The first is the one that is joining. */
+export type Pair = readonly [joining: NodeName, other: NodeName]
+
+/** Why a newcomer stays out. The `pair` may name a node that it would pull in, instead of itself. */
+export type Refusal =
+  | { readonly reason: 'stopping' | 'no_answer' }
+  | { readonly reason: 'pair_failed'; readonly pair: Pair }
+
+/** The result of {@link planJoins}. A newcomer that is neither admitted nor out waits for a probe. */
+export interface JoinPlan {
+  readonly probe: Pair[]
+  /** The nodes that join now, with those that they pull in. */
+  readonly admit: NodeName[]
+  readonly connect: Pair[]
+  readonly out: Map<NodeName, Refusal>
+}
+
+type Group = readonly NodeName[]
+
+/** Decides the next step of each newcomer. Pure: the same input gives the same output. */
+export function planJoins(input: JoinInput): JoinPlan {
+  const { views, mesh, connecting, unreachable } = input
+  const plan: JoinPlan = { probe: [], admit: [], connect: [], out: new Map() }
+  const newcomers = input.newcomers.filter((node) => {
+    if (mesh.has(node) || connecting.has(node)) return false
+    if (views.get(node)?.isStopping) plan.out.set(node, { reason: 'stopping' })
+    else if (!views.has(node) && (!unreachable.has(node) || views.size === 0))
+      plan.out.set(node, { reason: 'no_answer' })
+    return !plan.out.has(node)
+  })
+  const isFromNothing = mesh.size < 2 && connecting.size === 0 && newcomers.some((node) => views.has(node))
+  if (isFromNothing) startCluster(newcomers, input, plan)
+  else growCluster(newcomers, input, plan)
+  return plan
+}
+
+/**
+ * No two nodes are connected, so a failed dial disturbs nobody, and the one node in `mesh` has no priority. Only the pairs that failed before are
+ * probed. A single pair is probed too, because that costs little and a failed probe names its cause.
+ */
+function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
+  const { views, mesh, failedPairs, probeOf } = input
+  const asking = new Set(newcomers)
+  // A node that failed before waits for its next attempt. If it were left out, two healthy nodes might only ever be tried with a broken one.
+  const nodes = [...views]
+    .filter(([node, view]) => !view.isStopping && (asking.has(node) || mesh.has(node) || failedPairs.has(node)))
+    .map(([node]) => node)
+  const doubtful = pairsWithin(nodes).filter(([a, b]) => nodes.length === 2 || failedPairs.get(a)?.has(b))
+  plan.probe.push(...doubtful.filter(([a, b]) => probeOf(a, b) === undefined))
+  if (doubtful.some(([a, b]) => (probeOf(a, b) ?? 'running') === 'running')) return
+  const chosen = largestMesh(graphOf(nodes, (a, b) => probeOf(a, b) !== 'failed'))
+  if (chosen.size > 1) admit([...chosen], pairsWithin([...chosen]), plan)
+  for (const node of newcomers) {
+    if (!views.has(node) || (chosen.has(node) && chosen.size > 1)) continue
+    const other = nodes.find((each) => probeOf(node, each) === 'failed')
+    plan.out.set(node, other === undefined ? { reason: 'no_answer' } : { reason: 'pair_failed', pair: [node, other] })
+  }
+}
+
+/** Established members win: a group that fails with one of them stays out, however large it is. */
+function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
+  const { views, mesh, connecting, unreachable, probeOf } = input
+  // A member that has stopped answering is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
+  const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || unreachable.has(node))
+  /** The nodes whose groups passed with all members. Each probes those before it now, so that none waits for the verdict of another. */
+  const qualified: NodeName[] = []
+  for (const group of groupsOf(newcomers, input)) {
+    const withMembers = missingPairs(group, members, input)
+    const needed = [...withMembers, ...missingPairs(group, plan.admit, input)]
+    const failed = needed.filter(([a, b]) => probeOf(a, b) === 'failed')
+    const hasPassed = ([a, b]: Pair) => probeOf(a, b) === 'passed'
+    if (failed[0] !== undefined) {
+      for (const node of group) {
+        plan.out.set(node, { reason: 'pair_failed', pair: failed.find(([own]) => own === node) ?? failed[0] })
+      }
+    } else if (!withMembers.every(hasPassed)) {
+      plan.probe.push(...nextProbes(withMembers, input))
+    } else {
+      if (needed.every(hasPassed)) admit(group, [...needed, ...missingWithin(group, input)], plan)
+      else plan.probe.push(...missingPairs(group, qualified, input).filter(([a, b]) => probeOf(a, b) === undefined))
+      qualified.push(...group)
+    }
+  }
+}
+
+function admit(nodes: Group, pairs: readonly Pair[], plan: JoinPlan): void {
+  plan.admit.push(...nodes)
+  // Not push(...pairs): a start of 1,000 nodes has more pairs than a call has room for.
+  for (const pair of pairs) plan.connect.push(pair)
+}
+
+/** Divides the newcomers into groups that can only join together, because `global` would pull in the others. */
+function groupsOf(newcomers: readonly NodeName[], input: JoinInput): Group[] {
+  const neighbours = outsideNeighbours(input)
+  const taken = new Set<NodeName>()
+  return newcomers.flatMap((newcomer) => {
+    if (taken.has(newcomer)) return []
+    const group = new Set([newcomer])
+    for (const node of group) for (const peer of neighbours.get(node) ?? []) group.add(peer)
+    for (const node of group) taken.add(node)
+    return [[...group]]
+  })
+}
+
+/** The visible connections between nodes outside the cluster. Symmetric. */
+function outsideNeighbours({ views, mesh, connecting, unreachable }: JoinInput): Graph {
+  const neighbours = new Map<NodeName, Set<NodeName>>()
+  const isOutside = (node: NodeName) => !mesh.has(node) && !connecting.has(node)
+  function link(a: NodeName, b: NodeName): void {
+    neighbours.set(a, (neighbours.get(a) ?? new Set<NodeName>()).add(b))
+    neighbours.set(b, (neighbours.get(b) ?? new Set<NodeName>()).add(a))
+  }
+  for (const [node, { links, preventsPartitions }] of views) {
+    if (!isOutside(node) || !preventsPartitions) continue
+    for (const [peer, type] of links) if (type === 'visible' && isOutside(peer)) link(node, peer)
+  }
+  // The connections of an unreachable node are unknown. It may have one to every other unreachable node.
+  const [first, ...others] = [...unreachable].filter(isOutside)
+  if (first !== undefined) for (const other of others) link(first, other)
+  return neighbours
+}
+
+/**
+ * The probes to start now. Those that will probably fail come first and alone: the pairs that failed before, and one for each node that the
+ * controller cannot reach. So a broken node costs one probe for each attempt, not one for each member.
+ */
+function nextProbes(pairs: readonly Pair[], { views, failedPairs, probeOf }: JoinInput): Pair[] {
+  const isFirstOfNode = (index: number) => pairs[index - 1]?.[0] !== pairs[index]?.[0]
+  const doubtful = pairs.filter(
+    ([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)),
+  )
+  const next = doubtful.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : doubtful
+  return next.filter(([a, b]) => probeOf(a, b) === undefined)
+}
+
+/** The pairs without a connection. A pair of two unreachable nodes is left to `global`: the controller can ask neither. */
+function missingPairs(group: Group, others: readonly NodeName[], { views }: JoinInput): Pair[] {
+  return group.flatMap((node) => others.map((other): Pair => [node, other])).filter((pair) => isMissing(pair, views))
+}
+
+function missingWithin(group: Group, { views }: JoinInput): Pair[] {
+  return pairsWithin(group).filter((pair) => isMissing(pair, views))
+}
+
+function isMissing([a, b]: Pair, views: Views): boolean {
+  return (views.has(a) || views.has(b)) && !areLinked(views, a, b)
+}
+
+/** Each pair once. All nodes meet the first ones first: otherwise `global` has many groups to merge, which takes twice as long. */
+function pairsWithin(nodes: Group): Pair[] {
+  return nodes.flatMap((node, index) => nodes.slice(index + 1).map((other): Pair => [node, other]))
+}
+
+/**
+ * The nodes whose join must be undone. Connected to a part of the mesh, they would make `global` disconnect healthy members. `failed` are the nodes
+ * that had no connection before their join, and a failed dial in it. One that is now connected to a node outside the mesh belongs to the other
+ * half of a netsplit, and is left alone.
+ */
+export function planUndo(failed: readonly NodeName[], { views, mesh }: Pick<JoinInput, 'views' | 'mesh'>): NodeName[] {
+  return failed.filter((node) => {
+    if (mesh.has(node) || !views.get(node)?.preventsPartitions) return false
+    const peers = [...views.keys()].filter((other) => areLinked(views, node, other) && !failed.includes(other))
+    return peers.length > 0 && peers.every((peer) => mesh.has(peer))
+  })
+}

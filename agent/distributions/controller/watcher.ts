@@ -1,0 +1,128 @@
+// The process that a controller runs in each node. It is interpreted by erl_eval, so no module is loaded, and it is linked to the controller, so it
+// ends with the hidden connection. docs/controller-design.md describes its protocol.
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Connection } from '../../../beam/connection.ts'
+import { isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
+import { sendTo } from '../../../beam/gen.ts'
+import { evaluateLinked } from '../../../beam/rpc.ts'
+import { ALL_LINKS, LINK_TYPE, type LinkType, readHiddenFlag, readLinks } from '../erlang/link-types.ts'
+
+/** What a watcher has reported about its node. It changes as reports arrive. */
+export interface ControllerWatcher {
+  readonly pid: Pid
+  readonly links: ReadonlyMap<NodeName, LinkType>
+  /** Whether the node runs with `-hidden`. */
+  readonly isHidden: boolean
+  readonly preventsPartitions: boolean
+  readonly isOwned: () => boolean
+  readonly isStopping: () => boolean
+  /** Sends a message that needs no reply. */
+  send(message: Term): void
+}
+
+/** What a watcher calls. */
+export interface WatcherListeners {
+  /** Called when the connection to `peer` has changed, or without a peer when something else has. */
+  readonly onChange: (peer?: NodeName) => void
+  /** Called for each response to the message `heartbeat`. */
+  readonly onHeartbeat: () => void
+}
+
+// Without a message for 10 s the watcher ends the connection, which frees the controller's name. It counts short waits instead of one long one, so a
+// VM that was suspended does not take its own pause for silence.
+const SILENCE = { waits: 5, eachMs: 2_000 }
+
+// It reports `stopping` before a lost connection, so the controller never sees the loss without its cause. It spawns no process: that would fail in
+// a node whose process table is full.
+const WATCHER = `
+  ok = net_kernel:monitor_nodes(true, [{node_type, all}]),
+  Is = fun(Key, Value) -> application:get_env(kernel, Key) =:= {ok, Value} end,
+  PreventsPartitions = not Is(connect_all, false) andalso Is(prevent_overlapping_partitions, true),
+  LinkType = ${LINK_TYPE},
+  Claim = fun() ->
+    case catch register(rollcall_controller, self()) of
+      true -> Agent ! owned;
+      _ -> monitor(process, rollcall_controller)
+    end
+  end,
+  ReportStop = fun() -> element(1, init:get_status()) =:= stopping andalso (Agent ! stopping) end,
+  ListsNode = fun(Other) ->
+    case is_pid(Other) andalso node(Other) =:= node() andalso process_info(Other, dictionary) of
+      {dictionary, Entries} -> lists:member({rollcall_listed, true}, Entries);
+      _ -> false
+    end
+  end,
+  Handle = fun
+    (ping) -> ReportStop();
+    (joined) -> persistent_term:put(rollcall_joined, true);
+    (is_listed_elsewhere) -> lists:any(ListsNode, element(2, process_info(self(), monitored_by)));
+    ({disconnect_hidden, Node}) -> lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node)
+  end,
+  Receive = fun
+    ({nodeup, Node, Info}) -> Agent ! {up, Node, LinkType(Node, proplists:get_value(node_type, Info))};
+    ({nodedown, Node, _}) -> ReportStop(), Agent ! {down, Node};
+    ({'DOWN', _, process, _, _}) -> Claim();
+    ({'$gen_call', From, Request}) -> gen:reply(From, Handle(Request));
+    ({listed, IsListed}) -> put(rollcall_listed, IsListed);
+    (heartbeat) -> Agent ! heartbeat;
+    (_) -> ok
+  end,
+  Watch = fun
+    Watch(${SILENCE.waits}) -> erlang:disconnect_node(node(Agent));
+    Watch(Waits) -> receive Message -> Receive(Message), Watch(0) after ${SILENCE.eachMs} -> Watch(Waits + 1) end
+  end,
+  Claim(),
+  ReportStop(),
+  Agent ! {started, self(), ${ALL_LINKS}, init:get_argument(hidden), PreventsPartitions},
+  Watch(0).`
+
+/** Starts the watcher in the node of a connection. Resolves with its first report. If the watcher ends, it closes the connection. */
+export async function startWatcher(
+  connection: Connection,
+  { onChange, onHeartbeat, signal }: WatcherListeners & { readonly signal: AbortSignal },
+): Promise<ControllerWatcher> {
+  const { promise: started, resolve, reject } = Promise.withResolvers<ControllerWatcher>()
+  // The connection can end before the code below awaits this promise.
+  started.catch(() => {})
+  connection.onEnd(reject)
+  let links = new Map<NodeName, LinkType>()
+  const flags = new Set<string>()
+
+  function receive(report: Term): void {
+    if (isAtom(report, 'heartbeat')) return onHeartbeat()
+    if (isAtom(report) && !flags.has(report.name)) {
+      flags.add(report.name)
+      return onChange()
+    }
+    const [kind, subject, third, hiddenFlag, preventsPartitions] = isTuple(report) ? report.elements : []
+    if (isAtom(kind, 'started') && isKind(subject, 'pid')) {
+      links = readLinks(third)
+      const from = connection.open(() => undefined).pid
+      const isHidden = readHiddenFlag(hiddenFlag)
+      resolve({
+        pid: subject,
+        links,
+        isHidden,
+        preventsPartitions: !isHidden && isAtom(preventsPartitions, 'true'),
+        isOwned: () => flags.has('owned'),
+        isStopping: () => flags.has('stopping'),
+        send: (message) => sendTo(connection, subject, message, from),
+      })
+    } else if (isAtom(subject)) {
+      if (isAtom(kind, 'up') && isAtom(third)) links.set(subject.name, third.name as LinkType)
+      else links.delete(subject.name)
+      onChange(subject.name)
+    }
+  }
+
+  await evaluateLinked(
+    connection,
+    WATCHER,
+    (received) => {
+      if (received.type === 'exit') connection.close()
+      if (received.type === 'message') receive(received.term)
+    },
+    { signal },
+  )
+  return await started
+}

@@ -1,0 +1,87 @@
+// The name that an agent presents to Erlang nodes.
+//
+// libring, Cachex and Swarm put hidden nodes into their hash rings, except those whose names begin with `remsh`. So a default name gets that prefix
+// on the wire. A node may accept only the name without it, by net_kernel:allow/1 or by a cookie for that name, so that one is tried second.
+import { describeError } from '../../../core/common/error.ts'
+import { isNodeName, type NodeName } from '../../../core/model/node-name.ts'
+import type { LocalNode } from '../../../beam/channel.ts'
+import type { Connection } from '../../../beam/connection.ts'
+import { type DialOptions, dial } from '../../../beam/dial.ts'
+import { createNode } from '../../../beam/node.ts'
+import type { Log } from '../../../runtime/log.ts'
+
+/** The names that an agent tries, in order. */
+export type WireNames = readonly [NodeName, ...NodeName[]]
+
+/** The names of an agent, and the one that each node accepts. */
+export interface Identity {
+  /** One local node for each name. The preferred one comes first. */
+  readonly nodes: readonly [LocalNode, ...LocalNode[]]
+  /** Dials under each name until the peer accepts one. Rejects as `dial` does. */
+  dial(peer: NodeName, options: Omit<DialOptions, 'self'>): Promise<Connection>
+  /** Forgets which name a peer accepts. */
+  forget(peer: NodeName): void
+}
+
+// Swarm does not skip `rem-`.
+const PREFIX = 'remsh-'
+const MAX_REMEMBERED = 1_000
+
+/** Whether the hash rings of libring, Cachex and Swarm skip a node with this name. */
+export function isSkippedByRings(name: NodeName): boolean {
+  return name.startsWith('remsh')
+}
+
+/** A name that hash rings skip. */
+export function withRingPrefix(name: NodeName): NodeName {
+  return isSkippedByRings(name) ? name : `${PREFIX}${name}`
+}
+
+/** The names for an agent's `name`. One that a user wrote is used as written. */
+export function wireNames(name: NodeName, { isDefault }: { isDefault: boolean }): WireNames {
+  const prefixed = withRingPrefix(name)
+  return isDefault && prefixed !== name && isNodeName(prefixed) ? [prefixed, name] : [name]
+}
+
+/** Whether a node that refused a handshake with this error may accept another name. */
+export function isRefusalOfName(error: unknown): boolean {
+  return ['not_allowed', 'cookie_rejected'].includes(describeError(error).code)
+}
+
+/** Creates the identity with these names. `log` gets a warning for each node that refuses the first one. */
+export function createIdentity([first, ...others]: WireNames, log?: Log): Identity {
+  const nodes: Identity['nodes'] = [createNode(first), ...others.map((name) => createNode(name))]
+  /** The peers that refused the first name. Each refusal is an entry in their log, so it is not tried first again. */
+  const accepted = new Map<NodeName, LocalNode>()
+
+  function remember(peer: NodeName, self: LocalNode): void {
+    if (self.name === first) return void accepted.delete(peer)
+    if (accepted.get(peer) === self) return
+    const [oldest] = accepted.keys()
+    if (accepted.size >= MAX_REMEMBERED && oldest !== undefined) accepted.delete(oldest)
+    accepted.set(peer, self)
+    const advice = 'Let it accept the first name, which hash rings skip, or write the second one into the config.'
+    log?.warn({ node: peer }, `${peer} refuses the name ${first} and accepts ${self.name}. ${advice}`)
+  }
+
+  return {
+    nodes,
+    forget: (peer) => void accepted.delete(peer),
+
+    async dial(peer, options) {
+      let refusal: unknown
+      for (const self of new Set([accepted.get(peer) ?? nodes[0], ...nodes])) {
+        try {
+          const connection = await dial(peer, { ...options, self })
+          remember(peer, self)
+          return connection
+        } catch (error) {
+          if (!isRefusalOfName(error)) throw error
+          // An allow list is checked before the cookie. So a rejected cookie is what keeps out a name that is allowed.
+          if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
+        }
+      }
+      throw refusal
+    },
+  }
+}
