@@ -1,0 +1,93 @@
+import assert from 'node:assert/strict'
+import { suite, test, type TestContext } from 'node:test'
+import { runRound } from '../../../../agent/once.ts'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { defaultRelease } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { createMemoryLog } from '../../../support/scripted.ts'
+import { until } from '../../../support/until.ts'
+import type { Peer } from '../erlang.ts'
+import { openControlledMesh, seen } from './controller-mesh.ts'
+
+const watchersOf = (peers: readonly Peer[]) =>
+  Promise.all(peers.map(({ evaluate }) => evaluate('whereis(rollcall_controller)')))
+
+suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), timeout: 600_000 }, () => {
+  async function setUp(t: TestContext) {
+    const mesh = await openControlledMesh({ otp: defaultRelease })
+    t.after(() => mesh.end())
+    const start = (last: number) => mesh.start(`n${last}@127.0.0.${last}`)
+    const peers = await Promise.all([start(2), start(3), start(4)])
+    const names = peers.map(({ node }) => node)
+    await mesh.list(names)
+    return { mesh, peers, names, start }
+  }
+
+  test('of two with one name, the second says so, takes no connection, and takes over when the first ends', async (t) => {
+    const { mesh, peers, names, start } = await setUp(t)
+    const first = await mesh.control()
+    await mesh.whole(peers)
+    const watchers = await watchersOf(peers)
+    const second = await mesh.control()
+    await second.emits('agent_replaced', 3)
+    const { msg = '' } = await second.emits('distribution_unreachable', ({ code }) => code === 'name_in_use')
+    assert.match(msg, /Another agent named rollcall@127\.0\.0\.1 is connected/)
+    assert.deepEqual(await watchersOf(peers), watchers)
+    await first.end()
+    const added = await start(5)
+    await mesh.list([...names, added.node])
+    await mesh.whole([...peers, added])
+  })
+
+  test('a round beside a controller with its name ends without an error, and says why it did nothing', async (t) => {
+    const { mesh, peers } = await setUp(t)
+    await mesh.control()
+    await mesh.whole(peers)
+    const watchers = await watchersOf(peers)
+    const log = createMemoryLog()
+    await runRound(parseConfig(mesh.configOf(), { file: 'test', env: {} }), { log, timeoutMs: 5_000 })
+    assert.match(JSON.stringify(log.lines), /This round leaves its nodes to that agent/)
+    assert.deepEqual(await watchersOf(peers), watchers)
+  })
+
+  test('rounds that overlap form one cluster, and none fails', async (t) => {
+    const { mesh, peers } = await setUp(t)
+    const rounds = await Promise.all([1, 2, 3].map(() => mesh.run(['once'])))
+    assert.deepEqual(
+      rounds.map(({ code }) => code),
+      [0, 0, 0],
+      rounds.map(({ stderr }) => stderr).join('\n'),
+    )
+    await mesh.whole(peers)
+    assert.deepEqual(await seen(peers), Array(3).fill('{2,0,0}'))
+  })
+
+  test('a round takes the place of a controller with its name that is dead', async (t) => {
+    const { mesh, peers } = await setUp(t)
+    const dead = await mesh.control()
+    await mesh.whole(peers)
+    dead.signal('SIGSTOP')
+    const [peer] = peers
+    await peer.evaluate('persistent_term:erase(rollcall_joined)')
+    await mesh.list([peer.node])
+    const { code, stderr } = await mesh.run(['once'])
+    assert.deepEqual([code, await peer.evaluate('persistent_term:get(rollcall_joined, false)')], [0, 'true'], stderr)
+  })
+
+  test('a node stays while the source of any controller lists it', async (t) => {
+    const { mesh, peers, names } = await setUp(t)
+    const [a, b, omitted] = peers
+    const owner = await mesh.control({ name: 'owner@127.0.0.1' })
+    await mesh.whole(peers)
+    await mesh.list(names, 'other')
+    const other = await mesh.control({ name: 'other@127.0.0.1', list: 'other' })
+    await other.emits('nodeup', 3)
+    await seen(peers)
+    await mesh.list([a.node, b.node])
+    assert.match((await owner.emits('disconnect_disputed')).msg ?? '', /sources of another controller still list it/)
+    assert.deepEqual(await seen(peers), Array(3).fill('{0,0,0}'))
+    await mesh.list([a.node, b.node], 'other')
+    await until('the node to be removed', async () => (await omitted.evaluate('nodes()')) === '[]')
+    await mesh.whole([a, b])
+  })
+})
