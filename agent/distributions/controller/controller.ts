@@ -145,7 +145,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     trouble() {
       const { size } = nodes.mesh()
       if (views.size > 0 || size === 0) return undefined
-      const message = `[mesh] expected an answer from one of ${size} nodes, got none: has this machine lost its network? No node counts as down until one answers`
+      const message = `[mesh] None of the ${size} nodes responds. Check this machine's network. No node counts as down until one responds.`
       return { code: 'no_node_answers', message }
     },
 
@@ -209,7 +209,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       asked.map((node) => {
         const links = views.get(node)?.links
         if (links === undefined)
-          return { code: 'not_connected', message: `[mesh] expected a connection to ${node}, got none` }
+          return { code: 'not_connected', message: `[mesh] The controller is not connected to ${node}.` }
         return [...links.keys()].filter((peer) => !haveStrayLink(views, node, peer))
       }),
 
@@ -252,12 +252,12 @@ function notAnswering(node: NodeName): RollcallError {
 }
 
 function notAsked(node: NodeName): RollcallError {
-  const message = `[mesh] expected ${node} to leave the mesh, got no connection to it: it is tried again`
+  const message = `[mesh] Cannot remove ${node}, because the controller is not connected to it. It will try again.`
   return new RollcallError('peer_not_asked', message)
 }
 
 function decidedElsewhere(node: NodeName): RollcallError {
-  return new RollcallError('disputed', `[mesh] expected to decide about ${node}, got another controller that does`)
+  return new RollcallError('disputed', `[mesh] Another controller decides about ${node}.`)
 }
 
 function listedElsewhere(node: NodeName): RollcallError {

@@ -1,5 +1,6 @@
 // The loop around planJoins(): it collects the newcomers, runs the probes and dials that the plan asks for, and plans again with their results.
 import { RollcallError } from '../../../core/common/error.ts'
+import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { areLinked } from './cluster-view.ts'
@@ -151,8 +152,8 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
     const other = peers.find((peer) => mesh.has(peer)) ?? peers[0]
     if (other !== undefined) return pairApart(node, [node, other])
     const missing = [...mesh].filter((member) => !areLinked(views, node, member))
-    const got = views.has(node) ? `no connection to ${missing.slice(0, 3).join(', ')}` : 'no answer'
-    return new RollcallError('not_joined', `[mesh] expected ${node} to be connected to all others, got ${got}`)
+    const why = views.has(node) ? `is not connected to ${listNames(missing)}` : 'does not respond to the controller'
+    return new RollcallError('not_joined', `[mesh] ${node} has not joined: it ${why}.`)
   }
 
   return {

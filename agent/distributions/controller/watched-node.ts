@@ -110,7 +110,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     async leave(members, own, syncMs) {
       const agent = await call(connection, 'erlang', 'whereis', [atom(SPEAKER)], { signal: own })
       if (isKind(agent, 'pid')) {
-        const message = `[mesh] expected ${node} to have no agent, got one: it takes its node out itself when its own sources omit it`
+        const message = `[mesh] ${node} has an agent of its own, which disconnects it when its own sources stop listing it.`
         throw new RollcallError('disputed', message)
       }
       await leaveMesh(connection, { members, clock, signal: own, syncMs })
@@ -139,6 +139,6 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
 /** The first call to a node is the one that fails at a JavaScript node. */
 function explainFirstCall(node: NodeName, cause: unknown): never {
   if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') throw cause
-  const message = `[mesh] expected an Erlang node at ${node}, got another program: a member in JavaScript connects to the others by itself, and it has not yet. Its own agent says why`
+  const message = `[mesh] ${node} is not an Erlang node. A JavaScript node connects to the others by itself, and this one has not yet. Check its agent's log.`
   throw new RollcallError('rpc_failed', message, { cause })
 }

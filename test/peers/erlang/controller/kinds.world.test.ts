@@ -135,7 +135,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     await seen(peers)
     const controller = await mesh.control()
     const { msg = '' } = await controller.emits('dial_failed', ({ node }) => node === member.name)
-    assert.match(msg, /connects to the others by itself, and it has not yet/)
+    assert.match(msg, /connects to the others by itself, and this one has not yet/)
     for (const { node } of peers) await member.connect(node)
     await controller.emits('nodeup', 4)
     await sidecar.end()
