@@ -1,6 +1,8 @@
 // Adds the parts of ES2024 that rollcall uses and Node.js 20 lacks. Only the command imports this module: a library must not change the
 // globals of the program that uses it.
 
+import { getMaxListeners, setMaxListeners } from 'node:events'
+
 function withResolvers<Value>(): PromiseWithResolvers<Value> {
   const resolvers = {} as PromiseWithResolvers<Value>
   resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }))
@@ -31,4 +33,6 @@ export function installShims(): void {
   addIfMissing(Promise, 'withResolvers', withResolvers)
   addIfMissing(Map, 'groupBy', groupIntoMap)
   addIfMissing(Object, 'groupBy', groupIntoObject)
+  // Node.js 20 warns when more than ten waits share an AbortSignal, as those for the nodes of one cluster do.
+  if (getMaxListeners(new AbortController().signal) > 0) setMaxListeners(0)
 }

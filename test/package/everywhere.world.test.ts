@@ -5,6 +5,7 @@ import { delimiter, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runCli, startCli } from '../support/cli-process.ts'
+import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { describeInFullRun, isFull } from '../support/suites.ts'
 import { checkBundles } from './bundlers.ts'
@@ -70,6 +71,16 @@ describe('the packed package', { skip: installed.missing }, () => {
       await writeFile(join(top, 'plugin.ts'), 'export default { look(): void {} }')
       assert.match(await refusalOf('look', { './plugin.ts': {} }), /TypeScript needs Node\.js 22\.18/)
       assert.match(await refusalOf('serve --port 0', { registry: { store: 'sqlite' } }), /SQLite.*Node\.js 22\.13/)
+    })
+
+    it('logs no warning of Node when a controller dials many nodes at once', async () => {
+      const listed = Array.from({ length: 15 }, (_, index) => `n${index}@127.0.0.1`)
+      const distribution = { beam: { mode: 'controller', cookie: 'c', port: await freePort() } }
+      const topologies = { web: { sources: [{ static: { nodes: listed } }] } }
+      await writeFile(join(top, 'rollcall.yaml'), JSON.stringify({ distribution, topologies }))
+      const agent = startCli(['agent'], { cwd: top, program: command.program() })
+      await agent.says(/dial_failed/).finally(() => agent.child.kill())
+      assert.doesNotMatch((await agent.ended).stderr, /^\(node:/m)
     })
 
     it('has libraries that change no global, and say that they need a newer Node', async () => {
