@@ -17,6 +17,7 @@ import { discover, type Discovery } from './run/discover.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createLog } from './loop/log.ts'
+import { createPendingSources } from './loop/pending-sources.ts'
 import { plannedMembers } from './loop/planned-members.ts'
 import type { OpenSource } from './plugins/open.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
@@ -80,6 +81,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   const inbox: { topology: string; observation: Observation; counted: () => void }[] = []
   const log = seams.log ?? createLog(config.log.level)
   const events = createEvents(() => log, clock.now)
+  const pending = createPendingSources(config)
   let opening: Promise<AgentResources> | undefined
   let resources: AgentResources | undefined
   let started: Promise<void> | undefined
@@ -181,11 +183,12 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     if (planError !== undefined) events.emit({ type: 'plan_recovered', message: 'plans can be made again' })
     planError = undefined
     state = current.state
+    for (const { topology, observation } of deliveries) pending.delete(topology, observation.source)
     for (const event of current.events) events.emit(event)
     mesh.reportLinks()
     if (!isPaused && !current.leave) void distribution.stay?.()
-    if (!isPaused) dialler.apply(current, mesh.links())
-    distribution.notePlan?.(plannedMembers(current))
+    if (!isPaused) dialler.apply(pending.withoutDisconnects(current), mesh.links())
+    distribution.notePlan?.(plannedMembers(current, pending))
     if (!isPaused) apart.review(dialler.failures(), knownNodes(...Object.values(state.topologies)), mesh.links())
     hasHeard ||= deliveries.some(({ observation }) => observation.outcome !== 'failed')
     const mustLeave = current.leave && (leaving || hasHeard) && !departure.isAnnouncing()

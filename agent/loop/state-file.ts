@@ -41,8 +41,7 @@ export function ageState(
     const uncountedMs = Math.max(0, now - state.at - intervalMs)
     const sources = Object.entries(topology.sources).map(([id, source]) => [
       id,
-      // After a clock that was ahead, `plan` would take the first answer of this run for one that it has counted.
-      ageSource(state.at > now ? update({ ...source }, { at: undefined }) : source, uncountedMs, state.self),
+      ageSource(state.at > now ? undated(source) : source, uncountedMs, state.self),
     ])
     return [name, { ...topology, sources: Object.fromEntries(sources) }]
   })
@@ -53,6 +52,11 @@ export function ageState(
 export function withoutDials(state: State): State {
   const peers = Object.entries(state.peers).map(([node, { dialledAt: _over, ...peer }]) => [node, peer] as const)
   return { ...state, peers: dictionary(peers) }
+}
+
+/** After a clock that was ahead, `plan` would take the first response of this run for one that it has counted, or for an older one. */
+function undated(source: SourceState): SourceState {
+  return update({ ...source }, { at: undefined, statedAt: undefined })
 }
 
 function ageSource(source: SourceState, ms: number, self: NodeName): SourceState {

@@ -38,6 +38,8 @@ interface Lives {
   listed: readonly NodeName[] | undefined
   /** The listed nodes that the source reports as leaving. */
   leaving: readonly NodeName[]
+  /** The source responds when this has resolved. */
+  delay?: Promise<void>
   start(options?: { links?: readonly NodeName[] }): Promise<Life>
 }
 
@@ -56,6 +58,7 @@ async function livesOf(t: TestContext): Promise<Lives> {
     leaving: [],
     async start({ links = [] } = {}) {
       const source = looking(async (_options, { source: id, now }) => {
+        await lives.delay
         if (lives.listed === undefined) throw new TypeError('down')
         const members = lives.listed.map((node) => ({ ...up(node), ...(lives.leaving.includes(node) && LEAVING) }))
         return { source: id, at: now(), outcome: 'complete', members }
@@ -191,6 +194,27 @@ test('a leaving node keeps its connection for drain, even if no agent ran in bet
   )
 })
 
+for (const [leaving, disconnects, title] of [
+  [[], [], 'keeps a node that was leaving, and that has started again'],
+  [[C], [`disconnect ${C} leaving`], 'disconnects a node that is still leaving, once the source says so'],
+] as const) {
+  test(`a restarted agent with a slow source ${title}`, async (t) => {
+    const lives = await livesOf(t)
+    lives.leaving = [C]
+    const { agent } = await lives.start({ links: [B] })
+    await lives.clock.advance(defaultPolicy.drain + MINUTE_MS)
+    await agent.stop()
+    const response = Promise.withResolvers<void>()
+    Object.assign(lives, { leaving, delay: response.promise })
+    const { mesh } = await lives.start({ links: [B, C] })
+    const made = () => mesh.calls.filter((call) => call.startsWith('disconnect'))
+    assert.deepEqual(made(), [])
+    response.resolve()
+    await lives.clock.advance(START_MS)
+    assert.deepEqual(made(), disconnects)
+  })
+}
+
 test('a cron job with the period of the interval remembers nodes for as long as a running agent', () => {
   const policy = { ...defaultPolicy }
   const intervalMs = 5 * MINUTE_MS
@@ -208,11 +232,12 @@ test('a cron job with the period of the interval remembers nodes for as long as 
   }
 })
 
-test('after a clock that was ahead, the first answer counts, and a node that has come back is not disconnected', () => {
+test('after a clock that was ahead, the first answer counts even if it is cached, and a node that has come back is not disconnected', () => {
   const policy = { ...defaultPolicy, drain: 0 }
   function planAt(now: number, state: State | undefined, status: 'up' | 'leaving', links: NodeName[]) {
     const members = [up(SELF), { node: B, status }]
-    const observations: Observation[] = [{ source: 's', at: now, outcome: 'complete', members }]
+    const holdsMs = status === 'up' ? 10_000 : MINUTE_MS
+    const observations: Observation[] = [{ source: 's', at: now, outcome: 'complete', members, holdsMs }]
     const topologies = { web: { sources: ['s'], intervalMs: 5_000, policy, observations } }
     return plan(state && ageState(state, { now, topologies }), { self: SELF, now, links, topologies })
   }
