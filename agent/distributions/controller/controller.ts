@@ -134,7 +134,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
 
     async list() {
       await (opened ??= openKnown())
-      await nodes.settle(() => false, QUIET_MS, BUSY_MS)
+      await nodes.settle(() => !joins.isConnecting() && !nodes.hasLostWithin(QUIET_MS), QUIET_MS, BUSY_MS)
       // In a netsplit the connections end one after the other, and the mesh is clear after the last one.
       await nodes.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
       requireOwnName()

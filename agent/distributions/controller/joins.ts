@@ -42,6 +42,8 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
   const admissions = new Set<readonly NodeName[]>()
   /** The newcomers that came after the last refresh of the views. They wait for the next one. */
   const arrivals = new Set<NodeName>()
+  /** Aborts when all probes of one plan have ended, so that their results wait for no others. */
+  let probesEnded = new AbortController()
   let isDue = false
   let isRunning = false
 
@@ -52,7 +54,8 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
     while (isDue && !signal.aborted) {
       if (arrivals.size > 0) await gather()
       // Results that come together share one plan.
-      else await clock.sleep(GATHER_MS / 5, signal)
+      else await clock.sleep(GATHER_MS / 5, probesEnded.signal)
+      if (probesEnded.signal.aborted) probesEnded = new AbortController()
       isDue = arrivals.size > 0
       step()
     }
@@ -63,7 +66,7 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
   async function gather(): Promise<void> {
     // At the start of a cluster all nodes are reached at about the same time. Those that come later would need probes.
     if (nodes.mesh().size < 2) await nodes.settle(() => !nodes.isOpening(), GLOBAL_MS, START_MS)
-    await nodes.settle(() => false, GATHER_MS, GLOBAL_MS)
+    await nodes.settle(() => !nodes.isOpening() && !nodes.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
     arrivals.clear()
     await Promise.all(Array.from(views.values(), (node) => node.requireAnswer(signal)))
   }
@@ -109,8 +112,10 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
       else attempt.set(other, outcome)
       void run()
     })
+    if (all.length === 0) return
+    probesEnded.abort()
     // Another newcomer may wait for a probe that was skipped.
-    if (all.length > 0) void run()
+    void run()
   }
 
   async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {

@@ -23,8 +23,12 @@ export interface WatchedNodes {
   /** The nodes between `open` and `forget`. */
   wanted(): Iterable<NodeName>
   readonly isWanted: (node: NodeName) => boolean
-  /** Whether a hidden connection is being opened. */
+  /** The address of the last `open`. */
+  addressOf(node: NodeName): Member['address']
+  /** Whether a hidden connection is being opened, other than to a node that was down. */
   isOpening(): boolean
+  /** Whether any connection has ended within this time. More losses may follow it. */
+  hasLostWithin(ms: number): boolean
   /** The nodes that are all connected to each other. */
   mesh(): ReadonlySet<NodeName>
   /**
@@ -73,7 +77,8 @@ interface WantedNode {
   isRetrying: boolean
 }
 
-// A node that starts again should be back within half a second. After some minutes nobody waits for it.
+// A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
+const AT_FIRST = { everyMs: 50, forMs: 10_000 }
 const OFTEN = { everyMs: 250, forMs: 120_000 }
 const SELDOM_MS = 5_000
 // Somebody must change a config first, and each attempt writes to the log of the node.
@@ -97,6 +102,7 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
   let current: ReadonlySet<NodeName> | undefined
   let last: ReadonlySet<NodeName> = new Set()
   let changedAt = clock.now()
+  let lostAt = -Infinity
   /** Wakes those that wait for a change. */
   let changed: AbortController | undefined
 
@@ -108,15 +114,25 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
     onChange()
   }
 
+  /** A hidden connection may be a stray one. Only the node at its other end can tell, so the first attempt to reach that node must have ended. */
+  function canBeVouchedFor(node: NodeName): boolean {
+    const { hasAnswered, failure } = entries.get(node) ?? {}
+    return (
+      hasAnswered || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
+    )
+  }
+
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node answers, this machine has probably lost its network. The mesh stands without it.
     const mayRun = (node: NodeName) => entries.has(node) && !entries.get(node)?.failure?.isRefusal
-    last = views.size > 0 ? cluster.mesh(entries.keys()) : new Set([...last].filter(mayRun))
+    last =
+      views.size > 0 ? cluster.mesh([...entries.keys()].filter(canBeVouchedFor)) : new Set([...last].filter(mayRun))
     return (current = last)
   }
 
   async function connect(node: NodeName, entry: WantedNode, own: AbortSignal): Promise<WatchedNode> {
+    let linkCount = 0
     try {
       const watched = await connector.watch(node, {
         address: entry.address,
@@ -124,6 +140,8 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
         onChange(peer) {
           const view = views.get(node)
           if (view === undefined) return
+          if (view.links.size < linkCount) lostAt = clock.now()
+          linkCount = view.links.size
           if (peer === undefined) cluster.set(node, view)
           else cluster.update(node, peer)
           noteChange()
@@ -131,6 +149,7 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
         onEnd() {
           if (entry.forgotten.signal.aborted) return
           cluster.delete(node)
+          lostAt = clock.now()
           noteChange()
           void retry(node, entry)
         },
@@ -138,6 +157,7 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
       if (entry.forgotten.signal.aborted) watched.close()
       entry.forgotten.signal.throwIfAborted()
       cluster.set(node, watched)
+      linkCount = watched.links.size
       entry.failure = undefined
       entry.hasAnswered = true
       noteChange()
@@ -196,7 +216,9 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
     forget,
     wanted: () => entries.keys(),
     isWanted: (node) => entries.has(node),
-    isOpening: () => [...entries.values()].some(({ attempt }) => attempt !== undefined),
+    isOpening: () => [...entries.values()].some(({ attempt, isRetrying }) => attempt !== undefined && !isRetrying),
+    hasLostWithin: (ms) => clock.now() - lostAt < ms,
+    addressOf: (node) => entries.get(node)?.address,
     errorOf: (node) => entries.get(node)?.failure,
     hasAnswered: (node) => entries.get(node)?.hasAnswered === true,
 
@@ -256,7 +278,8 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
 function retryWaitMs(code: string, downForMs: number): number {
   if (isLasting(code) || code === 'rpc_failed') return REFUSED_MS
   if (downForMs >= OFTEN.forMs) return SELDOM_MS
-  return code === 'name_in_use' ? NAME_IN_USE_MS : OFTEN.everyMs
+  if (code === 'name_in_use') return NAME_IN_USE_MS
+  return downForMs < AT_FIRST.forMs ? AT_FIRST.everyMs : OFTEN.everyMs
 }
 
 function isRefusal(error: unknown): boolean {

@@ -86,7 +86,9 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
       setListed: link.setListed,
       isListedElsewhere: (signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(link.isListedElsewhere())),
-      // No application waits for it.
+      // Simulated nodes make no boot calls, and no application waits for the term.
+      creation: 0,
+      syncGlobal: async () => new Set(links.keys()),
       markJoined: async () => undefined,
       close: () => link.close(),
     }

@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createWatchedNodes } from '../../../../agent/distributions/controller/watched-nodes.ts'
+import { createManualClock } from '../../../support/manual-clock.ts'
+
+const A = 'a@10.0.0.1'
+const B = 'b@10.0.0.2'
+
+for (const [type, whileOpening] of [
+  ['visible', [A, B]],
+  ['hidden', [A]],
+] as const) {
+  test(`a ${type} connection puts a node into the mesh ${type === 'hidden' ? 'only after' : 'before'} the first attempt to reach it has failed`, async (t) => {
+    const ending = new AbortController()
+    t.after(() => ending.abort())
+    const toB = Promise.withResolvers<never>()
+    const connector = {
+      watch: async (node) => (node === A ? { links: new Map([[B, type]]), close() {} } : await toB.promise),
+      forget() {},
+    }
+    const nodes = createWatchedNodes({ connector, clock: createManualClock(), signal: ending.signal, onChange() {} })
+    const opening = nodes.open(B)
+    await nodes.open(A)
+    assert.deepEqual([...nodes.mesh()], whileOpening)
+    toB.reject(new Error('not an Erlang node'))
+    await assert.rejects(opening)
+    assert.deepEqual([...nodes.mesh()], [A, B])
+  })
+}
