@@ -36,6 +36,8 @@ export interface SourceContext {
    * (Workers).
    */
   exchange?: (server: string, packet: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>
+  /** Receives the TTL of each DNS response of a lookup in ms, if it has one. Absent if the source is queried at a fixed interval. */
+  onTtl?: (ms?: number) => void
   /** Reads the system's resolv.conf(5), again at each look. Absent on hosts without that file (Workers). */
   resolvConf?: () => Promise<SystemResolver>
 }

@@ -46,6 +46,8 @@ export interface OpenSourceOptions {
   topology: string
   /** The interval of polls, in ms; 0 means that the source is queried only by `look`. */
   intervalMs: number
+  /** Whether DNS is also queried when a TTL ends. @default false */
+  followsTtl?: boolean | undefined
   /** The name of this node; absent if there is none. */
   self?: NodeName | undefined
   /** Gives the address at which others dial this node, if its name is not enough. */
@@ -73,6 +75,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
   const { topology, intervalMs, self, address, log, clock = systemClock, load = loadSource, listenMs } = options
   let source = await load(config)
   let replaced = new AbortController()
+  let ttlMs = Infinity
   const { now } = clock
   const context = {
     source: config.id,
@@ -82,6 +85,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     ...(listenMs !== undefined && { listenOnly: true, silent: true }),
     now,
     ...(intervalMs > 0 && { intervalMs }),
+    ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),
     log,
     ...transports,
     fetch: fetchFor(config.options, transports, `source ${config.id}`),
@@ -94,7 +98,10 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     return createLook(asked, { options: given, context, clock, timeoutMs })
   }
   let currentLook = lookOf()
-  const look: Look = (signal) => currentLook(signal)
+  const look: Look = (signal) => {
+    ttlMs = Infinity
+    return currentLook(signal)
+  }
 
   async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
     const { signal: over } = replaced
@@ -110,7 +117,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     watch(signal) {
       // With `watch: false` a source that could watch is polled.
       const isPolled = intervalMs === 0 || (config.options.watch === false && source.look !== undefined)
-      if (source.watch === undefined || isPolled) return poll(look, { intervalMs, signal, clock })
+      if (source.watch === undefined || isPolled) return poll(look, { intervalMs, ttlMs: () => ttlMs, signal, clock })
       return follow(signal)
     },
     // A watch gives an observation in every period, and three may be missing. A poll waits up to 30 s and looks for `timeoutMs`.

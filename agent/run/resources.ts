@@ -84,11 +84,12 @@ export async function openResources(
   // A source asks for the address only when it is queried, and the distribution is open by then.
   const address = () => opened?.address
   const topologies = Object.entries(config.topologies)
-  const opening = topologies.flatMap(([topology, { sources, intervalMs }]) =>
+  const opening = topologies.flatMap(([topology, { sources, intervalMs, followsTtl }]) =>
     sources.map((source) =>
       openSource(source, {
         topology,
         intervalMs,
+        followsTtl,
         self: ownNode(config, self),
         address,
         clock,

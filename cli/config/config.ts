@@ -58,7 +58,9 @@ function ofController(whole: Mapping, config: Config): Mapping {
   const topologies = Object.entries(whole['topologies'] as Record<string, { policy: Mapping }>).map(([name, each]) => {
     const { dialsPerRound: _all, readiness: _live, ...policy } = each.policy
     const ms = config.topologies[name]?.policy.dialTimeout ?? 0
-    return [name, { ...each, policy: { ...policy, dialTimeout: `${ms / 1_000}s` } }]
+    // With the default written out, the controller would no longer follow the TTL.
+    const interval = config.topologies[name]?.followsTtl ? { interval: undefined } : {}
+    return [name, { ...each, ...interval, policy: { ...policy, dialTimeout: `${ms / 1_000}s` } }]
   })
   return { ...whole, topologies: Object.fromEntries(topologies) }
 }

@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import { awsSources } from '../sources/aws-sources.ts'
-import { configError, unknownName } from '../schema/errors.ts'
+import { configError, unknownName, valueAt } from '../schema/errors.ts'
 import { controlledTopology, requireControlled } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
@@ -203,7 +203,8 @@ export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
 }
 
 function understand(raw: unknown, origin: ConfigOrigin): Config {
-  requireUsable(interpolate(raw, origin), origin.file)
+  const written = interpolate(raw, origin)
+  requireUsable(written, origin.file)
   const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
   requireShortControl(rest.agent, origin.file)
   const configs = topologyConfigs(topologies, origin.file, allSources)
@@ -227,7 +228,12 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
       throw configError(origin.file, ['agent', 'leaveOnExit'], sentence)
     }
     const controlled = Object.entries(configs).map(([topology, each]) => {
-      return [topology, controlledTopology(each, ['topologies', topology], origin.file)]
+      const hasInterval = valueAt(written, ['topologies', topology, 'interval']) !== undefined
+      const followsTtl = !hasInterval && each.sources.some(({ kind }) => kind === 'dns')
+      return [
+        topology,
+        controlledTopology({ ...each, ...(followsTtl && { followsTtl }) }, ['topologies', topology], origin.file),
+      ]
     })
     return { ...rest, topologies: Object.fromEntries(controlled) }
   }

@@ -31,6 +31,8 @@ export interface ServedConfig {
 export interface TopologyConfig extends Dialable {
   /** How often each source is queried, in ms. 0: never by itself, only on demand. */
   intervalMs: number
+  /** Whether DNS is also queried when a TTL ends. Set for a controller whose config has no `interval`. @default false */
+  followsTtl?: boolean
   sources: SourceConfig[]
   policy: Policy
   /** Which members a node connects to. @default 'full' */

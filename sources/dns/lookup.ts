@@ -61,6 +61,7 @@ export async function lookUp(
   const holds: (number | undefined)[] = []
   const noted: Lookup['noted'] = (answer) => {
     holds.push(answer.holdsMs)
+    context.onTtl?.(answer.holdsMs)
     return answer
   }
   const finding = withTimeout({ ms: options.timeout, signal: ending }, async (signal) => {

@@ -21,6 +21,8 @@ export interface LookOptions {
 
 // A source that ignores its signal is queried again, but its hung looks must not pile up.
 const MAX_HUNG = 4
+// A TTL of 0 means two lookups a second. Ten nodes with libcluster make as many.
+const SHORTEST_TTL_MS = 500
 
 /** Gives a source's look a deadline. A source that ignores its signal fails with `timeout`. */
 export function createLook(source: Source<unknown>, { options, context, clock, timeoutMs }: LookOptions): Look {
@@ -84,6 +86,8 @@ function discreet(given: Observation, secrets: readonly string[]): Observation {
 export interface PollOptions {
   /** From the start of one look to the start of the next, in ms; 0 means never. */
   intervalMs: number
+  /** The shortest TTL in the last lookup, in ms. If it ends before the interval, the next lookup is made then. @default none */
+  ttlMs?: () => number
   signal: AbortSignal
   clock: Clock
 }
@@ -92,7 +96,8 @@ export interface PollOptions {
  * Queries a source again and again: first at once, then every 0.8 to 1.0 of the interval. While the source fails, the pause between two
  * looks is that of {@link failureWaitMs}.
  */
-export async function* poll(look: Look, { intervalMs, signal, clock }: PollOptions): AsyncGenerator<Observation> {
+export async function* poll(look: Look, options: PollOptions): AsyncGenerator<Observation> {
+  const { intervalMs, ttlMs = () => Infinity, signal, clock } = options
   if (intervalMs === 0) await clock.sleep(Infinity, signal)
   let failures = 0
   while (!signal.aborted) {
@@ -104,7 +109,7 @@ export async function* poll(look: Look, { intervalMs, signal, clock }: PollOptio
     const waitMs =
       observation.outcome === 'failed' && failures > 0
         ? failureWaitMs(observation.error, { failures: failures - 1, intervalMs, clock })
-        : jitter(intervalMs, clock)
+        : Math.min(jitter(intervalMs, clock), Math.max(SHORTEST_TTL_MS, ttlMs()))
     yield observation
     // The wait must not grow when the clock is set back, nor vanish after a slow look.
     const elapsedMs = failures > 0 ? 0 : Math.max(0, clock.now() - startedAt)
