@@ -46,6 +46,11 @@ export function flagsOf({ hidden }: { readonly hidden: boolean }): bigint {
   return hidden ? HIDDEN_FLAGS : HIDDEN_FLAGS | PUBLISHED
 }
 
+/** Whether a node with these flags is in `nodes()` of its peers. */
+export function isVisible(flags: bigint): boolean {
+  return (flags & PUBLISHED) !== 0n
+}
+
 /** Whether a peer with these flags can connect. It must have what OTP 25 requires, and must not ask this node for a name. */
 export function areSufficient(flags: bigint): boolean {
   return ((flags & DIGEST_25) !== 0n || (flags & MANDATORY) === MANDATORY) && (flags & NAME_ME) === 0n

@@ -129,24 +129,45 @@ export interface AcceptOptions extends HandshakeOptions {
  * `digest_wrong`, `handshake_closed`, `handshake_timeout` or `handshake_garbled`.
  */
 export async function accept(socket: Socket, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
-  const { self, cookie, answer, admit, challenges = new Set() } = options
-  return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async ({ send, receive }) => {
-    const peer = decodeName(await receive('name'))
-    if (!isNodeName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
-    const status = areSufficient(peer.flags) ? answer(peer) : 'not_allowed'
-    send(encodeStatus(status))
-    if (status === 'nok' || status === 'not_allowed') throw turnedAway(peer, status)
-    if (status === 'alive' && decodeStatus(await receive('status')) !== 'true') throw turnedAway(peer, status)
-
-    const reply = await challengePeer(challenges, async (challenge) => {
-      send(encodeChallenge({ ...self, challenge }))
-      const replied = decodeReply(await receive('reply'))
-      if (!proves(replied.proof, cookie, challenge)) throw digestWrong(peer.name)
-      return replied
-    })
-    if (!admit(peer, status)) throw turnedAway(peer, status)
-    send(encodeAck(digest(cookie, reply.challenge)))
+  return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
+    const { peer, status, challenge } = await requireProof(dialogue, options)
+    if (!options.admit(peer, status)) throw turnedAway(peer, status)
+    dialogue.send(encodeAck(digest(options.cookie, challenge)))
     return { peer, replaced: status === 'alive' }
+  })
+}
+
+/**
+ * Does the handshake as the node that accepts, until the peer has proven that it knows the cookie. The peer then waits for the last message, which
+ * is not sent. Rejects as {@link accept} does.
+ */
+export async function authenticate(
+  socket: Socket,
+  reader: FrameReader,
+  options: HandshakeOptions,
+): Promise<Introduction> {
+  return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
+    return (await requireProof(dialogue, { ...options, answer: () => 'ok' })).peer
+  })
+}
+
+/** Reads the peer's name and has it answer a challenge. Resolves with the peer's own challenge. */
+async function requireProof(
+  { send, receive }: Dialogue,
+  { self, cookie, answer, challenges = new Set() }: Omit<AcceptOptions, 'admit'>,
+): Promise<{ peer: Introduction; status: Status; challenge: number }> {
+  const peer = decodeName(await receive('name'))
+  if (!isNodeName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
+  const status = areSufficient(peer.flags) ? answer(peer) : 'not_allowed'
+  send(encodeStatus(status))
+  if (status === 'nok' || status === 'not_allowed') throw turnedAway(peer, status)
+  if (status === 'alive' && decodeStatus(await receive('status')) !== 'true') throw turnedAway(peer, status)
+
+  return await challengePeer(challenges, async (challenge) => {
+    send(encodeChallenge({ ...self, challenge }))
+    const reply = decodeReply(await receive('reply'))
+    if (!proves(reply.proof, cookie, challenge)) throw digestWrong(peer.name)
+    return { peer, status, challenge: reply.challenge }
   })
 }
 

@@ -4,14 +4,15 @@ import { describeError, RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { matches } from '../core/common/glob.ts'
 import type { Log } from '../runtime/log.ts'
+import { createAcceptor, type Incoming } from './acceptor.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { type DialOptions, dial } from './dial.ts'
 import { accept, type Status } from './handshake.ts'
 import { flagsOf, type Introduction } from './handshake-message.ts'
 import type { LocalNode } from './channel.ts'
-import { createFrameReader, STEP_TIMEOUT_MS } from './socket.ts'
+import { STEP_TIMEOUT_MS } from './socket.ts'
 import { adoptTickTime } from './tick-time.ts'
-import { createTlsAcceptor, type TlsFiles } from './tls.ts'
+import type { TlsFiles } from './tls.ts'
 
 /** How a member connects to its peers, and which peers it accepts. */
 export interface LinksOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'maxFrameBytes'> {
@@ -73,8 +74,6 @@ interface Dial {
   introduced: boolean
 }
 
-// A handshake takes milliseconds. More than this many at once mean an attack or a cluster that boots; then the oldest is dropped.
-const MAX_ARRIVING = 256
 // The peer may have closed our dial in favour of its own, which may still be on its way.
 const CROSSING_MS = 500
 // Ends a dial when the peer's own dial was faster. All dials share it, because creating an error is expensive.
@@ -85,9 +84,13 @@ export function createLinks(options: LinksOptions): Links {
   const { self, log, onChange, tls, allow, stepTimeoutMs = STEP_TIMEOUT_MS } = options
   const up = new Map<NodeName, Connection>()
   const dials = new Map<NodeName, Dial>()
-  const arriving = new Set<AbortController>()
   const challenges = new Set<number>()
-  const startTls = tls && createTlsAcceptor(tls)
+  const acceptor = createAcceptor({
+    tls,
+    stepTimeoutMs,
+    handshake,
+    onFailure: (error, from) => log.debug({ from, ...describeError(error) }, 'an incoming connection failed'),
+  })
   let closed: RollcallError | undefined
   let away = false
 
@@ -175,32 +178,17 @@ export function createLinks(options: LinksOptions): Links {
     return status === 'alive' || up.get(name)?.creation !== creation
   }
 
-  async function welcome(raw: Socket, signal: AbortSignal): Promise<void> {
-    raw.on('error', () => {})
-    raw.setNoDelay(true)
-    const onAbort = () => raw.destroy()
-    signal.addEventListener('abort', onAbort)
-    try {
-      const socket = startTls === undefined ? raw : await startTls(raw, stepTimeoutMs)
-      socket.on('error', () => {})
-      const reader = createFrameReader(socket)
-      const { peer, replaced } = await accept(socket, reader, {
-        self: { flags: flagsOf(self), creation: self.creation, name: self.name },
-        cookie: options.cookie,
-        headerBytes: startTls === undefined ? 2 : 4,
-        stepTimeoutMs,
-        challenges,
-        signal,
-        answer,
-        admit,
-      })
-      bringUp(runConnection(socket, reader, { ...options, peer: peer.name, creation: peer.creation, replaced }))
-    } catch (error) {
-      raw.destroy()
-      log.debug({ from: raw.remoteAddress, ...describeError(error) }, 'an incoming connection failed')
-    } finally {
-      signal.removeEventListener('abort', onAbort)
-    }
+  async function handshake({ socket, reader, ...limits }: Incoming): Promise<void> {
+    const { peer, replaced } = await accept(socket, reader, {
+      ...limits,
+      self: { flags: flagsOf(self), creation: self.creation, name: self.name },
+      cookie: options.cookie,
+      stepTimeoutMs,
+      challenges,
+      answer,
+      admit,
+    })
+    bringUp(runConnection(socket, reader, { ...options, peer: peer.name, creation: peer.creation, replaced }))
   }
 
   return {
@@ -219,18 +207,8 @@ export function createLinks(options: LinksOptions): Links {
     },
 
     take(socket) {
-      if (closed !== undefined) {
-        socket.destroy()
-        return
-      }
-      const [oldest] = arriving
-      if (arriving.size >= MAX_ARRIVING)
-        oldest?.abort(
-          new RollcallError('crowded_out', `[beam] expected at most ${MAX_ARRIVING} handshakes at once, got more`),
-        )
-      const controller = new AbortController()
-      arriving.add(controller)
-      void welcome(socket, controller.signal).finally(() => arriving.delete(controller))
+      if (closed === undefined) acceptor.take(socket)
+      else socket.destroy()
     },
 
     leave() {
@@ -250,7 +228,7 @@ export function createLinks(options: LinksOptions): Links {
     close(reason) {
       closed ??= reason
       for (const { end } of dials.values()) end(reason)
-      for (const controller of arriving) controller.abort(reason)
+      acceptor.dropAll(reason)
       for (const connection of up.values()) connection.close()
     },
   }

@@ -14,7 +14,15 @@ export interface EpmdRegistrationOptions extends Announcement {
    */
   readonly family?: 4 | 6
   /** The epmd of this machine. If this process has to serve it, it listens on `addresses`, as with ERL_EPMD_ADDRESS. */
-  readonly epmd: { readonly host: string; readonly port: number; readonly addresses?: readonly string[] | undefined }
+  readonly epmd: {
+    readonly host: string
+    readonly port: number
+    readonly addresses?: readonly string[] | undefined
+    /** Whether this process serves an epmd if none runs. @default true */
+    readonly serve?: boolean
+  }
+  /** Whether a first registration that fails is only a warning, and is tried again like a later one. @default false */
+  readonly isOptional?: boolean
   /** Ends the registration. */
   readonly signal: AbortSignal
   readonly clock: Clock
@@ -50,6 +58,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   const ending = new AbortController()
   const signal = AbortSignal.any([options.signal, ending.signal])
   let server: EpmdServer | undefined
+  let loggedCode: string | undefined
 
   async function enter(): Promise<Socket> {
     const where = { host: epmd.host, port: epmd.port, signal, ...(options.family && { family: options.family }) }
@@ -57,6 +66,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
       return await announce(options, where)
     } catch (error) {
       if (!isRefused(error) || !isLoopback(epmd.host)) throw error
+      if (epmd.serve === false) throw notRunning(epmd.port, error)
       await serve()
     }
     return await announce(options, where)
@@ -97,7 +107,6 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
 
   /** Tries until the node is registered again. Resolves with undefined only if the signal has aborted. */
   async function enterAgain(firstWaitMs: number): Promise<Socket | undefined> {
-    let loggedCode: string | undefined
     for (let waitMs = firstWaitMs; ; waitMs = jitter(RETRY_MS, clock)) {
       await clock.sleep(waitMs, signal)
       if (signal.aborted) return undefined
@@ -105,37 +114,43 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
         return await enter()
       } catch (error) {
         if (signal.aborted) return undefined
-        const { code, message } = describeError(error)
-        if (code !== loggedCode)
-          log.warn(
-            { type: 'registration_failed', name: basename, code },
-            `this node could not register again, and tries further: ${message}`,
-          )
-        loggedCode = code
+        warnOnce(error)
       }
     }
   }
 
-  async function renew(first: Socket): Promise<void> {
+  function warnOnce(error: unknown): undefined {
+    const { code, message } = describeError(error)
+    if (code !== loggedCode)
+      log.warn(
+        { type: 'registration_failed', name: basename, code },
+        `${basename} cannot register in epmd, and keeps trying: ${message}`,
+      )
+    loggedCode = code
+  }
+
+  async function renew(first: Socket | undefined): Promise<void> {
     let socket = first
     let cameBackAt = -Infinity
     for (;;) {
-      await closed(socket, signal)
+      if (socket !== undefined) await closed(socket, signal)
       if (signal.aborted) break
-      log.info({ name: basename, epmd: epmd.host }, 'the epmd has stopped; this node registers again')
+      if (socket !== undefined)
+        log.info({ name: basename, epmd: epmd.host }, 'the epmd has stopped; this node registers again')
       // If the epmd ends the new registration soon, wait as long as after a refusal.
       const isHasty = clock.now() - cameBackAt < RETRY_MS
       const next = await enterAgain(isHasty ? jitter(RETRY_MS, clock) : SPREAD_MS * clock.random())
       if (next === undefined) break
       socket = next
       cameBackAt = clock.now()
+      loggedCode = undefined
       log.info({ type: 'registration_recovered', name: basename, epmd: epmd.host }, 'this node is registered again')
     }
     await stopServing()
   }
 
   try {
-    const renewal = renew(await enterFirst())
+    const renewal = renew(await (options.isOptional ? enter().catch(warnOnce) : enterFirst()))
     return {
       get serving() {
         return server !== undefined
@@ -163,6 +178,14 @@ async function closed(socket: Socket, signal: AbortSignal): Promise<void> {
   if (signal.aborted) end()
   await promise
   signal.removeEventListener('abort', end)
+}
+
+function notRunning(port: number, cause: unknown): RollcallError {
+  const advice =
+    'Start one with `epmd -daemon`. If no node runs on this machine, set distribution.beam.epmd.serve to true instead.'
+  return new RollcallError('epmd_unreachable', `[epmd] No epmd listens on port ${port} of this machine. ${advice}`, {
+    cause,
+  })
 }
 
 /** Whether trying again a moment later would not help. */

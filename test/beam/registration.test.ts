@@ -183,9 +183,9 @@ test('a lost registration is repeated within 100 ms, then about every 2 s, and e
   const lines = log.lines.map((line) => line.replace(/: .*/s, ''))
   assert.deepEqual(lines, [
     'info  the epmd has stopped; this node registers again',
-    'warn registration_failed this node could not register again, and tries further',
-    'warn registration_failed this node could not register again, and tries further',
-    'warn registration_failed this node could not register again, and tries further',
+    'warn registration_failed a cannot register in epmd, and keeps trying',
+    'warn registration_failed a cannot register in epmd, and keeps trying',
+    'warn registration_failed a cannot register in epmd, and keeps trying',
     'info registration_recovered this node is registered again',
   ])
 })

@@ -4,6 +4,7 @@ import type { Target } from './target.ts'
 export const targets: Readonly<Record<string, () => Promise<Target>>> = {
   etf: async () => (await import('./targets/etf.ts')).etfTarget(),
   handshake: async () => (await import('./targets/handshake.ts')).handshakeTarget(),
+  boot: async () => (await import('./targets/boot.ts')).bootTarget(),
   connected: async () => await (await import('./targets/connected.ts')).connectedTarget(),
   epmd: async () => await (await import('./targets/epmd.ts')).epmdTarget(),
   dns: async () => (await import('./targets/dns.ts')).dnsTarget(),
