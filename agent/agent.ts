@@ -16,6 +16,7 @@ import { exposureOf } from './config/security-warnings.ts'
 import { discover, type Discovery } from './run/discover.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
+import { createBootRules } from './loop/boot-rules.ts'
 import { createLog } from './loop/log.ts'
 import { createPendingSources } from './loop/pending-sources.ts'
 import { plannedMembers } from './loop/planned-members.ts'
@@ -95,6 +96,12 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   let hasHeard = false
   let woken = new AbortController()
   let round = Promise.withResolvers<void>()
+  const bootRules = createBootRules(config, {
+    state: () => state,
+    isPaused: () => isPaused,
+    emit: events.emit,
+    now: clock.now,
+  })
 
   /** What the servers show. The control socket answers before the node is reached. */
   const view = {
@@ -113,6 +120,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     dialFailures: () => resources?.dialler.failureCounts() ?? new Map<string, number>(),
     confirm: async (node: NodeName) => await resources?.distribution.confirm?.(node),
     oddNodes: () => resources?.distribution.oddNodes?.(),
+    bootCalls: () => bootRules?.stats(),
     events,
     trouble,
     missing,
@@ -170,6 +178,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
       farewells: distribution.farewells?.(),
       awake: distribution.awake?.(),
     }
+    state = bootRules?.withoutEarlierIncarnations(state) ?? state
     try {
       current = plan(state, { ...input, outcomes: outcomes.splice(0) })
     } catch (error) {
@@ -258,6 +267,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     try {
       await openControl()
       const { distribution, sources, survey } = await open()
+      if (bootRules !== undefined) await distribution.answerBootCalls?.(bootRules)
       const causes = exposureOf(config, distribution.self)
       if (causes.length > 0) events.emit({ type: 'exposed', message: causes.join('; ') })
       if (config.agent.listen !== undefined) {

@@ -1,3 +1,4 @@
+import type { RollcallError } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
@@ -45,6 +46,29 @@ export interface OddNodes {
   readonly unlisted: readonly NodeName[]
   /** Listed nodes that run with `-hidden`. No other node has them in `nodes()`. */
   readonly hidden: readonly NodeName[]
+}
+
+/** How the call of a booting node ended. After `refused` and `failed`, the node boots without having joined. */
+export type BootResult = { readonly node: NodeName; readonly waitedMs: number } & (
+  | { readonly result: 'joined'; readonly peers: number }
+  | { readonly result: 'refused' | 'failed'; readonly error: unknown }
+)
+
+/** Which booting nodes a controller joins, and what it reports about them. */
+export interface BootRules {
+  /** How long a caller may be unlisted before it is reported. */
+  readonly graceMs: number
+  /** Whether `refusal` is right before the sources have responded. */
+  canDecide(node: NodeName): boolean
+  /** Why a caller is not joined. Undefined if it is. */
+  refusal(node: NodeName): RollcallError | undefined
+  /** Called before the controller connects to a caller. */
+  onAdmitted(node: NodeName): void
+  onResult(result: BootResult): void
+  /** Called for a connection that fails before it has proven the cookie. */
+  readonly onStranger: (error: unknown, address: string | undefined) => void
+  /** Called when a caller has been in the cluster for `graceMs`, and no source has listed it. */
+  onUnlisted(node: NodeName): void
 }
 
 /** Makes, lists and cuts the connections of one node. libcluster calls these functions connect, disconnect and list_nodes. */
@@ -96,6 +120,8 @@ export interface Distribution {
   readonly pairs?: PairInquiry
   /** Differs at each start of the node; undefined before the first connection. Without it, the node and the agent start together. */
   life?(): number | undefined
+  /** Joins the nodes that call while they boot, until `close`. Only an agent that keeps running calls it. */
+  answerBootCalls?(rules: BootRules): Promise<void>
   /** Frees what the distribution holds open. */
   close(): Promise<void>
 }

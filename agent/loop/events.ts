@@ -18,6 +18,10 @@ export type AgentEvent =
         | 'distribution_unreachable'
         | 'distribution_recovered'
         | 'agent_replaced'
+        | 'boot_joined'
+        | 'boot_refused'
+        | 'boot_failed'
+        | 'node_not_listed'
         | 'leaving'
         | 'left'
         | 'leave_failed'
@@ -110,6 +114,10 @@ const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
   distribution_unreachable: 'warn',
   distribution_recovered: 'info',
   agent_replaced: 'warn',
+  boot_joined: 'info',
+  boot_refused: 'warn',
+  boot_failed: 'warn',
+  node_not_listed: 'warn',
   leaving: 'info',
   left: 'info',
   leave_failed: 'warn',

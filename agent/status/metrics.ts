@@ -2,6 +2,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { OddNodes } from '../distributions/distribution.ts'
+import type { BootStats } from '../loop/boot-rules.ts'
 import type { AgentPlan } from '../loop/dialler.ts'
 import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
@@ -23,6 +24,8 @@ export interface MetricsView {
   isUp(): boolean
   /** How many dials have failed since the start, by error code. */
   dialFailures(): ReadonlyMap<string, number>
+  /** The calls of booting nodes. Undefined without `boot`. */
+  bootCalls?(): BootStats | undefined
   readonly survey: Pick<Survey, 'missingConnections'>
   readonly events: Pick<Events, 'counts' | 'troubles' | 'recent' | 'stream'>
 }
@@ -93,6 +96,7 @@ export function describeMetrics(view: MetricsView): string {
  */
 export function metricsOf(view: MetricsView): Metric[] {
   const plan = view.plan()
+  const boot = view.bootCalls?.()
   const topologies = Object.entries(view.topologies)
 
   function perTopology(value: (report: TopologyReport) => number): Sample[] {
@@ -186,6 +190,16 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge('trouble', 'Troubles that last now, by the event that each began with.', by('type', view.events.troubles())),
     counter('dial_failures_total', 'Dials that failed, by the code of the error.', by('code', view.dialFailures())),
+    counter(
+      'boot_calls_total',
+      'Calls of booting nodes, by result. Only at a controller with boot.',
+      by('result', Object.entries(boot?.calls ?? {})),
+    ),
+    counter(
+      'boot_wait_seconds_total',
+      'How long booting nodes have waited for this controller.',
+      boot === undefined ? [] : [[{}, boot.waitedMs / 1_000]],
+    ),
     counter('events_total', 'Events, by type.', by('type', view.events.counts())),
   ]
 }

@@ -20,9 +20,13 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'The cookie of the mesh. Write "${RELEASE_COOKIE}", not the cookie itself. Without that variable it is the cookie in ~/.erlang.cookie, as for erl.',
   'distribution.beam.name':
     'The node name of the sidecar’s own connection. Default: remsh-rollcall-<basename>@<host>. Only in mode sidecar. Keep it stable: a BEAM node never frees the atom of a name.',
+  'distribution.beam.boot':
+    'The node name that nodes call while they boot, to join the cluster before their applications start. Default: nobody connects to the controller. Only in mode controller. Each replica needs its own.',
   'distribution.beam.epmd': 'The epmd to ask for the port of a node.',
   'distribution.beam.epmd.host': 'Its host. Default: the host of each node.',
   'distribution.beam.epmd.port': 'Its port. Default: ERL_EPMD_PORT, then 4369.',
+  'distribution.beam.epmd.serve':
+    'Whether a controller with boot serves an epmd if none runs. Default: false. Set it only where no node runs, as in a container: a node cannot start while its epmd hangs.',
   'distribution.beam.port': 'The distribution port of every node, if they run without epmd.',
   'distribution.beam.listen': 'The address that a member listens on. Default: that of its name. Only in mode member.',
   'distribution.beam.hidden':
@@ -45,7 +49,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'distribution.exec.list': 'The program that prints the connected nodes, one a line, and its arguments.',
 
   'topologies.interval':
-    'How often each source is queried: a duration of at least 100ms, or never for queries on demand only. A new node is found within this time. With 5s, a mesh of 100 nodes makes 20 queries a second.',
+    'How often each source is queried: a duration of at least 100ms, or never for queries on demand only. A new node is found within this time, plus any DNS TTL. With 5s, 100 sidecars make 20 queries a second. Unless it is set, a controller also queries DNS when the TTL ends, at most twice a second.',
   'topologies.sources': 'The places that list the nodes, one kind of source in each entry.',
   'topologies.hosts':
     'The hosts that may be dialled, whatever the sources list: addresses, blocks like 10.0.0.0/8, and names like *.web.internal. Default: every host.',
@@ -273,7 +277,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
 
 /** The options of text that anybody may read. A new one belongs here, or its name says that it is a secret (core/schema/redact.ts). */
 export const SHOWN =
-  `$schema allow any basename bind ca caFile cert channel cluster clusterDomain confirm connect control cors datacenters dialTimeout
+  `$schema allow any basename bind boot ca caFile cert channel cluster clusterDomain confirm connect control cors datacenters dialTimeout
   disconnect drain endpoint file filter from grace group halfLife heartbeat host hosts hostsFile id interface interval items key last list
   listen match maxWait name namespace node nodes port query region selector server service sha256 sources stack stale state table tags timeout
   to tokenFile topologies topology ttl until url`.split(/\s+/)

@@ -31,6 +31,8 @@ export type ErrorCode =
   | 'node_hidden'
   | 'name_in_use'
   | 'name_in_ring'
+  | 'boot_flags'
+  | 'boot_unreachable'
   | 'not_joined'
   | 'not_listed'
   | 'leaving'

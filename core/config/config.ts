@@ -104,7 +104,10 @@ const beamSchema = z
     mode: z._default(z.enum(['sidecar', 'member', 'controller']), 'sidecar'),
     cookie: text,
     name: z.optional(node),
-    epmd: z.optional(z.strictObject({ host: z.optional(text), port: z.optional(portNumber) })),
+    boot: z.optional(node),
+    epmd: z.optional(
+      z.strictObject({ host: z.optional(text), port: z.optional(portNumber), serve: z.optional(z.boolean()) }),
+    ),
     port: z.optional(portNumber),
     listen: z.optional(text),
     hidden: z.optional(z.boolean()),
@@ -135,6 +138,18 @@ const beamSchema = z
       {
         error: 'expected cert and key beside ca in the tls of a member: peers that dial it verify them',
       },
+    ),
+    z.refine(({ mode, boot }) => mode === 'controller' || boot === undefined, {
+      path: ['boot'],
+      error: 'only a controller answers boot calls: set mode: controller, or remove boot',
+    }),
+    z.refine(({ boot, epmd }) => boot !== undefined || epmd?.serve === undefined, {
+      path: ['epmd', 'serve'],
+      error: 'only a controller with boot serves an epmd: set boot, or remove serve',
+    }),
+    z.refine(
+      ({ boot, tls }) => boot === undefined || tls === undefined || (tls.cert !== undefined && tls.key !== undefined),
+      { path: ['tls'], error: 'with boot, nodes verify the certificate of the controller: add cert and key' },
     ),
   )
 
@@ -213,7 +228,8 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
     const entries = topologies[topology]?.sources ?? []
     for (const source of sources) {
       const index = entries.findIndex((entry) => entry !== 'none' && isEntryOf(source, entry))
-      if (isController(rest)) requireControlled(source, [...path, index, source.kind], origin.file)
+      if (isController(rest))
+        requireControlled(source, [...path, index, source.kind], { file: origin.file, boot: bootNameOf(rest) })
       if (isSourcePath(source.kind)) source.where = { file: origin.file, path: [...path, index, source.kind], raw }
     }
   }
@@ -246,6 +262,11 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
 /** Whether the agent connects all nodes to each other, and is none of them. */
 export function isController({ distribution }: Pick<Config, 'distribution'>): boolean {
   return distribution !== undefined && 'beam' in distribution && distribution.beam.mode === 'controller'
+}
+
+/** The name that nodes call while they boot. Undefined if the config has none. */
+export function bootNameOf({ distribution }: Pick<Config, 'distribution'>): string | undefined {
+  return distribution !== undefined && 'beam' in distribution ? distribution.beam.boot : undefined
 }
 
 function requireShortControl(agent: Config['agent'], file: string): void {

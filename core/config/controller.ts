@@ -1,3 +1,5 @@
+import { matches } from '../common/glob.ts'
+import { basenameOf, type NodeName } from '../model/node-name.ts'
 import { type ConfigPath, configError } from '../schema/errors.ts'
 import type { SourceConfig, TopologyConfig } from './served.ts'
 
@@ -19,9 +21,9 @@ export function controlledTopology(topology: TopologyConfig, path: ConfigPath, f
 export function requireControlled(
   { kind, options, takesBasename }: SourceConfig,
   path: ConfigPath,
-  file: string,
+  { file, boot }: { file: string; boot: NodeName | undefined },
 ): void {
-  const { basename, register, hosts, hostsFile } = options
+  const { basename, register, hosts, hostsFile, match } = options
   if (takesBasename && basename === undefined) {
     const sentence = 'expected the part before the @ in the names of your nodes, got nothing'
     throw configError(file, [...path, 'basename'], `${sentence}: write basename: app if they are app@<host>`)
@@ -34,5 +36,9 @@ export function requireControlled(
   if (kind === 'epmd' && isLocal) {
     const sentence = 'expected the hosts as they are in the names of your nodes, got localhost'
     throw configError(file, [...path, 'hosts'], `${sentence}: write hosts: [127.0.0.1] if they are app@127.0.0.1`)
+  }
+  if (kind === 'epmd' && boot !== undefined && [match].flat().some((each) => matches(String(each), basenameOf(boot)))) {
+    const sentence = `epmd would list ${boot} like a node, so the pattern must not match ${basenameOf(boot)}`
+    throw configError(file, [...path, 'match'], `${sentence}: write match: app if your nodes are app@<host>`)
   }
 }

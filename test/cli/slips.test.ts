@@ -20,7 +20,7 @@ const TEXTS: readonly (readonly [RegExp, string])[] = [
   [/url$|endpoint$|server$|^cors/, url],
   [/until$/, '2027-03-31'],
   [/http\.(host|node|id)$/, '{name}@{ip}'],
-  [/node$|beam\.name$|nodes\.1$/, 'b@10.0.0.2'],
+  [/node$|beam\.(name|boot)$|nodes\.1$/, 'b@10.0.0.2'],
   [/port$/, '4370'],
   [/agent\.listen$/, '127.0.0.1:8788'],
   [/sha256$/, sha256],
@@ -73,7 +73,7 @@ function configWith(path: Path, text: string): Mapping {
   const config: Mapping = { topologies: { any: { sources } }, cors: [url] }
   if (name.startsWith('distribution.beam')) {
     const tls = name.includes('tls') && { tls: { ca: 'ca.pem' } }
-    const mode = /listen|allow/.test(name) ? 'member' : 'sidecar'
+    const mode = /listen|allow/.test(name) ? 'member' : name.endsWith('boot') ? 'controller' : 'sidecar'
     config['distribution'] = { beam: { mode, cookie: 'c'.repeat(20), ...tls } }
   }
   if (name.startsWith('distribution.exec')) {

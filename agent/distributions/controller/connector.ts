@@ -28,6 +28,8 @@ export interface Connector {
 /** What {@link createConnector} needs beside the config. */
 export interface ConnectorOptions {
   readonly identity: Identity
+  /** The open challenges of the controller's boot listener. See `HandshakeOptions`. */
+  readonly challenges: Set<number>
   readonly log: Log
   readonly clock: Clock
   readonly env: Readonly<Record<string, string | undefined>>
@@ -36,7 +38,10 @@ export interface ConnectorOptions {
 const EPMD_TIMEOUT_MS = 1_500
 
 /** Creates the connector of one controller. */
-export function createConnector(config: BeamConfig, { identity, log, clock, env }: ConnectorOptions): Connector {
+export function createConnector(
+  config: BeamConfig,
+  { identity, challenges, log, clock, env }: ConnectorOptions,
+): Connector {
   const { cookie, tls } = config
   const epmd = { port: epmdOf(config, env).port }
   /** The nodes that may not know yet that this controller has ended its last connection. */
@@ -47,7 +52,16 @@ export function createConnector(config: BeamConfig, { identity, log, clock, env 
   return {
     async watch(node, { address, ...options }) {
       const { host = hostOf(node), port = config.port } = address ?? {}
-      const dialOptions = { cookie, tls, epmd, host, port, signal: options.signal, replaces: givenUp.has(node) }
+      const dialOptions = {
+        cookie,
+        tls,
+        epmd,
+        host,
+        port,
+        challenges,
+        signal: options.signal,
+        replaces: givenUp.has(node),
+      }
       const connection = await identity.dial(node, dialOptions).catch((error: unknown) => {
         const { code, message } = describeError(error)
         if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)

@@ -5,16 +5,18 @@
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../../core/common/error.ts'
 import { isDown } from '../../../core/model/dial-errors.ts'
-import type { NodeName } from '../../../core/model/node-name.ts'
+import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import { isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { createStream } from '../../../runtime/stream.ts'
 import type { Distribution, PlannedMembers } from '../distribution.ts'
+import { epmdOf } from '../erlang/diagnosis.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, wireNames } from '../erlang/identity.ts'
 import { createFarewells, type Farewells, SPEAKER, type Word } from '../erlang/leave-notices.ts'
+import { type BootCalls, createBootCalls } from './boot-calls.ts'
 import { haveStrayLink, unlistedPeers } from './cluster-view.ts'
 import { type Connector, createConnector } from './connector.ts'
 import { createJoins } from './joins.ts'
@@ -64,11 +66,13 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   const farewells = createFarewells(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) hearFarewells(local, farewells)
-  const connector = seams.connector ?? createConnector(config, { identity, log, clock, env })
+  const challenges = new Set<number>()
+  const connector = seams.connector ?? createConnector(config, { identity, challenges, log, clock, env })
   const nodes = createWatchedNodes({ connector, clock, signal, onChange: () => subscribers.forEach((tell) => tell()) })
   const { views } = nodes
   const joins = createJoins(nodes, { clock, signal })
   const leaving = new Map<NodeName, Promise<void>>()
+  let bootCalls: BootCalls | undefined
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
   let connected: ReadonlySet<NodeName> = new Set()
@@ -181,10 +185,36 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     },
 
     notePlan(members) {
-      for (const node of nodes.wanted()) if (!members.known.has(node) && !leaving.has(node)) forget(node)
+      bootCalls?.notePlan(members)
+      const isKept = (node: NodeName) => members.known.has(node) || leaving.has(node) || bootCalls?.keeps(node)
+      for (const node of nodes.wanted()) if (!isKept(node)) forget(node)
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
       if (isWholeCluster(members))
         marking = Promise.all(Array.from(nodes.mesh(), async (node) => await views.get(node)?.markJoined()))
+    },
+
+    async answerBootCalls(rules) {
+      const { boot: name, cookie, tls, port } = config
+      if (name === undefined) return
+      if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
+      const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
+      const calls = createBootCalls({ nodes, joins, rules, clock, signal })
+      bootCalls = calls
+      const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
+      const answers = { hold: calls.hold, onFailure: rules.onStranger }
+      const bound = await listenForBootCalls({
+        name,
+        cookie,
+        tls,
+        port,
+        epmd,
+        challenges,
+        ...answers,
+        signal,
+        clock,
+        log,
+      })
+      log.info({ boot: name, port: bound }, 'listening for boot calls')
     },
 
     async confirm(node) {
@@ -200,7 +230,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     },
 
     oddNodes: () => ({
-      unlisted: unlistedPeers(views.values(), nodes.isWanted),
+      unlisted: [...unlistedPeers(views.values(), nodes.isWanted), ...(bootCalls?.unlisted() ?? [])].sort(),
       hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
     }),
 
@@ -245,6 +275,14 @@ function hearFarewells(local: LocalNode, farewells: Farewells): void {
     if (isAtom(word, 'stays') || isAtom(word, 'leaves')) farewells.note(peer, word.name as Word)
   })
   local.register(SPEAKER, mailbox)
+}
+
+function sameName(name: NodeName): RollcallError {
+  const why = "A node would take its call and the controller's own connection for one."
+  return new RollcallError(
+    'config',
+    `[config] distribution.beam.boot: ${name} is the controller's name. ${why} Use boot@${hostOf(name)}.`,
+  )
 }
 
 function notAnswering(node: NodeName): RollcallError {

@@ -3,11 +3,12 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
-import { call } from '../../../beam/rpc.ts'
+import { call, evaluate } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { SPEAKER } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
+import { namesOf } from '../erlang/peer-links.ts'
 import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
 import { startHeartbeat } from './heartbeat.ts'
 import type { JoinView } from './plan-joins.ts'
@@ -19,6 +20,8 @@ export interface WatchedNode extends JoinView {
   readonly isOwned: boolean
   /** Whether the node runs with `-hidden`. */
   readonly isHidden: boolean
+  /** Differs for each incarnation of the node. */
+  readonly creation: number
   /** Has the node connect to a peer. Resolves with false if it could not. */
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** What the node requires in the handshake with a peer. */
@@ -37,6 +40,8 @@ export interface WatchedNode extends JoinView {
   setListed(isListed: boolean): void
   /** Whether the sources of another controller list the node. Only the owner gets a true answer. */
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
+  /** Waits until the node has exchanged its `global` names with those of `members` that it is connected to. Resolves with them. */
+  syncGlobal(members: readonly NodeName[], signal: AbortSignal): Promise<ReadonlySet<NodeName>>
   /** Sets the persistent term `rollcall_joined` in the node. If that fails, the next call tries again. Never rejects. */
   markJoined(): Promise<void>
   /** Ends the hidden connection. The node keeps all others. */
@@ -63,6 +68,12 @@ export interface WatchOptions extends WatchListeners {
 const CONNECT_TIMEOUT_MS = 10_000
 // A healthy node answers within milliseconds. One that hangs would keep newcomers out.
 const ANSWER_MS = 2_000
+
+// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
+const SYNC_GLOBAL = `
+  Peers = [Node || Node <- nodes(), lists:member(Node, Members)],
+  application:get_env(kernel, connect_all, true) andalso global:sync(Peers),
+  Peers`
 
 /**
  * Starts the watcher in the node of a new connection. Resolves when the node has listed its connections. Rejects with `rpc_failed` if it is not an
@@ -92,6 +103,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
   return {
     links: watcher.links,
     isHidden: watcher.isHidden,
+    creation: connection.creation,
     preventsPartitions: watcher.preventsPartitions,
     get isOwned() {
       return watcher.isOwned()
@@ -127,6 +139,10 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       isListed = next
     },
     isListedElsewhere: async (own) => isAtom(await ask(atom('is_listed_elsewhere'), CONNECT_TIMEOUT_MS, own), 'true'),
+    async syncGlobal(members, own) {
+      const limits = { timeoutMs: Infinity, signal: own }
+      return new Set(namesOf(await evaluate(connection, SYNC_GLOBAL, { Members: members.map(atom) }, limits)))
+    },
     markJoined: () =>
       (marking ??= ask(atom('joined'), ANSWER_MS).then(
         () => undefined,

@@ -43,3 +43,18 @@ test('what only a node can do is refused for a controller, with what to write', 
   assert.ok(parse({ epmd: { hosts: ['127.0.0.1'] } }))
   assert.ok(parse(good))
 })
+
+test('a config in which boot cannot work is refused, with what to write', () => {
+  const good = { static: { nodes: ['app@10.0.0.1'] } }
+  const boot = 'boot@10.0.0.9'
+  for (const [given, message] of [
+    [() => parse(good, {}, { boot, mode: 'sidecar' }), /beam\.boot: only a controller answers boot calls/],
+    [() => parse(good, {}, { boot: 'rollcall.internal' }), /beam\.boot: expected a node name/],
+    [() => parse(good, {}, { boot, tls: { ca: 'ca.pem' } }), /beam\.tls: .*add cert and key/],
+    [() => parse(good, {}, { epmd: { serve: true } }), /epmd\.serve: .*set boot, or remove serve/],
+    [() => parse({ epmd: { hosts: ['10.0.0.9'] } }, {}, { boot }), /epmd\.match: .*write match: app/],
+  ] as const) {
+    assert.throws(given, { code: 'config', message })
+  }
+  assert.ok(parse({ epmd: { hosts: ['10.0.0.9'], match: 'app*' } }, {}, { boot, epmd: { serve: true } }))
+})

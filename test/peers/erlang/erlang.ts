@@ -45,6 +45,10 @@ export interface PeerOptions {
   enter?: readonly string[]
 }
 
+// A BEAM node ends when its stdin closes, but epmd does not read stdin.
+const epmds = new Set<ChildProcess>()
+process.once('exit', () => epmds.forEach((child) => child.kill('SIGKILL')))
+
 /** Starts a separate epmd on `port` (by default a free one). Resolves when it listens. */
 export async function startEpmd(
   options: { port?: number; address?: string; enter?: readonly string[] } = {},
@@ -54,15 +58,13 @@ export async function startEpmd(
   // With two -d, epmd reports when it has bound its sockets. With one, it reports too early.
   const [program = '', ...args] = [...(options.enter ?? []), 'epmd', '-d', '-d', '-port', String(port), ...address]
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] })
-  // A BEAM node ends when its stdin closes, but epmd does not read stdin.
-  const killWithUs = () => child.kill('SIGKILL')
-  process.once('exit', killWithUs)
+  epmds.add(child)
   await lineOf(child, child.stderr, /entering the main select/)
   return {
     port,
     pid: child.pid ?? 0,
     async stop() {
-      process.off('exit', killWithUs)
+      epmds.delete(child)
       await end(child)
     },
   }
@@ -173,14 +175,15 @@ async function startPeer(options: PeerOptions, program: string, flags: readonly 
       }),
     output: () => output,
     signal: (name) => void child.kill(name),
-    async freeze() {
-      child.kill('SIGSTOP')
-      await until(`${options.name} to stop`, async () =>
-        /\) T /.test(await readFile(`/proc/${child.pid}/stat`, 'utf8')),
-      )
-    },
+    freeze: () => freeze(child),
     kill: () => end(child),
   }
+}
+
+/** Sends `SIGSTOP` to a process, and waits until it has stopped. */
+export async function freeze(child: ChildProcess): Promise<void> {
+  child.kill('SIGSTOP')
+  await until(`${child.pid} to stop`, async () => /\) T /.test(await readFile(`/proc/${child.pid}/stat`, 'utf8')))
 }
 
 const reported = new Set<string>()

@@ -2,7 +2,7 @@ import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Ended, type Running, startCli, temporaryFolder } from '../../../support/cli-process.ts'
-import { type Epmd, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
+import { type Epmd, freeze, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { compile } from '../client/erlang-client.ts'
 import { until } from '../../../support/until.ts'
 
@@ -32,6 +32,8 @@ export interface Controller {
   run(...args: string[]): Promise<Ended>
   /** With `SIGSTOP` it keeps its connections but does not answer. */
   signal(name: NodeJS.Signals): void
+  /** Sends `SIGSTOP`, and waits until the process has stopped. */
+  freeze(): Promise<void>
   /** Ends it, and waits for its end. @default SIGTERM */
   end(name?: NodeJS.Signals): Promise<void>
 }
@@ -44,6 +46,8 @@ export interface ControllerOptions {
   /** Added to the options of the distribution. */
   beam?: object
   agent?: object
+  /** Replaces options of the topology. */
+  topology?: object
   cookie?: string
   /** The list that its source reads. @default the one of all controllers */
   list?: string
@@ -94,6 +98,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     name = 'rollcall@127.0.0.1',
     beam,
     agent,
+    topology,
     cookie = COOKIE,
     list = 'nodes',
   }: ControllerOptions = {}): object {
@@ -106,6 +111,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
           interval: '500ms',
           sources: [{ exec: { command: ['cat', join(folder.path, list)] } }],
           policy: { grace: '2s', confirm: '3s' },
+          ...topology,
         },
       },
     }
@@ -143,6 +149,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
       },
       run: (...args) => startCommand(args, file, options).ended,
       signal: (signal) => void child.kill(signal),
+      freeze: () => freeze(child),
       async end(signal = 'SIGTERM') {
         if (child.exitCode === null && child.signalCode === null) child.kill(signal)
         await ended

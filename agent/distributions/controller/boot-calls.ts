@@ -1,0 +1,183 @@
+// Joins the nodes that call the controller while they boot. docs/controller-design.md explains the protocol.
+//
+// Invariant: a caller is released as joined only after it has exchanged its `global` names with every member whose applications may run. That includes
+// the callers released before it, so of two nodes that boot together, the later one knows the earlier one.
+import { describeError, RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Introduction } from '../../../beam/handshake-message.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { withDeadline } from '../../../runtime/with-timeout.ts'
+import type { BootRules, PlannedMembers } from '../distribution.ts'
+import type { Joins } from './joins.ts'
+import type { WatchedNode } from './watched-node.ts'
+import type { WatchedNodes } from './watched-nodes.ts'
+
+/** The calls of booting nodes, and the callers that no source lists yet. */
+export interface BootCalls {
+  /** Joins a caller. Its applications start when this resolves. `gone` aborts when it has stopped waiting. Never rejects. */
+  readonly hold: (caller: Introduction, gone: AbortSignal) => Promise<void>
+  /** Called after each plan. */
+  notePlan(members: PlannedMembers): void
+  /** Whether the controller watches a node because it called, although the plan does not know it. */
+  keeps(node: NodeName): boolean
+  /** The callers in the mesh that no source has listed within `grace`. */
+  unlisted(): NodeName[]
+}
+
+/** What {@link createBootCalls} needs. */
+export interface BootCallsOptions {
+  readonly nodes: WatchedNodes
+  readonly joins: Joins
+  readonly rules: BootRules
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+interface BootCall extends Introduction {
+  /** What the caller waits for. It completes the sentence "It waited for …". */
+  waitsFor: string
+  isOverdue: boolean
+}
+
+// A node gives up by itself after `net_setuptime`, 7 s by default. This limit is for one that has vanished, or that would wait for minutes.
+const HOLD_MS = 30_000
+// A healthy node answers within milliseconds. A listed host that is off must not hold up the callers of a controller that has just started.
+const FIRST_ATTEMPT_MS = 2_000
+// While many nodes join, the largest mesh can consist of held callers only. A caller that was released within this time still counts.
+const RECENT_MS = 10_000
+const AGAIN_MS = 10
+
+/** Creates the boot calls of one controller. */
+export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCallsOptions): BootCalls {
+  const { views } = nodes
+  /** The last call of each node that the plan does not know. */
+  const callers = new Map<NodeName, BootCall>()
+  const held = new Map<NodeName, BootCall>()
+  const releasedAt = new Map<NodeName, number>()
+  let listed: ReadonlySet<NodeName> = new Set()
+  /** When every source had first responded. */
+  let answeredAt: number | undefined
+
+  const isRunning = (node: NodeName) => !held.has(node) && views.get(node)?.isStopping === false
+  const hasRunningMember = () => [...nodes.mesh()].some(isRunning)
+
+  /** The nodes that a caller must be connected to. */
+  function runningNodes(): NodeName[] {
+    for (const [node, at] of releasedAt) if (clock.now() - at > RECENT_MS) releasedAt.delete(node)
+    const members = [...new Set([...nodes.mesh(), ...releasedAt.keys()])].filter(isRunning)
+    return members.length > 0 ? members : [...listed].filter(isRunning)
+  }
+
+  /** A controller that has just started must not take a caller for the first node of the cluster. */
+  function knowsCluster(): boolean {
+    // The nodes of the state file can show where the cluster is, even if no source responds.
+    if (answeredAt === undefined) return hasRunningMember() && !nodes.isOpening()
+    const isTried = (node: NodeName) => nodes.hasAnswered(node) || nodes.errorOf(node) !== undefined
+    return clock.now() - answeredAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
+  }
+
+  async function until(isDone: () => boolean, own: AbortSignal): Promise<void> {
+    while (!isDone()) await pause(own)
+  }
+
+  async function pause(own: AbortSignal): Promise<void> {
+    await clock.sleep(AGAIN_MS, own)
+    own.throwIfAborted()
+  }
+
+  async function watch({ name, creation }: BootCall): Promise<WatchedNode> {
+    // After a power loss, the connection to the node's earlier incarnation still looks alive.
+    if (views.get(name)?.creation !== creation) views.get(name)?.close()
+    const open = () => nodes.open(name, nodes.addressOf(name))
+    // The first attempt may be one that began before the node ran.
+    return await open().catch(open)
+  }
+
+  /** Brings the caller and the running nodes into one mesh. A running node that cannot join is left out, unless no other one is in. */
+  async function connect(node: NodeName): Promise<void> {
+    if (!nodes.mesh().has(node)) await joins.join(node)
+    const outside = runningNodes().filter((other) => !nodes.mesh().has(other))
+    const attempts = outside.map((other) =>
+      joins.join(other).catch((error: unknown) => {
+        releasedAt.delete(other)
+        if (!hasRunningMember()) throw error
+      }),
+    )
+    await Promise.all(attempts)
+  }
+
+  /** Resolves with the number of the caller's peers. */
+  async function join(call: BootCall, own: AbortSignal): Promise<number> {
+    const { name } = call
+    for (; ; await pause(own)) {
+      call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
+      const watched = await watch(call)
+      call.waitsFor = 'the first response of the sources'
+      await until(knowsCluster, own)
+      call.waitsFor = 'its connections to the members. Check the firewall between them'
+      // A member that restarts or stops meanwhile makes a join fail without a broken pair.
+      await connect(name).catch((error: unknown) => {
+        if (describeError(error).code !== 'not_joined') throw error
+      })
+      call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
+      const synced = await watched.syncGlobal([...views.keys()], own)
+      // No await between this check and the release: the next caller's check must see this one as running.
+      if (!nodes.mesh().has(name) || !runningNodes().every((other) => synced.has(other))) continue
+      held.delete(name)
+      releasedAt.set(name, clock.now())
+      await watched.markJoined()
+      return synced.size
+    }
+  }
+
+  async function admit(call: BootCall, own: AbortSignal): Promise<number | RollcallError> {
+    const { name } = call
+    await until(() => answeredAt !== undefined || rules.canDecide(name), own)
+    const refusal = rules.refusal(name)
+    if (refusal !== undefined) return refusal
+    rules.onAdmitted(name)
+    held.set(name, call)
+    callers.set(name, call)
+    void reportIfUnlisted(call)
+    return await join(call, own)
+  }
+
+  async function reportIfUnlisted(call: BootCall): Promise<void> {
+    await clock.sleep(rules.graceMs, signal)
+    call.isOverdue = true
+    if (!signal.aborted && callers.get(call.name) === call && nodes.mesh().has(call.name)) rules.onUnlisted(call.name)
+  }
+
+  return {
+    async hold(caller, gone) {
+      const call: BootCall = { ...caller, waitsFor: 'the first response of the sources', isOverdue: false }
+      const startedAt = clock.now()
+      const ended = () => ({ node: call.name, waitedMs: clock.now() - startedAt })
+      try {
+        const limits = { ms: HOLD_MS, signal: gone, clock, expected: '[boot] expected a join' }
+        const outcome = await withDeadline((own) => admit(call, own), limits)
+        if (typeof outcome === 'number') rules.onResult({ ...ended(), result: 'joined', peers: outcome })
+        else rules.onResult({ ...ended(), result: 'refused', error: outcome })
+      } catch (thrown) {
+        const isOutOfTime = gone.aborted || describeError(thrown).code === 'timeout'
+        const error = isOutOfTime ? new RollcallError('timeout', `It waited for ${call.waitsFor}.`) : thrown
+        if (!signal.aborted) rules.onResult({ ...ended(), result: 'failed', error })
+      } finally {
+        if (held.get(call.name) === call) held.delete(call.name)
+      }
+    },
+
+    notePlan(members) {
+      listed = members.listed
+      if (members.sources === 'answered') answeredAt ??= clock.now()
+      for (const node of callers.keys()) {
+        const isAlive = held.has(node) || views.has(node) || nodes.mesh().has(node)
+        if (members.known.has(node) || !isAlive) callers.delete(node)
+      }
+    },
+
+    keeps: (node) => callers.has(node),
+    unlisted: () =>
+      [...callers].flatMap(([node, { isOverdue }]) => (isOverdue && nodes.mesh().has(node) ? [node] : [])),
+  }
+}

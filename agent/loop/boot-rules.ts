@@ -1,0 +1,119 @@
+// The agent's side of the join at boot: which callers are joined, and what operators see of them. A call is not a response of a source. Until a
+// source lists the caller, the plan sees a connection that it never touches.
+import { bootNameOf, type Config, type TopologyConfig } from '../../core/config/config.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import { whyNotDialable } from '../../core/model/allowlist.ts'
+import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { forget } from '../../core/plan/node-status.ts'
+import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
+import type { BootResult, BootRules } from '../distributions/distribution.ts'
+import type { Events } from './events.ts'
+
+/** The boot calls since the start of the agent. */
+export interface BootStats {
+  readonly calls: Readonly<Record<BootResult['result'], number>>
+  /** How long all callers together have waited. */
+  readonly waitedMs: number
+}
+
+/** The rules for a distribution, and what the agent keeps of the calls. */
+export interface AgentBootRules extends BootRules {
+  readonly stats: () => BootStats
+  /**
+   * Returns the state without the new callers that no source lists. What it says about them is about an earlier incarnation, whose grace period may
+   * be over.
+   */
+  withoutEarlierIncarnations(state: State | undefined): State | undefined
+}
+
+/** What {@link createBootRules} needs from the agent. */
+export interface BootRuleOptions {
+  readonly state: () => State | undefined
+  readonly isPaused: () => boolean
+  readonly emit: Events['emit']
+  readonly now: () => number
+}
+
+// Anybody on the network can fail the handshake, and must not flood the log with it.
+const STRANGER_EVENT_MS = 60_000
+
+/** Creates the rules for a controller. Undefined if its config has no `boot`. */
+export function createBootRules(config: Config, options: BootRuleOptions): AgentBootRules | undefined {
+  const [topology] = Object.values(config.topologies)
+  return topology === undefined || bootNameOf(config) === undefined ? undefined : rulesFor(topology, options)
+}
+
+function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBootRules {
+  const { state, isPaused, emit, now } = options
+  const written = topology.sources.flatMap(({ options: { basename } }) =>
+    typeof basename === 'string' ? basename : [],
+  )
+  const stats = { calls: { joined: 0, refused: 0, failed: 0 }, waitedMs: 0 }
+  const admitted = new Set<NodeName>()
+  let strangerAt = -Infinity
+
+  const basenames = () =>
+    new Set([...written, ...knownNodes(...Object.values(state()?.topologies ?? {})).map(basenameOf)])
+
+  function refusal(node: NodeName): RollcallError | undefined {
+    if (isPaused()) return new RollcallError('paused', 'The controller is paused. Run rollcall resume.')
+    if (whyNotDialable({ node }, topology) !== undefined)
+      return new RollcallError('not_listed', "Its host is outside the topology's hosts.")
+    const known = basenames()
+    if (known.has(basenameOf(node))) return undefined
+    const others =
+      known.size === 0 ? 'The sources have no basename and list no node.' : `They have ${listNames([...known])}.`
+    return new RollcallError('not_listed', `No source has the basename ${basenameOf(node)}. ${others}`)
+  }
+
+  function onResult(outcome: BootResult): void {
+    const { node, result, waitedMs } = outcome
+    stats.calls[result]++
+    stats.waitedMs += waitedMs
+    if (outcome.result === 'joined') {
+      const message = `${node} joined at boot in ${Math.round(waitedMs)} ms. Peers: ${outcome.peers}.`
+      return emit({ type: 'boot_joined', node, message })
+    }
+    const { code, message } = describeError(outcome.error)
+    const cause = message.replace(/^\[\w+\] /, '')
+    emit({ type: `boot_${outcome.result}`, node, code, message: `${node} boots without having joined. ${cause}` })
+  }
+
+  return {
+    graceMs: topology.policy.grace,
+    refusal,
+    onResult,
+    stats: () => stats,
+    canDecide: (node) =>
+      isPaused() || topology.sources.every(({ takesBasename }) => takesBasename) || basenames().has(basenameOf(node)),
+    onAdmitted: (node) => void admitted.add(node),
+
+    onStranger(error, address) {
+      const { code, message } = describeError(error)
+      // Port scans, health checks and the probe of `doctor` end before the proof.
+      if (code !== 'digest_wrong' && code !== 'tls_failed' && code !== 'tls_file') return
+      stats.calls.refused++
+      if (now() - strangerAt < STRANGER_EVENT_MS) return
+      strangerAt = now()
+      emit({ type: 'boot_refused', code, message: `A boot call from ${address} failed. ${message}` })
+    },
+
+    onUnlisted(node) {
+      const message = `${node} joined at boot, and no source has listed it since. It stays connected. List it or stop it.`
+      emit({ type: 'node_not_listed', node, message })
+    },
+
+    withoutEarlierIncarnations(before) {
+      const stale = [...admitted].filter((node) => before !== undefined && isKnown(before, node))
+      admitted.clear()
+      if (before === undefined || stale.length === 0) return before
+      const after = structuredClone(before)
+      for (const each of Object.values(after.topologies)) {
+        const isListed = (node: NodeName) => Object.values(each.sources).some(({ listed }) => listed.includes(node))
+        forget(each, new Set(stale.filter((node) => !isListed(node))))
+      }
+      return after
+    },
+  }
+}
