@@ -7,6 +7,7 @@ import { isLongName } from '../../beam/name-kind.ts'
 import { createClusterView, type LinkView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { checkBoot } from './boot.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 import { describeClocks } from './clock.ts'
 import { checkRings } from './hash-rings.ts'
@@ -34,7 +35,7 @@ export async function checkListedNodes(
 ): Promise<ListedNodes> {
   if (connect.length === 0) return { results: [passed('there is no node to check')], start: undefined }
   const { node: self, isDefaultName = false } = config
-  const views = await viewNodes(connect, { beam, self, isDefaultName, env })
+  const views = await viewNodes(connect, { beam, self, isDefaultName, env, checksBoot: true })
   const peers = new Map(running?.peers.map((peer) => [peer.node, peer]))
   const odd = oddNames([...views.keys()])
   const unready: NodeName[] = []
@@ -68,10 +69,15 @@ export async function checkListedNodes(
   const results = sorted.map(([node, view]) => check(node, view))
   const seen = sorted.flatMap(([node, view]) => ('error' in view ? [] : [{ node, ...view }]))
   const odds = describeOddNodes({
-    // The running agent also knows the nodes that the last response omits, and keeps for their grace period.
-    unlisted: unlistedPeers(seen, (node) => views.has(node) || peers.has(node)),
+    // The running agent also knows the nodes that the last response omits, and keeps for their grace period. With `boot`, only it knows which
+    // callers are still within theirs.
+    unlisted:
+      running !== undefined && beam.boot !== undefined
+        ? (running.unlisted ?? [])
+        : unlistedPeers(seen, (node) => views.has(node) || peers.has(node)),
     hidden: seen.flatMap(({ node, isHidden }) => (isHidden ? [node] : [])),
   })
+  const boots = seen.flatMap(({ node, boot }) => (boot === undefined ? [] : [[node, boot] as const]))
   const [name] = wireNames(self, { isDefault: isDefaultName })
   return {
     results: [
@@ -82,6 +88,7 @@ export async function checkListedNodes(
         seen.flatMap(({ rings }) => rings),
         { name, option: 'node' },
       ),
+      ...(beam.boot === undefined ? [] : checkBoot(new Map(boots), beam.boot)),
       ...describeClocks(seen),
     ],
     start: helpToStart(unready, { beam, env, isLong: odd.isLong }),

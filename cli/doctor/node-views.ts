@@ -7,6 +7,7 @@ import { call, evaluate } from '../../beam/rpc.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { ALL_LINKS, type LinkType, readHiddenFlag, readLinks } from '../../agent/distributions/erlang/link-types.ts'
+import { type BootView, viewBoot } from './boot.ts'
 import { forEachNode } from './concurrency.ts'
 import { findRings } from './hash-rings.ts'
 import { dialForCheck, STEP_MS } from './node.ts'
@@ -24,6 +25,8 @@ export type NodeView =
       readonly rings: readonly string[]
       /** How far its clock is ahead of the one of this machine, in ms. */
       readonly aheadMs: number
+      /** What it does at boot. Only with `checksBoot`, if the config has `boot`. */
+      readonly boot: BootView | undefined
     }
   | { readonly error: unknown }
 
@@ -35,12 +38,14 @@ export interface ViewOptions {
   /** Whether the config has no name for the controller. */
   readonly isDefaultName: boolean | undefined
   readonly env: Readonly<Record<string, string | undefined>>
+  /** Whether each node also probes the controllers that it calls at boot. @default false */
+  readonly checksBoot?: boolean
 }
 
 /** Asks each of these nodes for its connections. The hidden connection ends at once, and no other one is made. */
 export async function viewNodes(
   nodes: readonly Pick<Plan['connect'][number], 'node' | 'address'>[],
-  { beam, self, isDefaultName = false, env }: ViewOptions,
+  { beam, self, isDefaultName = false, env, checksBoot = false }: ViewOptions,
 ): Promise<Map<NodeName, NodeView>> {
   const { cookie, tls } = beam
   const agentNames = wireNames(self, { isDefault: isDefaultName })
@@ -68,12 +73,20 @@ export async function viewNodes(
         ])
         // The node answered between these two instants.
         const aheadMs = Number(time) - (before + Date.now()) / 2
-        const [links, hidden, rings] = await Promise.all([
+        const [links, hidden, rings, boot] = await Promise.all([
           evaluate(connection, ALL_LINKS, {}, limits),
           call(connection, 'init', 'get_argument', [atom('hidden')], limits),
           findRings(connection, limits),
+          checksBoot && beam.boot !== undefined ? viewBoot(connection, beam.boot, limits) : undefined,
         ])
-        return { release: textOf(release), links: readLinks(links), isHidden: readHiddenFlag(hidden), rings, aheadMs }
+        return {
+          release: textOf(release),
+          links: readLinks(links),
+          isHidden: readHiddenFlag(hidden),
+          rings,
+          aheadMs,
+          boot,
+        }
       } finally {
         connection.close()
       }

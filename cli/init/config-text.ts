@@ -4,11 +4,22 @@ import type { FoundSource } from './project/strategies.ts'
 const CONTROLLER = 'one agent connects all nodes to each other'
 const SIDECAR = 'an agent beside each node, because the nodes of this source announce themselves'
 
-/** The text of a config with one source, and a comment on each line. */
-export function configText({ kind, options, from, isAnnounced = false }: FoundSource): string {
+const COOKIE = 'cookie: "${RELEASE_COOKIE}"'
+const WITHOUT_COOKIE = 'if this variable is not set, the cookie in ~/.erlang.cookie, as for erl'
+
+/** The text of a config with one source, and a comment on each line. `boot` is for a controller in a container of its own. */
+export function configText({ kind, options, from, isAnnounced = false }: FoundSource, boot?: string): string {
   const [mode, why] = isAnnounced ? ['', SIDECAR] : ['mode: controller, ', CONTROLLER]
+  const beam =
+    boot === undefined
+      ? `{ ${mode}${COOKIE} } # ${WITHOUT_COOKIE}`
+      : `# the Erlang distribution
+    mode: controller # it is not a node itself
+    ${COOKIE} # ${WITHOUT_COOKIE}
+    boot: ${inOneLine(boot)} # the name that nodes call at boot
+    epmd: { serve: true } # no node runs on this machine, so rollcall can serve its epmd`
   return `distribution: # ${why}
-  beam: { ${mode}cookie: "\${RELEASE_COOKIE}" } # if this variable is not set, the cookie in ~/.erlang.cookie, as for erl
+  beam: ${beam}
 topologies: # the meshes by name${isAnnounced ? '' : ': one for each controller'}
   app: # any name, for logs and metrics
     sources: # where the nodes are listed

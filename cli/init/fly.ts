@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ElixirProject } from './project/project.ts'
+import { bootNotes } from './boot-notes.ts'
 import { configText } from './config-text.ts'
 import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
 import type { PackageArchive } from './package-archive.ts'
@@ -32,10 +33,12 @@ export function flyFiles(
 ): FirstFiles {
   const { name, region } = app ?? { name: basename.replaceAll('_', '-'), region: undefined }
   const own = `${name}-rollcall`
+  const boot = `boot@${own}.internal`
   const from = `Fly's DNS has the machines of ${name}, whose nodes are ${name}@<private address>`
   const first = {
     files: {
-      [`${FOLDER}/fly.toml`]: `# Connects the machines of ${name} to each other. Nobody connects to this app, so it has no service.
+      [`${FOLDER}/fly.toml`]: `# Connects the machines of ${name} to each other. They call it over the private network, so it has no service.
+# Run one machine: nodes that boot together must call the same one.
 app = "${own}"
 ${region === undefined ? '' : `primary_region = "${region}"\n`}
 [processes]
@@ -50,11 +53,14 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
   memory = "256mb"
 `,
       [`${FOLDER}/Dockerfile`]: dockerfileFor(archive),
-      [`${FOLDER}/rollcall.yaml`]: configText({
-        kind: 'dns',
-        options: { query: `${name}.internal`, basename: name },
-        from,
-      }),
+      [`${FOLDER}/rollcall.yaml`]: configText(
+        {
+          kind: 'dns',
+          options: { query: `${name}.internal`, basename: name },
+          from,
+        },
+        boot,
+      ),
     },
     notes: [
       ...(app === undefined
@@ -63,6 +69,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       `A small app beside ${name} connects its machines to each other.`,
       'The names of its nodes must stay the same during a deployment. Write this into rel/env.sh.eex:',
       '  export RELEASE_NODE="${FLY_APP_NAME}@${FLY_PRIVATE_IP}"',
+      ...bootNotes([boot]),
     ],
     next: [
       'COOKIE=$(openssl rand -hex 32)',

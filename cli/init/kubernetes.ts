@@ -1,6 +1,7 @@
 import { isNode, parseDocument } from 'yaml'
 import type { ClusterTopology, ElixirProject } from './project/project.ts'
 import type { Workload } from './project/workload.ts'
+import { bootNotes } from './boot-notes.ts'
 import { inOneLine } from './config-text.ts'
 import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
 import { MANIFESTS } from './manifests.ts'
@@ -9,6 +10,8 @@ import type { PackageArchive } from './package-archive.ts'
 const REPOSITORY = 'registry.example.com/rollcall'
 // Without it, Docker on a Mac builds an arm64 image, which most clusters cannot run.
 const PLATFORM = 'linux/amd64'
+// As in the manifests. They have no namespace, so one image of the app works in all of them.
+const BOOT_NAMES = ['boot@rollcall-0.rollcall', 'boot@rollcall-1.rollcall']
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = [...CONTAINER, 'env', 0, 'valueFrom', 'secretKeyRef']
 
@@ -68,6 +71,7 @@ export function kubernetesFiles(
         ? [`Their cookie must be in the secret that ${FOLDER}/statefulset.yaml names.`]
         : []),
       `Replace ${REPOSITORY} with your own image name, below and in ${FOLDER}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
+      ...bootNotes(BOOT_NAMES),
     ],
     next: [
       `docker build --platform ${PLATFORM} -t ${image} ${FOLDER}`,

@@ -14,7 +14,7 @@ import { type Asked, startKubernetesServer } from '../support/kubernetes-server.
 import { type Container, type Manifest, readKustomization } from './manifests.ts'
 import { brokenControls, type SecuredPod } from './pod-security.ts'
 
-const ENV = { RELEASE_COOKIE: 'secret' }
+const ENV = { RELEASE_COOKIE: 'secret', POD_NAME: 'rollcall-0' }
 
 interface NetworkPolicySpec {
   readonly podSelector: object
@@ -249,15 +249,20 @@ describe('the manifests for one agent for all pods', () => {
     assert.equal(config.node, undefined)
     assert.deepEqual(
       container(controller).env.map(({ name, valueFrom }) => [name, typeof valueFrom?.secretKeyRef?.name]),
-      [['RELEASE_COOKIE', 'string']],
+      [
+        ['RELEASE_COOKIE', 'string'],
+        ['POD_NAME', 'undefined'],
+      ],
     )
   })
 
-  test('let others reach only the health of a controller', () => {
+  test('let all reach the health of a controller, and only the pods of its namespace its boot listener', () => {
     const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec as NetworkPolicySpec
     const { ports } = container(controller)
     assert.deepEqual([podSelector, policyTypes], [{ matchLabels: workload.template.metadata.labels }, ['Ingress']])
-    assert.deepEqual(ingress, [{ ports: ports.map(({ containerPort }) => ({ port: containerPort })) }])
+    const [health, ...boot] = ports.map(({ containerPort }) => ({ port: containerPort }))
+    assert.deepEqual(ingress, [{ ports: [health] }, { from: [{ podSelector: {} }], ports: boot }])
+    assert.deepEqual(boot, [{ port: 4369 }, { port: 4370 }])
   })
 })
 

@@ -66,16 +66,16 @@ export interface ManifestFolder {
   readonly workload: Workload
 }
 
-/** Reads a folder of infra/, like `kubernetes`. */
-export async function readKustomization(name: string): Promise<ManifestFolder> {
-  const url = new URL(`../../infra/${name}/`, import.meta.url)
+/** Reads a folder of infra/, like `kubernetes`, or one at a URL. */
+export async function readKustomization(name: string | URL): Promise<ManifestFolder> {
+  const url = typeof name === 'string' ? new URL(`../../infra/${name}/`, import.meta.url) : name
   const read = (file: string) => readFile(new URL(file, url), 'utf8')
   const kustomization = parse(await read('kustomization.yaml')) as Kustomization
   const texts = await Promise.all(kustomization.resources.map(read))
   const manifests = texts.flatMap((text) => parseAllDocuments(text).map((document) => document.toJS() as Manifest))
   function one(...kinds: string[]): Manifest {
     const [found, ...more] = manifests.filter(({ kind }) => kinds.includes(kind))
-    if (found === undefined || more.length > 0) throw new Error(`expected one ${kinds.join(' or ')} in ${name}`)
+    if (found === undefined || more.length > 0) throw new Error(`expected one ${kinds.join(' or ')} in ${url.pathname}`)
     return found
   }
   return { url, kustomization, manifests, one, workload: one('Deployment', 'StatefulSet').spec as Workload }

@@ -1,4 +1,20 @@
-# Nobody needs to reach more of rollcall than its health and its metrics. The policy has no effect if the network plugin does not support policies.
+# Gives each pod of rollcall the name that nodes call at boot: rollcall-0.rollcall and rollcall-1.rollcall. Do not call the Service's own name: nodes
+# that boot together must reach the same pod first.
+apiVersion: v1
+kind: Service
+metadata:
+  name: rollcall
+spec:
+  clusterIP: None
+  # A pod answers calls some seconds before its first readiness probe passes.
+  publishNotReadyAddresses: true
+  selector:
+    app: rollcall
+  ports:
+    - { name: epmd, port: 4369 }
+    - { name: boot, port: 4370 }
+---
+# The policy has no effect if the network plugin does not support policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -9,5 +25,12 @@ spec:
       app: rollcall
   policyTypes: [Ingress]
   ingress:
+    # Health and metrics.
     - ports:
         - port: 8788
+    # Boot calls, from the pods of this namespace.
+    - from:
+        - podSelector: {}
+      ports:
+        - port: 4369
+        - port: 4370

@@ -1,6 +1,12 @@
-# statefulset.yaml sets RELEASE_COOKIE, the cookie of the app's nodes.
+# statefulset.yaml sets POD_NAME, and RELEASE_COOKIE, the cookie of the app's nodes.
 distribution:
-  beam: { mode: controller, cookie: "${RELEASE_COOKIE}" }
+  beam:
+    mode: controller
+    cookie: "${RELEASE_COOKIE}"
+    # The name that nodes call at boot. It resolves in this namespace, through the Service in network.yaml.
+    boot: "boot@${POD_NAME}.rollcall"
+    # No node runs in this pod, so rollcall can serve its epmd.
+    epmd: { serve: true }
 topologies:
   app:
     sources:

@@ -6,7 +6,6 @@ metadata:
   name: rollcall
 spec:
   replicas: 2
-  # There is no Service with this name, because nobody connects to rollcall.
   serviceName: rollcall
   # Neither waits for the other one, and a config that does not work can be replaced without help.
   podManagementPolicy: Parallel
@@ -40,9 +39,17 @@ spec:
                 secretKeyRef:
                   name: app-cookie
                   key: cookie
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
           ports:
             - name: health
               containerPort: 8788
+            - name: epmd
+              containerPort: 4369
+            - name: boot
+              containerPort: 4370
           livenessProbe: &health
             httpGet: { path: /healthz, port: health }
           # An update replaces the second pod only after the first one has accepted its config. Do not use /readyz here: it tells whether the mesh is

@@ -50,6 +50,7 @@ async function init(
   const [file = ''] = Object.keys(files).filter((path) => path.endsWith('rollcall.yaml'))
   const set = {
     RELEASE_COOKIE: 'c',
+    POD_NAME: 'rollcall-0',
     DNS_CLUSTER_QUERY: 'shop.internal',
     DATABASE_URL: 'postgres://db/shop',
     SECRET: 's',
