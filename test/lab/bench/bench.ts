@@ -9,6 +9,7 @@ import { etfFigures } from './etf.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
 import { httpFigures } from './http.ts'
+import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
 import { kubernetesFigures } from './kubernetes.ts'
 import { meshFigures } from './mesh.ts'
@@ -29,6 +30,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   fleet: fleetFigures,
   kubernetes: kubernetesFigures,
   mesh: meshFigures,
+  joins: joinFigures,
   start: startFigures,
 }
 

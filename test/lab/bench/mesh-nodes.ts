@@ -11,7 +11,6 @@ const FLAGS = ['+S', '1', '+sbwt', 'none', '+sbwtdcpu', 'none', '+sbwtdio', 'non
 export interface BenchNodes {
   readonly epmd: Epmd
   readonly peers: readonly Peer[]
-  start(name: string): Promise<Peer>
   end(): Promise<void>
 }
 
@@ -59,11 +58,10 @@ export async function full({ evaluate }: Peer, count: number): Promise<Noticed> 
 export async function startNodes(count: number): Promise<BenchNodes> {
   const epmd = await startEpmd()
   const peers: Peer[] = []
-  async function start(name: string): Promise<Peer> {
+  async function start(name: string): Promise<void> {
     const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, flags: FLAGS })
     peers.push(peer)
     await peer.evaluate(NOTE)
-    return peer
   }
   const names = Array.from({ length: count }, (_, index) => `n${index}@127.0.0.1`).values()
   const boots = Array.from({ length: BOOTS_AT_ONCE }, async () => {
@@ -73,7 +71,6 @@ export async function startNodes(count: number): Promise<BenchNodes> {
   return {
     epmd,
     peers,
-    start,
     async end() {
       await Promise.all(peers.map((peer) => peer.kill()))
       await epmd.stop()

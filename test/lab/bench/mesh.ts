@@ -17,23 +17,17 @@ interface Place {
   readonly folder: string
 }
 
-/** How long it takes if the nodes are told directly whom to connect to, and nobody waits. */
-interface Floor {
-  readonly allMs: number
-  readonly oneMoreMs: number
-}
-
 /**
- * Measures how fast one controller connects nodes that run alone, from its last connection to a node on, and one more node after them. Also
- * what it costs when nothing happens.
+ * Measures how fast one controller connects nodes that run alone, from its last connection to a node on, and what it costs when nothing happens.
+ * Its source pushes the list. joins.ts measures single joins, with the delays of DNS.
  */
 export async function meshFigures(place: Place): Promise<(Figure | Skipped)[]> {
   const missing = missingPrograms('erl', 'epmd', 'ss')
   if (missing !== false) return [{ name: NAME, skipped: missing }]
   if (!existsSync(join(place.root, 'dist/agent/cli.js'))) return [{ name: NAME, skipped: 'needs npm run build' }]
-  const floor = await withNodes(told)
-  process.stderr.write(`${floor.allMs.toFixed(0)} ms if each node is told directly whom to connect to\n`)
-  return await withNodes((nodes) => controlled(nodes, { ...place, floor }))
+  const floorMs = await withNodes(told)
+  process.stderr.write(`${floorMs.toFixed(0)} ms if each node is told directly whom to connect to\n`)
+  return await withNodes((nodes) => controlled(nodes, { ...place, floorMs }))
 }
 
 async function withNodes<T>(work: (nodes: BenchNodes) => Promise<T>): Promise<T> {
@@ -45,8 +39,8 @@ async function withNodes<T>(work: (nodes: BenchNodes) => Promise<T>): Promise<T>
   }
 }
 
-/** Each node dials those that come after it. Then one more node dials all at once. */
-async function told(nodes: BenchNodes): Promise<Floor> {
+/** How long it takes if each node is told to dial those that come after it. */
+async function told(nodes: BenchNodes): Promise<number> {
   const { peers } = nodes
   const names = peers.map(({ node }) => `'${node}'`)
   const ends = peers.map((peer) => full(peer, NODES - 1))
@@ -56,15 +50,10 @@ async function told(nodes: BenchNodes): Promise<Floor> {
   })
   const noticed = await Promise.all(ends)
   await Promise.all(dials)
-  const allMs = Math.max(...noticed.map(({ fullAt }) => fullAt)) - startAt
-
-  const added = await nodes.start('added@127.0.0.1')
-  const addedAt = Date.now()
-  await added.evaluate(`[spawn(net_kernel, connect_node, [Node]) || Node <- [${names.join()}]], ok`)
-  return { allMs, oneMoreMs: (await full(added, NODES)).fullAt - addedAt }
+  return Math.max(...noticed.map(({ fullAt }) => fullAt)) - startAt
 }
 
-async function controlled(nodes: BenchNodes, { floor, ...place }: Place & { floor: Floor }): Promise<Figure[]> {
+async function controlled(nodes: BenchNodes, { floorMs, ...place }: Place & { floorMs: number }): Promise<Figure[]> {
   const agent = await startMeshAgent(nodes.epmd.port, place)
   try {
     const names = nodes.peers.map(({ node }) => node)
@@ -78,16 +67,6 @@ async function controlled(nodes: BenchNodes, { floor, ...place }: Place & { floo
       `${fullAt - listedAt} ms after the list, ${losses} nodedown, ${await agent.failures()} dial_failed\n`,
     )
 
-    const added = await nodes.start('added@127.0.0.1')
-    const addedAt = Date.now()
-    agent.list([...names, added.node])
-    const addedMs = (await full(added, NODES)).fullAt - addedAt
-    await added.kill()
-    await Promise.all(nodes.peers.slice(0, NODES).map((peer) => full(peer, NODES - 1)))
-    const again = await nodes.start(added.node)
-    const againAt = Date.now()
-    const againMs = (await full(again, NODES)).fullAt - againAt
-
     await delay(QUIET_MS / 2)
     const before = await agent.costs()
     await delay(QUIET_MS)
@@ -99,13 +78,11 @@ async function controlled(nodes: BenchNodes, { floor, ...place }: Place & { floo
       {
         name: `${NAME}, from its last connection on`,
         subject: formatMs(subjectMs),
-        floor: formatMs(floor.allMs),
-        value: subjectMs / floor.allMs,
+        floor: formatMs(floorMs),
+        value: subjectMs / floorMs,
         unit: 'x',
         aim: { atMost: 1.3 },
       },
-      joined('one more node, until it is connected to all', addedMs, floor),
-      joined('the same after its restart', againMs, floor),
       {
         name: 'the controller at rest: memory',
         subject: `${after.memoryMb.toFixed(0)} MB`,
@@ -120,9 +97,4 @@ async function controlled(nodes: BenchNodes, { floor, ...place }: Place & { floo
   } finally {
     await agent.end()
   }
-}
-
-function joined(name: string, ms: number, { oneMoreMs }: Floor): Figure {
-  const value = ms / oneMoreMs
-  return { name, subject: formatMs(ms), floor: formatMs(oneMoreMs), value, unit: 'x', aim: { atMost: 1.3 } }
 }

@@ -1,0 +1,56 @@
+import { until } from '../../support/until.ts'
+import type { RunningRelease } from '../../peers/elixir/releases.ts'
+
+/**
+ * An application that prints when things happen, in ms of the system's clock. Its epmd module notes when the distribution starts, so that no
+ * figure has the start of the VM in it. With `DIAL`, it resolves that name and dials each address in `start/2`, as libcluster does.
+ */
+export const TIMED_APP = `
+  defmodule App.Epmd do
+    def register_node(name, port, family) do
+      :persistent_term.put(:distribution_at, :os.system_time(:microsecond))
+      :erl_epmd.register_node(name, port, family)
+    end
+
+    defdelegate start_link(), to: :erl_epmd
+    defdelegate port_please(name, ip), to: :erl_epmd
+    defdelegate listen_port_please(name, host), to: :erl_epmd
+    defdelegate names(host), to: :erl_epmd
+  end
+
+  defmodule App do
+    use Application
+
+    def start(_type, _args) do
+      if name = System.get_env("DIAL") do
+        server = {{127, 0, 0, 1}, String.to_integer(System.fetch_env!("DNS_PORT"))}
+        for ip <- :inet_res.lookup(to_charlist(name), :in, :a, nameservers: [server]), do: Node.connect(:"app@#{:inet.ntoa(ip)}")
+      end
+
+      tell("application")
+      parent = self()
+      spawn(fn -> :net_kernel.monitor_nodes(true); send(parent, :watching); watch() end)
+      receive do: (:watching -> tell("distribution", :persistent_term.get(:distribution_at)))
+      Supervisor.start_link([], strategy: :one_for_one)
+    end
+
+    defp watch do
+      receive do: ({event, node} -> tell("#{event} #{node}"))
+      watch()
+    end
+
+    defp tell(what, at \\\\ :os.system_time(:microsecond)), do: IO.puts("#{what} #{at / 1000}")
+  end`
+
+/** The flag that makes a node use the application's epmd module. */
+export const TIMED_FLAG = '-epmd_module Elixir.App.Epmd'
+
+/** Waits until a release has printed an event later than `after`, and resolves with its time. */
+export async function timeOf({ node, lines }: RunningRelease, event: string, after = 0): Promise<number> {
+  const find = () =>
+    lines
+      .flatMap((line) => (line.startsWith(`${event} `) ? Number(line.slice(event.length)) : []))
+      .find((at) => at > after)
+  await until(`${event} at ${node}`, () => find() !== undefined, { hint: () => lines.join('\n') })
+  return find() ?? Number.NaN
+}
