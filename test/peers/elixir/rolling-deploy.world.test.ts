@@ -1,23 +1,10 @@
 import assert from 'node:assert/strict'
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
-import { temporaryFolder } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
-import { environmentOf, missingReleases } from '../../support/otp.ts'
+import { missingReleases } from '../../support/otp.ts'
 import { until } from '../../support/until.ts'
 import { COOKIE, openControlledMesh } from '../erlang/controller/controller-mesh.ts'
-
-const OTP = '27'
-const MIX = `
-  defmodule App.MixProject do
-    use Mix.Project
-    def project, do: [app: :app, version: "1.0.0", elixirc_paths: ["app.ex"]]
-    def application, do: [mod: {App, []}, extra_applications: [:logger, :mnesia]]
-  end`
+import { buildRelease, ELIXIR_OTP, type RunningRelease } from './releases.ts'
 
 /** An application that joins Mnesia once, at its start. Its lines begin with @: each event of any node, and its state. */
 const appWith = (wait: string) => `
@@ -51,48 +38,26 @@ const appWith = (wait: string) => `
     end
   end`
 
-interface Release {
-  readonly node: string
-  readonly child: ChildProcess
-  readonly lines: string[]
-}
-
 test('an application does not notice its controller in a rolling deploy of four releases', {
-  skip: missingReleases([OTP], 'elixir'),
+  skip: missingReleases([ELIXIR_OTP], 'elixir'),
   timeout: 900_000,
 }, async (t) => {
   const [wait = assert.fail()] = blocks(await readDocument('docs/controller.md'), 'elixir')
   // The limit of the guide is for production. This machine may be slower.
-  const folder = await temporaryFolder({ 'mix.exs': MIX, 'app.ex': appWith(wait.replace('15_000', '150_000')) })
-  const mesh = await openControlledMesh({ otp: OTP })
-  const all: Release[] = []
-  t.after(async () => {
-    await Promise.all(all.map(stop))
-    await mesh.end()
-    await folder.remove()
-  })
-  const env = { ...environmentOf(OTP), MIX_ENV: 'prod', MIX_HOME: folder.path, LANG: 'C.UTF-8' }
-  await promisify(execFile)('mix', ['release', '--path', 'release'], { cwd: folder.path, env })
-  const running: Release[] = []
+  const release = await buildRelease(appWith(wait.replace('15_000', '150_000')))
+  const mesh = await openControlledMesh({ otp: ELIXIR_OTP })
+  t.after(() => Promise.all([release.remove(), mesh.end()]))
+  const all: RunningRelease[] = []
+  const running: RunningRelease[] = []
 
   /** Starts a release, and lists it when its application waits. So the application sees each of its connections being made. */
   async function start(): Promise<void> {
     const node = `app${all.length + 1}@127.0.0.1`
-    const release = {
-      RELEASE_NODE: node,
-      RELEASE_COOKIE: COOKIE,
-      RELEASE_DISTRIBUTION: 'name',
-      ERL_EPMD_PORT: String(mesh.epmd.port),
-      ERL_FLAGS: '+S 1 -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}',
-    }
-    const child = spawn(join(folder.path, 'release/bin/app'), ['start'], {
-      cwd: folder.path,
-      env: { ...env, ...release },
-    })
-    const lines: string[] = []
-    for (const output of [child.stdout, child.stderr]) createInterface(output).on('line', (line) => lines.push(line))
-    all.push({ node, child, lines })
-    running.push({ node, child, lines })
+    const env = { ERL_EPMD_PORT: String(mesh.epmd.port), ERL_FLAGS: '-kernel inet_dist_use_interface {127,0,0,1}' }
+    const started = release.run({ node, cookie: COOKIE, env })
+    all.push(started)
+    running.push(started)
+    const { lines } = started
     await until(`${node} to boot`, () => lines.includes('@booted'), { hint: () => lines.join('\n') })
   }
 
@@ -113,7 +78,7 @@ test('an application does not notice its controller in a rolling deploy of four 
     await settle()
     const [oldest] = running.length > 4 ? running.splice(0, 1) : []
     if (oldest === undefined) continue
-    await stop(oldest)
+    await oldest.kill()
     await settle()
   }
 
@@ -127,10 +92,3 @@ test('an application does not notice its controller in a rolling deploy of four 
   const logged = all.flatMap(({ lines }) => lines.filter((line) => /^[^@]/.test(line) && !isAboutEnd(line)))
   assert.deepEqual(logged, [])
 })
-
-async function stop({ child }: Release): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return
-  const exited = once(child, 'exit')
-  child.kill('SIGKILL')
-  await exited
-}

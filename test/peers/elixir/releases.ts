@@ -1,0 +1,88 @@
+// A real `mix release` of an application in one file.
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
+import { environmentOf } from '../../support/otp.ts'
+
+/** The OTP release that has an Elixir. */
+export const ELIXIR_OTP = '27'
+
+/** How to run a command of the release. */
+export interface ReleaseOptions {
+  readonly node: string
+  readonly cookie: string
+  readonly env?: Readonly<Record<string, string>>
+  /** Arguments before the program, which run it on another host. */
+  readonly enter?: readonly string[]
+}
+
+export interface RunningRelease {
+  readonly node: string
+  /** Its output so far. */
+  readonly lines: readonly string[]
+  /** Resolves with its exit code. */
+  readonly ended: Promise<number | null>
+  kill(): Promise<void>
+}
+
+export interface BuiltRelease {
+  /** The path of `bin/app`. */
+  readonly program: string
+  /** Runs `bin/app`. @default start */
+  run(options: ReleaseOptions, args?: readonly string[]): RunningRelease
+  /** Kills what still runs, and removes the files. */
+  remove(): Promise<void>
+}
+
+const MIX = `
+  defmodule App.MixProject do
+    use Mix.Project
+    def project, do: [app: :app, version: "1.0.0", elixirc_paths: ["app.ex"]]
+    def application, do: [mod: {App, []}, extra_applications: [:logger, :mnesia]]
+  end`
+
+/** Builds the release `app`. `source` defines the application `App`, and `vmArgs` are the lines of `rel/vm.args.eex`. */
+export async function buildRelease(source: string, vmArgs: readonly string[] = []): Promise<BuiltRelease> {
+  const cwd = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
+  await mkdir(join(cwd, 'rel'))
+  const files = { 'mix.exs': MIX, 'app.ex': source, 'rel/vm.args.eex': `${vmArgs.join('\n')}\n` }
+  await Promise.all(Object.entries(files).map(([name, text]) => writeFile(join(cwd, name), text)))
+  const common = { ...environmentOf(ELIXIR_OTP), MIX_ENV: 'prod', MIX_HOME: cwd, LANG: 'C.UTF-8' }
+  await promisify(execFile)('mix', ['release', '--path', 'release'], { cwd, env: common })
+  const program = join(cwd, 'release/bin/app')
+  const all: RunningRelease[] = []
+
+  return {
+    program,
+
+    run({ node, cookie, env, enter = [] }, args = ['start']) {
+      // All nodes share this machine. Without -start_epmd false, one that finds no epmd would start a daemon that keeps running.
+      const flags = `+S 1 +sbwt none +sbwtdcpu none +sbwtdio none -start_epmd false ${env?.ERL_FLAGS ?? ''}`
+      const own = { RELEASE_NODE: node, RELEASE_COOKIE: cookie, RELEASE_DISTRIBUTION: 'name', ...env, ERL_FLAGS: flags }
+      const [first = '', ...rest] = [...enter, program, ...args]
+      const child = spawn(first, rest, { cwd, env: { ...common, ...own } })
+      const lines: string[] = []
+      for (const output of [child.stdout, child.stderr]) createInterface(output).on('line', (line) => lines.push(line))
+      const ended = once(child, 'close').then(([code]) => code as number | null)
+      const running = { node, lines, ended, kill: () => kill(child) }
+      all.push(running)
+      return running
+    },
+
+    async remove() {
+      await Promise.all(all.map((running) => running.kill()))
+      await rm(cwd, { recursive: true, force: true })
+    },
+  }
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return
+  const exited = once(child, 'exit')
+  child.kill('SIGKILL')
+  await exited
+}

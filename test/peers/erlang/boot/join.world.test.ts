@@ -1,0 +1,233 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { suite, test } from 'node:test'
+import { promisify } from 'node:util'
+import { parse } from 'yaml'
+import type { AgentStatus } from '../../../../agent/status/status.ts'
+import { firstFiles } from '../../../../cli/init/platform.ts'
+import { startNamed } from '../../dns/named.ts'
+import { makeCertificates } from '../../../support/certificates.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+import { type Controller, type ControllerOptions, COOKIE } from '../controller/controller-mesh.ts'
+import { COUNT_NODEDOWN, NODEDOWNS, startEpmd } from '../erlang.ts'
+import { ALONE, BECOME_LEADER, type BootLab, type BootOptions, EPMD_PORT, joined, openBootLab } from './boot-lab.ts'
+
+const skip = missingPrograms('erl', 'epmd') || missingNamespaces()
+
+async function statusOf(controller: Controller): Promise<AgentStatus> {
+  return JSON.parse((await controller.run('status', '--json')).stdout)
+}
+
+/** Boots three nodes that no source lists, one after the other. Each must start with those before it, and with their global name. */
+async function bootThree(lab: BootLab, optionsOf: (number: number) => BootOptions & { on?: number } = () => ({})) {
+  const boot = (number: number) => lab.boot(optionsOf(number).on ?? number, optionsOf(number))
+  const first = await boot(1)
+  assert.deepEqual(first.atStart, joined([]))
+  assert.equal(await first.evaluate(BECOME_LEADER), 'yes')
+  const second = await boot(2)
+  assert.deepEqual(second.atStart, joined([first], ['leader']))
+  const third = await boot(3)
+  assert.deepEqual(third.atStart, joined([first, second], ['leader']))
+  for (const { output } of [first, second, third])
+    assert.equal(
+      output()
+        .replace(/#ready.*/, '')
+        .trim(),
+      '',
+    )
+  return third
+}
+
+for (const otp of releases) {
+  suite(`A node on OTP ${otp} has its peers and their global names at its start`, {
+    skip: skip || missingReleases([otp]),
+    timeout: 600_000,
+  }, () => {
+    test('with epmd, and has no connection to the boot name', async (t) => {
+      const lab = await openBootLab(t, { otp })
+      await lab.control()
+      const node = await bootThree(lab)
+      assert.equal(await node.evaluate('nodes(hidden)'), "['remsh-rollcall@0.test']")
+    })
+
+    test('without epmd', async (t) => {
+      const lab = await openBootLab(t, { otp })
+      await lab.control({ beam: { port: 9100 } })
+      await bootThree(lab, () => ({ epmdPort: 1, flags: ['-erl_epmd_port', '9100'] }))
+    })
+
+    test('over IPv6', async (t) => {
+      const lab = await openBootLab(t, { otp, family: 6 })
+      await lab.control()
+      await bootThree(lab)
+    })
+
+    test('over TLS', { skip: missingPrograms('openssl') }, async (t) => {
+      const lab = await openBootLab(t, { otp })
+      const folder = await temporaryFolder()
+      t.after(() => folder.remove())
+      const names = lab.network.hosts.flatMap(({ address }) => [`DNS:${address}`, `IP:${address}`])
+      const { tls, flags } = makeCertificates(folder.path, names.join())
+      await lab.control({ beam: { tls } })
+      await bootThree(lab, () => ({ flags }))
+    })
+
+    test("with short names, on the controller's machine", async (t) => {
+      const lab = await openBootLab(t, { otp, hosts: 1 })
+      await lab.startEpmd(0)
+      await lab.list(['n1@localhost', 'n2@localhost', 'n3@localhost'])
+      await lab.control({ beam: { boot: 'boot@localhost', epmd: {} } })
+      await bootThree(lab, (number) => ({ on: 0, name: `n${number}@localhost`, calls: ['boot@localhost'] }))
+    })
+
+    test('but no names with connect_all false, for which global:sync never returns', async (t) => {
+      const lab = await openBootLab(t, { otp })
+      await lab.control()
+      const flags = ['-connect_all', 'false']
+      const first = await lab.boot(1, { flags })
+      assert.deepEqual((await lab.boot(2, { flags })).atStart, joined([first]))
+    })
+  })
+}
+
+suite('The join at boot', { skip, timeout: 900_000 }, () => {
+  const listen = { agent: { listen: '127.0.0.1:8788' } } satisfies ControllerOptions
+
+  test('has an event and metrics for each call, and logs wrong cookies only once a minute', async (t) => {
+    const lab = await openBootLab(t)
+    const controller = await lab.control(listen)
+    const node = await lab.boot(1)
+    await lab.boot(2, { name: `other@${lab.host(2).address}` })
+    await lab.boot(3, { cookie: 'wrong' })
+    await lab.boot(4, { cookie: 'wrong' })
+    assert.equal((await controller.emits('boot_joined')).node, node.node)
+    const [program = '', ...args] = lab.host(0).enter
+    const get = `fetch('http://${listen.agent.listen}/metrics').then((response) => response.text()).then(console.log)`
+    const { stdout } = await promisify(execFile)(program, [...args, process.execPath, '-e', get])
+    assert.deepEqual(stdout.match(/^rollcall_boot_calls_total.*/gm), [
+      'rollcall_boot_calls_total{result="joined"} 1',
+      'rollcall_boot_calls_total{result="refused"} 3',
+      'rollcall_boot_calls_total{result="failed"} 0',
+    ])
+    assert.ok(Number(/^rollcall_boot_wait_seconds_total (.*)/m.exec(stdout)?.[1]) > 0)
+    await controller.end()
+    assert.deepEqual(
+      controller.events('boot_refused').map(({ code }) => code),
+      ['not_listed', 'digest_wrong'],
+    )
+  })
+
+  test('keeps a caller that no source lists, reports it after grace, and removes it only after a source has listed it', async (t) => {
+    const lab = await openBootLab(t)
+    const controller = await lab.control()
+    const [one, two] = [await lab.boot(1), await lab.boot(2)]
+    await lab.list([one.node, two.node])
+    await one.evaluate(COUNT_NODEDOWN)
+    const caller = await lab.boot(3)
+    await controller.emits('node_not_listed', ({ node }) => node === caller.node)
+    assert.deepEqual((await statusOf(controller)).unlisted, [caller.node])
+    assert.equal(await one.evaluate(NODEDOWNS), '0')
+
+    await lab.list([one.node, two.node, caller.node])
+    await until('the caller to be listed', async () => (await statusOf(controller)).unlisted === undefined)
+    await lab.list([one.node, two.node])
+    await until('the caller to be removed', async () => (await caller.evaluate('nodes()')) === '[]')
+  })
+
+  test('joins a node whose host lost power, and does not hold the grace period of its earlier incarnation against it', async (t) => {
+    const lab = await openBootLab(t)
+    // In a cluster of three, the plan keeps a missing node for `confirm`.
+    const controller = await lab.control({ topology: { policy: { grace: '2s', confirm: '10m' } } })
+    const members = [await lab.boot(1), await lab.boot(2)]
+    const earlier = await lab.boot(3)
+    // The other name only shows that the controller has read the response without the earlier one.
+    for (const last of [earlier.node, `app@${lab.host(4).address}`]) {
+      await lab.list([...members.map(({ node }) => node), last])
+      await until(`${last} to be listed`, async () =>
+        (await statusOf(controller)).peers.some(({ node }) => node === last),
+      )
+    }
+    const reports = controller.events('node_not_listed').length
+
+    lab.host(3).reboot()
+    const epmd = await startEpmd({ port: EPMD_PORT, enter: lab.host(3).enter })
+    t.after(() => epmd.stop())
+    assert.deepEqual((await lab.boot(3)).atStart, joined(members))
+    assert.equal((await controller.emits('node_not_listed', reports + 1)).node, earlier.node)
+  })
+
+  test('serves no epmd unless the config says so, and answers calls once one runs', async (t) => {
+    const lab = await openBootLab(t)
+    const controller = await lab.control({ beam: { epmd: {} } })
+    assert.match((await controller.emits('registration_failed')).msg ?? '', /epmd -daemon/)
+    await lab.startEpmd(0)
+    await controller.emits('registration_recovered')
+    assert.deepEqual((await lab.boot(1)).atStart, joined([]))
+    await controller.freeze()
+    assert.deepEqual((await lab.boot(0, { waitsS: 2 })).atStart, ALONE)
+  })
+
+  test('works with the config and the lines of init fly, over IPv6 and by DNS', {
+    skip: missingPrograms('named'),
+  }, async (t) => {
+    const lab = await openBootLab(t, { family: 6 })
+    const records = [`shop-rollcall AAAA ${lab.host(0).address}`]
+    const named = await startNamed({ zones: { internal: records }, host: lab.host(4), port: 53 })
+    const folder = await temporaryFolder({
+      'fly.toml': 'app = "shop"\n',
+      'resolv.conf': `nameserver ${named.address}\n`,
+    })
+    t.after(() => Promise.all([named.stop(), folder.remove()]))
+    const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
+    const { files, notes } = await firstFiles('fly', { folder: folder.path, env: {}, pack })
+    const { distribution, topologies } = parse(files['rollcall/rollcall.yaml'].replace(/\$\{RELEASE_COOKIE\}/, COOKIE))
+    const enter = (number: number) => withResolvConf(lab.host(number).enter, join(folder.path, 'resolv.conf'))
+    await lab.control({ enter: enter(0), beam: distribution.beam, topology: topologies.app })
+    const vmArgs = join(folder.path, 'vm.args')
+    await writeFile(vmArgs, notes.filter((line) => line.includes('-kernel')).join('\n'))
+    await bootThree(lab, (number) => ({
+      name: `shop@${lab.host(number).address}`,
+      enter: enter(number),
+      calls: [],
+      flags: ['-args_file', vmArgs],
+    }))
+  })
+
+  test('is checked by doctor: the flags of each node, and whether it can reach the controllers', async (t) => {
+    const lab = await openBootLab(t, { hosts: 7 })
+    const controller = await lab.control()
+    const findings = async () => {
+      const { checks } = JSON.parse((await controller.run('doctor', '--json')).stdout)
+      const found = checks.filter(({ code = '', message }) => code.startsWith('boot_') || message.includes('at boot'))
+      return found.map(({ status, code, message }) => `${status} ${code} ${message}`)
+    }
+    const good = await lab.boot(1)
+    await lab.list([good.node])
+    assert.deepEqual(await findings(), [`ok undefined each node calls ${lab.bootName()} at boot, and can reach it`])
+
+    const optional = ['-kernel', 'sync_nodes_optional', `['${lab.bootName()}']`]
+    const others = await Promise.all([
+      lab.boot(2, { calls: [] }),
+      lab.boot(3, { calls: [], flags: optional }),
+      lab.boot(4, { calls: [], flags: [...optional, '-kernel', 'sync_nodes_timeout', '300'] }),
+      lab.boot(5, { calls: [lab.bootName(), lab.bootName(6)] }),
+    ])
+    await lab.list([good, ...others].map(({ node }) => node))
+    const expected = [
+      /^warning boot_flags app@10.77.0.3: no boot call .* -kernel sync_nodes_optional "\['boot@10.77.0.1'\]" -kernel sync_nodes_timeout 1$/,
+      /^warning boot_flags app@10.77.0.4: without sync_nodes_timeout/,
+      /^warning boot_flags app@10.77.0.5: sync_nodes_timeout makes every boot last at least 300 ms/,
+      /^warning boot_flags The nodes call different controllers/,
+      /^warning boot_unreachable app@10.77.0.6 cannot reach boot@10.77.0.7 .* epmd/,
+    ]
+    const found = await findings()
+    assert.equal(found.length, expected.length, found.join('\n'))
+    for (const [index, pattern] of expected.entries()) assert.match(found[index], pattern)
+  })
+})
