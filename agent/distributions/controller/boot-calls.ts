@@ -20,6 +20,8 @@ export interface BootCalls {
   notePlan(members: PlannedMembers): void
   /** Whether the controller watches a node because it called, although the plan does not know it. */
   keeps(node: NodeName): boolean
+  /** Whether the node's call is in progress. It may be in the mesh and still wait for `global`. */
+  isHeld(node: NodeName): boolean
   /** The callers in the mesh that no source has listed within `grace`. */
   unlisted(): NodeName[]
 }
@@ -177,6 +179,7 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
     },
 
     keeps: (node) => callers.has(node),
+    isHeld: (node) => held.has(node),
     unlisted: () =>
       [...callers].flatMap(([node, { isOverdue }]) => (isOverdue && nodes.mesh().has(node) ? [node] : [])),
   }

@@ -189,8 +189,9 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       const isKept = (node: NodeName) => members.known.has(node) || leaving.has(node) || bootCalls?.keeps(node)
       for (const node of nodes.wanted()) if (!isKept(node)) forget(node)
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
-      if (isWholeCluster(members))
-        marking = Promise.all(Array.from(nodes.mesh(), async (node) => await views.get(node)?.markJoined()))
+      if (!isWholeCluster(members)) return
+      const joined = [...nodes.mesh()].filter((node) => !bootCalls?.isHeld(node))
+      marking = Promise.all(joined.map(async (node) => await views.get(node)?.markJoined()))
     },
 
     async answerBootCalls(rules) {

@@ -88,7 +88,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(link.isListedElsewhere())),
       // Simulated nodes make no boot calls, and no application waits for the term.
       creation: 0,
-      syncGlobal: async () => new Set(links.keys()),
+      syncGlobal: () => Promise.reject(new Error('The simulator has no boot calls.')),
       markJoined: async () => undefined,
       close: () => link.close(),
     }

@@ -48,6 +48,8 @@ export interface BootLab extends Pick<ControlledMesh, 'list'> {
   startEpmd(number: number): Promise<void>
   /** Starts the node app@<address of a host>. Resolves when it has booted. */
   boot(number: number, options?: BootOptions): Promise<BootedPeer>
+  /** Starts a hidden node beside the node of a host, which may still be booting. Resolves with a function that makes a call in that node. */
+  observe(number: number): Promise<(call: string) => Promise<string>>
   /** Waits until a controller watches the node of a host, which may still be booting. */
   watched(number: number): Promise<void>
 }
@@ -106,11 +108,18 @@ export async function openBootLab(
     return { ...peer, atStart: { peers, hasJoined: hasJoined === 'true', names } }
   }
 
+  async function observe(number: number): Promise<(call: string) => Promise<string>> {
+    const { address } = host(number)
+    const observer = await boot(number, { name: `observer@${address}`, calls: [], flags: ['-hidden'] })
+    return (call) => observer.evaluate(`rpc:call('app@${address}', ${call})`)
+  }
+
   return {
     network,
     host,
     bootName,
     boot,
+    observe,
     list: (...given) => mesh.list(...given),
     startEpmd: ensureEpmd,
 
@@ -132,9 +141,10 @@ export async function openBootLab(
     },
 
     async watched(number) {
-      const observer = await boot(number, { name: `observer@${host(number).address}`, calls: [], flags: ['-hidden'] })
-      const ask = `is_pid(rpc:call('app@${host(number).address}', erlang, whereis, [rollcall_controller]))`
-      await until('a watcher in the booting node', async () => (await observer.evaluate(ask)) === 'true')
+      const call = await observe(number)
+      await until('a watcher in the booting node', async () =>
+        (await call('erlang, whereis, [rollcall_controller]')).startsWith('<'),
+      )
     },
   }
 }

@@ -6,6 +6,7 @@ import { suite, type TestContext, test } from 'node:test'
 import { temporaryFolder } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
 import { startNamed } from '../../dns/named.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
 import { COUNT_NODEDOWN, NODEDOWNS } from '../erlang.ts'
@@ -143,11 +144,18 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
 })
 
 suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
-  test('that still answer, if a member is frozen', async (t) => {
-    const { lab, members } = await startCluster(t)
+  test('that still answer if a member is frozen, and does not count as joined while global waits for that member', async (t) => {
+    const { lab, controller, members } = await startCluster(t)
+    const caller = `app@${lab.host(3).address}`
+    await lab.list([...members.map(({ node }) => node), caller])
+    await controller.emits('nodeup', 2)
     await members[1].freeze()
-    const { atStart } = await lab.boot(3, { waitsS: 20 })
-    assert.deepEqual(atStart.peers, [members[0].node])
+    const booting = lab.boot(3, { waitsS: 20 })
+    await controller.emits('nodeup', ({ node }) => node === caller)
+    const call = await lab.observe(3)
+    assert.equal(await call('persistent_term, get, [rollcall_joined, false]'), 'false')
+    assert.deepEqual((await booting).atStart.peers, [members[0].node])
+    await until('the late mark', async () => (await call('persistent_term, get, [rollcall_joined, false]')) === 'true')
   })
 
   test('if the controller has just started, and if its DNS responds late', async (t) => {
