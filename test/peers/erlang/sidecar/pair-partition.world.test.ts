@@ -90,14 +90,15 @@ for (const otp of releases) {
       const peers = await startFour(t, epmd)
       const [a, b, c, d] = peers
       await separate(a, b)
-      const [ofA, ofB, ofC, ofD] = (await control(t, peers, epmd)) as [Sidecar, Sidecar, Agent, Agent]
+      const [ofA, ofB, ofC, ofD] = (await control(t, peers, epmd)) as [Sidecar, Sidecar, Sidecar, Sidecar]
       await new Promise((resolve) => void ofB.on('left', resolve))
       // A peer that was not connected to it then connects it once more, and hears it.
-      const hasHeard = (agent: Agent) => {
-        const { connect = [], hold = [] } = agent.plan() ?? {}
-        return ![...connect, ...hold].some(({ node }) => node === b.node)
+      for (const { url } of [ofC, ofD]) {
+        await until('another agent to hear that it leaves', async () => {
+          const status = (await (await fetch(`${url}/v1/status`)).json()) as AgentStatus
+          return status.peers.some(({ node, state }) => node === b.node && state === 'leaving')
+        })
       }
-      await until('the others to hear that it leaves', () => [ofC, ofD].every(hasHeard))
       assert.match(ofB.missing().join(), new RegExp(`${b.node} and ${a.node} .* ${b.node} stays out`))
       await whole([a, c, d])
       await whole([b])
