@@ -1,12 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Config, parseConfig } from '../../core/config/config.ts'
+import { type Config, controllerOf, parseConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { readCookieFile } from './cookie-file.ts'
 import { readYaml } from './yaml.ts'
 
 /** Reads and validates a config file in YAML or JSON. `env` has the values for `${NAME}`. Throws `config` if the file has a mistake. */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
-  return parseConfig(await readWritten(file), { file, env: withCookie(env) })
+  const config = parseConfig(await readWritten(file), { file, env: withCookie(env) })
+  const beam = controllerOf(config)
+  if (beam?.cookieFile === undefined) return config
+  const [cookie] = readCookieFile(beam.cookieFile)
+  return { ...config, distribution: { beam: { ...beam, cookie } } }
 }
 
 /** As {@link readConfig}, for a command that only asks the sources. Nobody needs the cookie then, so it may be missing. */
@@ -15,9 +20,10 @@ export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise
   const { distribution } = fieldsOf(written)
   const { beam } = fieldsOf(distribution)
   const isBeam = typeof beam === 'object' && !Array.isArray(beam) && beam !== null
-  const raw = isBeam
-    ? { ...fieldsOf(written), distribution: { ...fieldsOf(distribution), beam: { ...beam, cookie: 'not needed' } } }
-    : written
+  const raw =
+    isBeam && !('cookieFile' in beam)
+      ? { ...fieldsOf(written), distribution: { ...fieldsOf(distribution), beam: { ...beam, cookie: 'not needed' } } }
+      : written
   return parseConfig(raw, { file, env })
 }
 

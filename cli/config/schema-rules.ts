@@ -54,10 +54,11 @@ export const RULES: Readonly<Record<string, JsonSchema>> = {
   node: NODE,
   distribution: { minProperties: 1, maxProperties: 1 },
   'distribution.beam': {
+    oneOf: [{ required: ['cookie'] }, { required: ['cookieFile'] }],
     allOf: [
-      when(has('mode', 'sidecar', true), without('listen', 'hidden', 'allow', 'boot')),
+      when(has('mode', 'sidecar', true), without('listen', 'hidden', 'allow', 'boot', 'cookieFile')),
       when(has('mode', 'controller'), without('listen', 'hidden', 'allow')),
-      when(has('mode', 'member'), without('name', 'connect', 'disconnect', 'list', 'boot')),
+      when(has('mode', 'member'), without('name', 'connect', 'disconnect', 'list', 'boot', 'cookieFile')),
       when(has('mode', 'controller'), without('name', 'connect', 'disconnect', 'list')),
       when(has('mode', 'controller'), { properties: { epmd: without('host') } }),
       when(has('mode', 'member'), { properties: { tls: { required: ['cert', 'key'] } } }),
@@ -77,7 +78,7 @@ export const RULES: Readonly<Record<string, JsonSchema>> = {
 
   'auth.sha256': { pattern: `^(?!${GUESSABLE.replaceAll(/.{8}(?=.)/g, '$&|')})[0-9a-fA-F]{64}$` },
 
-  '*.basename': { pattern: '^(?!-)[\\w.+%/?#-]+$', maxLength: 250 },
+  '*.basename': { pattern: '^(?!-)[\\w.+%/?#*-]+$', maxLength: 250 },
   '*.port': PORT,
   '*.timeout': FROM_1MS,
   'static.nodes': NODE,

@@ -18,6 +18,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'sidecar: beside an Erlang, Elixir or Gleam node, which makes the connections. member: this process is a node itself. controller: one agent connects all nodes to each other, and is none of them.',
   'distribution.beam.cookie':
     'The cookie of the mesh. Write "${RELEASE_COOKIE}", not the cookie itself. Without that variable it is the cookie in ~/.erlang.cookie, as for erl.',
+  'distribution.beam.cookieFile':
+    'A file with the cookie, instead of cookie. The controller notices when it changes, and keeps the previous cookie until its last node is gone. Only in mode controller.',
   'distribution.beam.name':
     'The node name of the sidecar’s own connection. Default: remsh-rollcall-<basename>@<host>. Only in mode sidecar. Keep it stable: a BEAM node never frees the atom of a name.',
   'distribution.beam.boot':
@@ -112,7 +114,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
 
   '*.name': 'The name of the source in logs and plans. Two sources of a topology need two names. Default: its kind.',
   '*.basename':
-    'The part before the @ of the node names that the source makes. Default: that of this node. A function needs it.',
+    'The part before the @ of the node names that the source makes. Default: that of this node. A function needs it. A controller also takes a pattern like "shop-*", and without a basename it forms one cluster for each basename that it finds at the listed addresses.',
   '*.timeout':
     'How long an answer may take with all its pages and tries, a duration. The wait of a blocking query does not count.',
   '*.caFile':

@@ -70,14 +70,15 @@ export function readDeployment(text: string, { file, env }: DeploymentOrigin): D
  */
 export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
   const { agent: _agent, auth: _auth, ...raw } = mappingOf(parseYaml(text, file), file)
-  const { cookie, tls } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  const { cookie, cookieFile, tls } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
   const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
   const parsed = parseScheduledConfig(raw, { file, env: { ...STAND_INS, ...env, ...anyCookie } })
+  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/controller.md'
+  if (cookieFile !== undefined) throw refused(file, 'cookie: "${RELEASE_COOKIE}"', `cookieFile: ${advice}`)
   if (variable === undefined) {
     throw refused(file, 'cookie: "${RELEASE_COOKIE}"', 'one that is written out: it would be readable in the template')
   }
-  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/controller.md'
   if (tls !== undefined) throw refused(file, 'no tls', `it: ${advice}`)
   for (const { kind, options } of sourcesOf(raw)) {
     if (NOT_SCHEDULED.has(kind)) throw refused(file, 'a source that a controller can query from Lambda', kind)

@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import { awsSources } from '../sources/aws-sources.ts'
 import { configError, unknownName, valueAt } from '../schema/errors.ts'
-import { controlledTopology, requireControlled } from './controller.ts'
+import { controlledTopology, refusePattern, requireControlled } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
@@ -45,8 +45,8 @@ export interface Config extends ServedConfig {
   }
 }
 
-/** Options of the `beam` distribution after parsing. */
-export type BeamConfig = z.infer<typeof beamSchema>
+/** Options of the `beam` distribution after parsing. With `cookieFile`, `cookie` is empty until that file is read. */
+export type BeamConfig = Omit<z.infer<typeof beamSchema>, 'cookie'> & { cookie: string }
 /** Options of the `exec` distribution after parsing: the programs that connect, disconnect and list. */
 export type ExecDistributionConfig = z.infer<typeof execDistributionSchema>
 /** How the agent connects its node to others. */
@@ -102,7 +102,8 @@ export const execOptionsSchema = z.strictObject({ name, command, timeout: z._def
 const beamSchema = z
   .strictObject({
     mode: z._default(z.enum(['sidecar', 'member', 'controller']), 'sidecar'),
-    cookie: text,
+    cookie: z.optional(text),
+    cookieFile: z.optional(text),
     name: z.optional(node),
     boot: z.optional(node),
     epmd: z.optional(
@@ -118,6 +119,18 @@ const beamSchema = z
     list: z.optional(mfa),
   })
   .check(
+    z.refine(({ cookie, cookieFile }) => (cookie ?? cookieFile) !== undefined, {
+      path: ['cookie'],
+      error: 'expected the cookie of the nodes, like "${RELEASE_COOKIE}"',
+    }),
+    z.refine(({ cookie, cookieFile }) => cookie === undefined || cookieFile === undefined, {
+      path: ['cookieFile'],
+      error: 'cookie is set too: remove one of the two',
+    }),
+    z.refine(({ mode, cookieFile }) => mode === 'controller' || cookieFile === undefined, {
+      path: ['cookieFile'],
+      error: 'only a controller reads its cookie from a file: set mode: controller, or use cookie',
+    }),
     z.refine(({ mode, listen, hidden, allow }) => mode === 'member' || (listen ?? hidden ?? allow) === undefined, {
       error: 'expected no listen, hidden or allow without mode member: they belong to a node of its own',
     }),
@@ -158,7 +171,7 @@ const distributionSchema = z.pipe(
   z
     .strictObject({ beam: z.optional(beamSchema), exec: z.optional(execDistributionSchema) })
     .check(z.refine(hasOneKey, { error: 'expected either beam or exec' })),
-  z.transform((value) => value as DistributionConfig),
+  z.transform(({ beam, exec }) => (beam ? { beam: { cookie: '', ...beam } } : { exec }) as DistributionConfig),
 )
 
 const listen = z.string().check(
@@ -228,9 +241,10 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
     const entries = topologies[topology]?.sources ?? []
     for (const source of sources) {
       const index = entries.findIndex((entry) => entry !== 'none' && isEntryOf(source, entry))
-      if (isController(rest))
-        requireControlled(source, [...path, index, source.kind], { file: origin.file, boot: bootNameOf(rest) })
-      if (isSourcePath(source.kind)) source.where = { file: origin.file, path: [...path, index, source.kind], raw }
+      const where = { file: origin.file, path: [...path, index, source.kind] }
+      if (isController(rest)) requireControlled(source, { ...where, boot: bootNameOf(rest), sources })
+      else refusePattern(source, where)
+      if (isSourcePath(source.kind)) source.where = { ...where, raw }
     }
   }
   if (isController(rest)) {
@@ -260,13 +274,19 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
 }
 
 /** Whether the agent connects all nodes to each other, and is none of them. */
-export function isController({ distribution }: Pick<Config, 'distribution'>): boolean {
-  return distribution !== undefined && 'beam' in distribution && distribution.beam.mode === 'controller'
+export function isController(config: Pick<Config, 'distribution'>): boolean {
+  return controllerOf(config) !== undefined
+}
+
+/** The options of a controller's distribution. Undefined for any other agent. */
+export function controllerOf({ distribution }: Pick<Config, 'distribution'>): BeamConfig | undefined {
+  const beam = distribution !== undefined && 'beam' in distribution ? distribution.beam : undefined
+  return beam?.mode === 'controller' ? beam : undefined
 }
 
 /** The name that nodes call while they boot. Undefined if the config has none. */
-export function bootNameOf({ distribution }: Pick<Config, 'distribution'>): string | undefined {
-  return distribution !== undefined && 'beam' in distribution ? distribution.beam.boot : undefined
+export function bootNameOf(config: Pick<Config, 'distribution'>): string | undefined {
+  return controllerOf(config)?.boot
 }
 
 function requireShortControl(agent: Config['agent'], file: string): void {

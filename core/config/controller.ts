@@ -17,16 +17,41 @@ export function controlledTopology(topology: TopologyConfig, path: ConfigPath, f
   return { ...topology, policy: { ...policy, dialsPerRound: Infinity, dialTimeout } }
 }
 
+/**
+ * The basenames that a controller looks for at the addresses of a source, as a wildcard pattern. Undefined if the source has a plain basename, or
+ * lists whole names.
+ */
+export function basenamePattern({ takesBasename, options: { basename = '*' } }: SourceConfig): string | undefined {
+  return takesBasename && typeof basename === 'string' && basename.includes('*') ? basename : undefined
+}
+
+/** Whether a controller with these sources forms one cluster for each basename. */
+export function splitsByBasename(sources: readonly SourceConfig[]): boolean {
+  return sources.some(({ takesBasename, options }) => takesBasename && options.basename === undefined)
+}
+
+/** The position of a source in a config file. */
+interface SourcePosition {
+  readonly file: string
+  readonly path: ConfigPath
+}
+
+/** Throws `config` if the basename of a source is a pattern. For every agent that is not a controller. */
+export function refusePattern(source: SourceConfig, { file, path }: SourcePosition): void {
+  if (source.options.basename === undefined || basenamePattern(source) === undefined) return
+  const sentence = 'only a controller asks the nodes for their names: write the basename without *'
+  throw configError(file, [...path, 'basename'], `${sentence}, or set mode: controller`)
+}
+
 /** Throws `config` for an option of a source that has no meaning for a controller, because that is no node. Says what to write. */
 export function requireControlled(
   { kind, options, takesBasename }: SourceConfig,
-  path: ConfigPath,
-  { file, boot }: { file: string; boot: NodeName | undefined },
+  { file, path, boot, sources }: SourcePosition & { boot: NodeName | undefined; sources: readonly SourceConfig[] },
 ): void {
   const { basename, register, hosts, hostsFile, match } = options
-  if (takesBasename && basename === undefined) {
-    const sentence = 'expected the part before the @ in the names of your nodes, got nothing'
-    throw configError(file, [...path, 'basename'], `${sentence}: write basename: app if they are app@<host>`)
+  if (takesBasename && basename !== undefined && splitsByBasename(sources)) {
+    const sentence = 'another source has no basename, so each basename would be a cluster of its own'
+    throw configError(file, [...path, 'basename'], `${sentence}: write basename on all sources, or on none`)
   }
   if (register !== undefined && register !== false) {
     const sentence = 'expected none, because a controller is no node that others could look for: remove it'

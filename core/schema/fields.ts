@@ -7,13 +7,13 @@ import { expectedName, readName } from '../model/parse-name.ts'
 export const text = z.string().check(z.minLength(1))
 /** The name of a source in logs and plans. @default the kind of the source */
 export const name = z.optional(text)
-/** The part before the `@` in the node names that a source makes. */
+/** The part before the `@` in the node names that a source makes. A controller also takes a pattern with `*`. */
 export const basename = z.optional(
-  z
-    .string()
-    .check(
-      z.refine((given) => isNodeName(`${given}@host`), { error: 'expected the part of a name before its @, like app' }),
-    ),
+  z.string().check(
+    z.refine((given) => isNodeName(`${given.replaceAll('*', '_')}@host`), {
+      error: 'expected the part of a name before its @, like app',
+    }),
+  ),
 )
 /**
  * A check for one text where a list is allowed too. The text has no comma or white space: in a variable, these separate the entries of a

@@ -196,8 +196,9 @@ function loaderOf(
   const wrong = (sentence: string) => new RollcallError('config', `[config] ${path}: expected ${sentence}`)
   if (load === undefined)
     throw wrong(`a kind that this host supports (${Object.keys(loaders).join(', ')}), got ${kind}`)
-  if (!takesBasename || options.basename !== undefined) return load
-  throw wrong('basename, got none: a function has no node name to take it from')
+  const { basename } = options
+  if (!takesBasename || (typeof basename === 'string' && !basename.includes('*'))) return load
+  throw wrong(`basename, got ${basename ? 'a pattern' : 'none'}: a function has no node name to take it from`)
 }
 
 function bounded(observation: Observation, maxMembers: number): Observation {

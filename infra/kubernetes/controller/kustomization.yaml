@@ -8,6 +8,7 @@ resources:
   - rbac.yaml
   - network.yaml
   - statefulset.yaml
+  - disruption-budget.yaml
 # The ConfigMap's name ends with a hash of its content, so a changed config starts an update.
 configMapGenerator:
   - name: rollcall

@@ -6,7 +6,7 @@ metadata:
   name: rollcall
 spec:
   clusterIP: None
-  # A pod answers calls some seconds before its first readiness probe passes.
+  # A pod is not ready before the app has a pod, and that first pod already calls it.
   publishNotReadyAddresses: true
   selector:
     app: rollcall

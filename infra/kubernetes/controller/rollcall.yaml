@@ -1,8 +1,9 @@
-# statefulset.yaml sets POD_NAME, and RELEASE_COOKIE, the cookie of the app's nodes.
+# statefulset.yaml sets POD_NAME, and mounts the Secret with the cookie of the app's nodes.
 distribution:
   beam:
     mode: controller
-    cookie: "${RELEASE_COOKIE}"
+    # rollcall notices when the Secret changes, and needs no restart.
+    cookieFile: /var/run/secrets/erlang/cookie
     # The name that nodes call at boot. It resolves in this namespace, through the Service in network.yaml.
     boot: "boot@${POD_NAME}.rollcall"
     # No node runs in this pod, so rollcall can serve its epmd.
@@ -10,8 +11,8 @@ distribution:
 topologies:
   app:
     sources:
-      # The pods with this label. Their nodes are named <basename>@<address of the pod>. rollcall sees changes at once.
-      - kubernetes: { resource: pods, selector: app=app, basename: app }
+      # The pods with this label. rollcall asks each of them for the name of its node.
+      - kubernetes: { resource: pods, selector: app=app }
 agent:
   # The kubelet sends its probes from outside the pod, so a loopback address is not enough. If pods have IPv6 only, write "[::]:8788".
   listen: 0.0.0.0:8788

@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 2
   serviceName: rollcall
-  # Neither waits for the other one, and a config that does not work can be replaced without help.
+  # Both start even while neither is ready, as before the app exists, and a config that does not work can be replaced without help.
   podManagementPolicy: Parallel
   selector:
     matchLabels: &rollcall
@@ -34,11 +34,6 @@ spec:
           args: [agent]
           workingDir: /etc/rollcall
           env:
-            - name: RELEASE_COOKIE
-              valueFrom:
-                secretKeyRef:
-                  name: app-cookie
-                  key: cookie
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -50,11 +45,12 @@ spec:
               containerPort: 4369
             - name: boot
               containerPort: 4370
-          livenessProbe: &health
+          livenessProbe:
             httpGet: { path: /healthz, port: health }
-          # An update replaces the second pod only after the first one has accepted its config. Do not use /readyz here: it tells whether the mesh is
-          # complete, and an update may be what repairs it.
-          readinessProbe: *health
+          # Ready once the source has listed a pod, so a wrong selector stops a rollout at the first replica. Do not use /readyz here: it tells
+          # whether the mesh is complete, and an update may be what repairs it.
+          readinessProbe:
+            httpGet: { path: /readyz/sources, port: health }
           resources:
             requests: { cpu: 50m, memory: 128Mi }
             limits: { memory: 512Mi }
@@ -64,12 +60,21 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
+            # Without subPath: the kubelet never updates a file that is mounted with it.
+            - name: cookie
+              mountPath: /var/run/secrets/erlang
+              readOnly: true
             - name: config
               mountPath: /etc/rollcall
               readOnly: true
             - name: state
               mountPath: /var/lib/rollcall
       volumes:
+        - name: cookie
+          secret:
+            secretName: app-cookie
+            items:
+              - { key: cookie, path: cookie }
         - name: config
           configMap:
             name: rollcall

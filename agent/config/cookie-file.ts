@@ -1,0 +1,37 @@
+import { readFileSync, statSync } from 'node:fs'
+import { RollcallError } from '../../core/common/error.ts'
+import { decodeText } from '../../runtime/decode.ts'
+
+// A cookie is an atom of at most 255 characters. This leaves room for UTF-16 and line breaks.
+const MAX_BYTES = 1_024
+
+/**
+ * Reads the cookie in a file. Throws `config` if the file cannot be read or has no cookie.
+ *
+ * A file that ends with a line break can stand for two cookies, and both are returned, the trimmed one first. `erl` drops the line break when it
+ * reads such a file, but a release keeps it when the same Kubernetes Secret is in RELEASE_COOKIE.
+ */
+export function readCookieFile(file: string): [string, ...string[]] {
+  const bytes = readSmallFile(file)
+  const trimmed = decodeText(bytes).trim()
+  if (trimmed === '') throw unusable(file, 'is empty')
+  if (trimmed.includes('\n')) throw unusable(file, 'has several lines')
+  const exact = bytes.toString()
+  return exact !== trimmed && exact.startsWith(trimmed) && !exact.includes('\0') ? [trimmed, exact] : [trimmed]
+}
+
+function readSmallFile(file: string): Buffer {
+  try {
+    // A pipe or a device may never end.
+    const found = statSync(file)
+    if (found.isFile() && found.size <= MAX_BYTES) return readFileSync(file)
+  } catch (cause) {
+    throw unusable(file, `cannot be read (${(cause as NodeJS.ErrnoException).code})`, cause)
+  }
+  throw unusable(file, `is not a regular file of at most ${MAX_BYTES} bytes`)
+}
+
+function unusable(file: string, why: string, cause?: unknown): RollcallError {
+  const message = `[config] distribution.beam.cookieFile: ${file} ${why}. It must contain the cookie and nothing else.`
+  return new RollcallError('config', message, { cause })
+}
