@@ -1,5 +1,5 @@
 import { stringify } from 'yaml'
-import type { FoundSource } from './project/strategies.ts'
+import type { FoundSource } from './strategies/translate.ts'
 
 const CONTROLLER = 'one agent connects all nodes to each other'
 const SIDECAR = 'an agent beside each node, because the nodes of this source announce themselves'
@@ -7,8 +7,10 @@ const SIDECAR = 'an agent beside each node, because the nodes of this source ann
 const COOKIE = 'cookie: "${RELEASE_COOKIE}"'
 const WITHOUT_COOKIE = 'if this variable is not set, the cookie in ~/.erlang.cookie, as for erl'
 
-/** The text of a config with one source, and a comment on each line. `boot` is for a controller in a container of its own. */
-export function configText({ kind, options, from, isAnnounced = false }: FoundSource, boot?: string): string {
+/** The text of a config with one source, or a placeholder for it, and a comment on each line. `boot` is for a controller in a container of its own. */
+export function configText(source: FoundSource | string, from: string, boot?: string): string {
+  const isAnnounced = typeof source !== 'string' && source.isAnnounced === true
+  const entry = typeof source === 'string' ? inOneLine(source) : `${source.kind}: ${inOneLine(source.options)}`
   const [mode, why] = isAnnounced ? ['', SIDECAR] : ['mode: controller, ', CONTROLLER]
   const beam =
     boot === undefined
@@ -23,7 +25,7 @@ export function configText({ kind, options, from, isAnnounced = false }: FoundSo
 topologies: # the meshes by name${isAnnounced ? '' : ': one for each controller'}
   app: # any name, for logs and metrics
     sources: # where the nodes are listed
-      - ${kind}: ${inOneLine(options)} # ${from.replaceAll(/\s+/g, ' ')}
+      - ${entry} # ${from.replaceAll(/[^ -~]/g, '?')}
 `
 }
 
@@ -33,6 +35,9 @@ export function inOneLine(value: unknown): string {
   if (typeof value === 'object' && value !== null) {
     const entries = Object.entries(value).filter(([, each]) => each !== undefined)
     return `{ ${entries.map(([key, each]) => `${inOneLine(key)}: ${inOneLine(each)}`).join(', ')} }`
+  }
+  if (typeof value === 'string' && /[^ -~]/.test(value)) {
+    return JSON.stringify(value).replaceAll(/[^ -~]/g, (odd) => `\\u${odd.charCodeAt(0).toString(16).padStart(4, '0')}`)
   }
   // In a list, a text gets the quotes that it needs beside brackets and commas.
   return stringify([value], { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 })

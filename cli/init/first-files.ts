@@ -1,4 +1,5 @@
 import type { PackageArchive } from './package-archive.ts'
+import type { Clustering } from './project/clustering.ts'
 
 /** What `rollcall init` writes, and what it says. */
 export interface FirstFiles {
@@ -10,6 +11,11 @@ export interface FirstFiles {
   readonly notes: readonly string[]
   /** The next commands. */
   readonly next: readonly string[]
+}
+
+/** The same, with the project's way of clustering that the config is made of, if any. */
+export interface ProjectFirstFiles extends FirstFiles {
+  readonly taken?: Clustering | undefined
 }
 
 /** The config in the project itself. */

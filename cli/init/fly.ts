@@ -1,40 +1,41 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
+import { demandedBasename } from './basename.ts'
+import type { FlyApp } from './project/fly-app.ts'
+import { placeholderNotes, section } from './report.ts'
+import { choose, rankOf } from './strategies/choose.ts'
+import { translate, withoutVariables } from './strategies/translate.ts'
 import type { ElixirProject } from './project/project.ts'
 import { bootNotes } from './boot-notes.ts'
 import { configText } from './config-text.ts'
-import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
+import { dockerfileFor, type ProjectFirstFiles, FOLDER, withArchive } from './first-files.ts'
 import type { PackageArchive } from './package-archive.ts'
 
-/** The app that a fly.toml describes. */
-export interface FlyApp {
-  readonly name: string
-  readonly region: string | undefined
-}
-
 const GUEST = '/etc/rollcall/rollcall.yaml'
-
-/** Reads fly.toml in a folder. Undefined if there is none, or if it does not name its app. */
-export function readFlyApp(folder: string): FlyApp | undefined {
-  const file = join(folder, 'fly.toml')
-  if (!existsSync(file)) return undefined
-  // These keys stand before the first table.
-  const [top = ''] = readFileSync(file, 'utf8').split(/^\s*\[/m, 1)
-  const find = (key: string) => new RegExp(`^\\uFEFF?\\s*${key}\\s*=\\s*["']([\\w-]+)["']`, 'm').exec(top)?.[1]
-  const name = find('app')
-  return name === undefined ? undefined : { name, region: find('primary_region') }
-}
 
 /** A small app for Fly.io that connects the machines of another one to each other. */
 export function flyFiles(
   app: FlyApp | undefined,
-  { basename = 'app' }: ElixirProject,
+  { name: release = 'app', clusterings, release: { node, warnings } }: ElixirProject,
   archive: PackageArchive,
-): FirstFiles {
-  const { name, region } = app ?? { name: basename.replaceAll('_', '-'), region: undefined }
+): ProjectFirstFiles {
+  const name = app?.name ?? release.replaceAll('_', '-')
+  const region = app?.region
   const own = `${name}-rollcall`
   const boot = `boot@${own}.internal`
-  const from = `Fly's DNS has the machines of ${name}, whose nodes are ${name}@<private address>`
+  const taken = choose(
+    clusterings.filter((each) => rankOf(each) === 'translatable' && translate(each)?.source.kind === 'dns'),
+  )
+  const translation = taken && translate(taken)
+  const env = { ...app?.env, ...(app?.name !== undefined && { FLY_APP_NAME: name }) }
+  const { query, ...options } =
+    translation === undefined ? ({} as Record<string, unknown>) : withoutVariables(translation.source, env).options
+  const isWritten = query !== undefined && !isPlaceholder(query)
+  const machines =
+    app?.name === undefined ? placeholder('the name of your Fly app, followed by .internal') : `${name}.internal`
+  const source = {
+    kind: 'dns',
+    options: { query: isWritten ? query : machines, basename: demandedBasename(node, clusterings), ...options },
+  }
   const first = {
     files: {
       [`${FOLDER}/fly.toml`]: `# Connects the machines of ${name} to each other. They call it over the private network, so it has no service.
@@ -48,37 +49,48 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
   guest_path = "${GUEST}"
   local_path = "rollcall.yaml"
 
+# By default Fly gives up after 10 restarts.
+[[restart]]
+  policy = "always"
+
 [[vm]]
   size = "shared-cpu-1x"
   memory = "256mb"
 `,
       [`${FOLDER}/Dockerfile`]: dockerfileFor(archive),
-      [`${FOLDER}/rollcall.yaml`]: configText(
-        {
-          kind: 'dns',
-          options: { query: `${name}.internal`, basename: name },
-          from,
-        },
-        boot,
-      ),
+      [`${FOLDER}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot),
     },
     notes: [
       ...(app === undefined
         ? [`No fly.toml here names your app: write its name for ${name}, in fly.toml and rollcall.yaml.`]
         : []),
-      `A small app beside ${name} connects its machines to each other.`,
-      'The names of its nodes must stay the same during a deployment. Write this into rel/env.sh.eex:',
-      '  export RELEASE_NODE="${FLY_APP_NAME}@${FLY_PRIVATE_IP}"',
+      `A small app beside ${name} connects its machines to each other. Both apps must be in one Fly organization.`,
+      ...placeholderNotes(source),
+      ...section('Check:', [
+        ...(taken !== undefined && !isWritten
+          ? [`The query of ${taken.strategy} is not written out, so the source lists all machines of ${name}.`]
+          : []),
+        ...(translation?.warnings ?? []),
+        ...(node === undefined
+          ? ['No rel/env.sh.eex sets RELEASE_NODE. Nodes need names with their private address: docs/fly.md.']
+          : []),
+        ...warnings,
+      ]),
+      'The cookie must be the same in all builds, but each build makes a new one unless RELEASE_COOKIE is set.',
+      `The commands below pin the cookie that is running. They expect the release at /app/bin/${release}.`,
+      'Only if no machine runs yet, start with COOKIE=$(openssl rand -hex 32) instead: a new cookie splits a running cluster.',
       ...bootNotes([boot]),
     ],
+    // Each command names its app, because FLY_APP overrides fly.toml. `fly ssh console` prints lines of its own, so the cookie is marked.
     next: [
-      'COOKIE=$(openssl rand -hex 32)',
-      `fly secrets set --stage RELEASE_COOKIE=$COOKIE --app ${name}`,
-      'fly deploy',
+      `COOKIE=$(fly ssh console --app ${name} -C "/app/bin/${release} rpc 'IO.puts(~s(cookie=#{Node.get_cookie()}))'" | sed -n 's/^cookie=//p')`,
       `fly apps create ${own}`,
-      `fly secrets set RELEASE_COOKIE=$COOKIE --app ${own}`,
-      `fly deploy ${FOLDER}`,
+      ...[name, own].map(
+        (each) => `test -n "$COOKIE" && fly secrets set --stage RELEASE_COOKIE="$COOKIE" --app ${each}`,
+      ),
+      `fly deploy ${FOLDER} --app ${own} --ha=false`,
+      `fly deploy --app ${name}`,
     ],
   }
-  return withArchive(first, FOLDER, archive)
+  return { ...withArchive(first, FOLDER, archive), taken }
 }

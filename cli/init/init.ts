@@ -25,8 +25,8 @@ export async function init({ config }: CommonOptions, place?: string): Promise<n
   for (const [path, content] of contents) write(path, content)
   // npx runs the command of the project, which is in no PATH.
   const program = process.env['npm_command'] === 'exec' ? 'npx rollcall' : 'rollcall'
-  const command = config === CONFIG ? program : `${program} --config ${config}`
-  const commands = next.map((line) => `  ${line.replace(/\brollcall(?= agent$)/, command)}`)
+  const command = config === CONFIG ? program : `${program} --config ${shellWord(config)}`
+  const commands = next.map((line) => `  ${line.replace(/\brollcall(?= agent$)/, () => command)}`)
   printLines([...contents.map(([path]) => `wrote ${path}`), '', ...notes, '', 'next:', ...commands])
   return 0
 }
@@ -41,6 +41,10 @@ async function filesFor(place: string | undefined, file: string): Promise<FirstF
     { raw, file, env },
     { archive: await packRunningPackage(), runsTypeScript: Boolean(process.features.typescript) },
   )
+}
+
+function shellWord(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
 
 function write(path: string, content: string | Uint8Array): void {

@@ -1,9 +1,15 @@
 import { isNode, parseDocument } from 'yaml'
-import type { ClusterTopology, ElixirProject } from './project/project.ts'
+import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
+import { demandedBasename } from './basename.ts'
+import { placeholderNotes, section } from './report.ts'
+import { rankOf } from './strategies/choose.ts'
+import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'
+import type { Clustering } from './project/clustering.ts'
+import type { ElixirProject } from './project/project.ts'
 import type { Workload } from './project/workload.ts'
 import { bootNotes } from './boot-notes.ts'
 import { inOneLine } from './config-text.ts'
-import { dockerfileFor, type FirstFiles, FOLDER, withArchive } from './first-files.ts'
+import { dockerfileFor, type ProjectFirstFiles, FOLDER, withArchive } from './first-files.ts'
 import { MANIFESTS } from './manifests.ts'
 import type { PackageArchive } from './package-archive.ts'
 
@@ -16,8 +22,8 @@ const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = [...CONTAINER, 'env', 0, 'valueFrom', 'secretKeyRef']
 
 /** Whether libcluster finds the nodes in Kubernetes. */
-export function namesKubernetes({ strategy }: ClusterTopology): boolean {
-  return strategy.startsWith('Cluster.Strategy.Kubernetes')
+export function namesKubernetes(clustering: Clustering): boolean {
+  return rankOf(clustering) === 'translatable' && /^Cluster\.Strategy\.Kubernetes/.test(clustering.strategy ?? '')
 }
 
 /**
@@ -26,50 +32,96 @@ export function namesKubernetes({ strategy }: ClusterTopology): boolean {
  */
 export function kubernetesFiles(
   workloads: readonly Workload[],
-  { basename, topologies }: ElixirProject,
+  { clusterings, release }: ElixirProject,
   archive: PackageArchive,
-): FirstFiles {
+): ProjectFirstFiles {
   const image = `${REPOSITORY}:${archive.tag}`
-  const told = topologies.find(namesKubernetes)
-  const option = (name: string) => {
-    const value = told?.config[name]
-    return typeof value === 'string' && value !== '' ? value : undefined
+  const taken = clusterings.find(namesKubernetes)
+  const translation = taken && translate(taken)
+  const titles = workloads.map(({ title, file }) => `${title} in ${file}`).join(', ')
+  /** Undefined if no workload has the value, and a placeholder if they differ or have a template. */
+  const agreed = (what: string, values: readonly (string | undefined)[]): string | undefined => {
+    const [only, ...others] = new Set(values)
+    if (values.length === 0) return undefined
+    return only !== undefined && others.length === 0 ? only : placeholder(`${what} of ${titles}`)
   }
-  const releases = workloads.filter((each) => each.basename !== undefined || each.secret !== undefined)
-  const [workload, ...others] = releases.length > 0 ? releases : workloads
-  const own = others.length === 0 ? workload : undefined
-  const selector = option('kubernetes_selector') ?? own?.selector
-  const base = own?.basename ?? option('kubernetes_node_basename') ?? option('application_name') ?? basename
-  const host = option('mode')
-  const source = {
-    resource: 'pods',
-    selector: selector ?? 'app=app',
-    basename: base ?? 'app',
-    ...(host !== undefined && host !== 'ip' && { host, service: option('kubernetes_service_name') }),
+  const selector = agreed(
+    'the label selector for the pods',
+    workloads.map((each) => each.selector),
+  )
+  const basename = demandedBasename(workloads[0]?.node ?? release.node, clusterings)
+  const pods: FoundSource = {
+    kind: 'kubernetes',
+    options: { resource: 'pods', selector: selector ?? 'app=app', basename },
   }
+  const {
+    kind,
+    options: { namespace: told, ...options },
+  } = translation === undefined ? pods : withoutVariables(translation.source)
+  const namespace =
+    told ??
+    agreed(
+      'the namespace',
+      workloads.flatMap((each) => each.namespaces),
+    )
+  const secrets = workloads.flatMap((each) => each.secret ?? [])
+  const secret = agreed(
+    'the name of the cookie secret',
+    secrets.map(({ name }) => name),
+  )
+  const key = agreed(
+    'the key in the cookie secret',
+    secrets.map((each) => each.key),
+  )
+  const isSlices = options['resource'] === 'endpointslices'
   const files = {
     Dockerfile: dockerfileFor(archive),
     ...MANIFESTS,
-    'kustomization.yaml': edited('kustomization.yaml', [
-      [['namespace'], option('kubernetes_namespace') ?? own?.namespace],
-    ]),
-    'rollcall.yaml': edited('rollcall.yaml', [[['topologies', 'app', 'sources', 0, 'kubernetes'], source]]),
+    'kustomization.yaml': edited('kustomization.yaml', [[['namespace'], namespace]]),
+    'rbac.yaml': isSlices
+      ? (MANIFESTS['rbac.yaml'] ?? '').replace('[""]', '[discovery.k8s.io]').replace('[pods]', '[endpointslices]')
+      : (MANIFESTS['rbac.yaml'] ?? ''),
+    'rollcall.yaml': edited('rollcall.yaml', [[['topologies', 'app', 'sources', 0, 'kubernetes'], options]]).replace(
+      '- kubernetes:',
+      `- ${kind}:`,
+    ),
     'statefulset.yaml': edited('statefulset.yaml', [
       [[...CONTAINER, 'image'], image],
-      [[...SECRET, 'name'], own?.secret?.name],
-      [[...SECRET, 'key'], own?.secret?.key],
+      [[...SECRET, 'name'], secret],
+      [[...SECRET, 'key'], key],
     ]),
   }
-  const from = [own?.file, told?.file].filter((file) => file !== undefined)
   const first = {
     files: Object.fromEntries(Object.entries(files).map(([name, text]) => [`${FOLDER}/${name}`, text])),
     notes: [
-      `Two pods of rollcall connect the pods with the label ${source.selector}${from.length === 0 ? '' : `, as in ${from.join(' and ')}`}.`,
-      ...(selector === undefined ? [`Write the label of your pods into ${FOLDER}/rollcall.yaml.`] : []),
-      ...(own?.basename === undefined ? [`The nodes must be named ${source.basename}@<address of the pod>.`] : []),
-      ...(own?.secret === undefined
-        ? [`Their cookie must be in the secret that ${FOLDER}/statefulset.yaml names.`]
-        : []),
+      `Two pods of rollcall connect the pods of ${titles === '' ? 'your app' : titles}.`,
+      ...placeholderNotes(
+        { kind, options },
+        {
+          'namespace in kustomization.yaml': namespace,
+          'secret in statefulset.yaml': secret,
+          'key in statefulset.yaml': key,
+        },
+      ),
+      ...section('Check:', [
+        ...(taken === undefined && selector === undefined
+          ? [`init found no manifest of the release. Write the label of your pods into ${FOLDER}/rollcall.yaml.`]
+          : []),
+        ...(namespace === undefined
+          ? [`The namespace is default. If the app has another one, write it into ${FOLDER}/kustomization.yaml.`]
+          : []),
+        ...(secret === undefined
+          ? [`The cookie of the nodes must be in the secret that ${FOLDER}/statefulset.yaml names.`]
+          : []),
+        ...(workloads.some(({ isRenamed }) => isRenamed)
+          ? [`kustomize may rename the cookie secret. ${FOLDER}/statefulset.yaml needs its final name.`]
+          : []),
+        ...(isPlaceholder(options['resource'])
+          ? [`For endpointslices, change the rule in ${FOLDER}/rbac.yaml too.`]
+          : []),
+        ...(translation?.warnings ?? []),
+        ...release.warnings,
+      ]),
       `Replace ${REPOSITORY} with your own image name, below and in ${FOLDER}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
       ...bootNotes(BOOT_NAMES),
     ],
@@ -79,7 +131,7 @@ export function kubernetesFiles(
       `kubectl apply -k ${FOLDER}`,
     ],
   }
-  return withArchive(first, FOLDER, archive)
+  return { ...withArchive(first, FOLDER, archive), taken }
 }
 
 /** The text of a manifest with other values at these paths. Everything else stays as it is written there. */

@@ -39,7 +39,7 @@ export async function localFiles(
   const needsCookie = accepting.length === 0 && alike.length > 0
   return {
     nodes,
-    files: { [CONFIG]: configText({ ...sourceOf(host, nodes, others), from: 'the nodes that run on this machine' }) },
+    files: { [CONFIG]: configText(sourceOf(host, nodes, others), 'the nodes that run on this machine') },
     notes: [...describe(nodes, others), ...(needsCookie ? [NEEDS_COOKIE] : [])],
     next: [...(needsCookie ? ['export RELEASE_COOKIE=...'] : []), 'rollcall agent'],
   }

@@ -1,8 +1,13 @@
 /**
  * A term that is written out in Elixir code: atoms and module names as text, a keyword list as a mapping, and `System.get_env("NAME")` as
- * `${NAME}`, which means the same in rollcall.yaml. Undefined if its value depends on other code.
+ * `${NAME}`, which means the same in rollcall.yaml. No other text contains `${`. `nil` is null. Undefined if its value depends on other code.
  */
-export type ElixirTerm = string | number | boolean | ElixirTerm[] | { readonly [key: string]: ElixirTerm } | undefined
+export type ElixirTerm = string | number | boolean | null | ElixirTerm[] | KeywordList | undefined
+
+/** A keyword list. A key whose value is undefined is there, but its value is computed. */
+export interface KeywordList {
+  readonly [key: string]: ElixirTerm
+}
 
 // Each pattern starts where the last one ended.
 const BLANK = /\s*/y
@@ -11,23 +16,28 @@ const TEXT = /"((?:[^"\\#$]|#(?!\{)|\$(?!\{))*)"/y
 const ATOM = /:(?:([A-Za-z_][\w@]*[?!]?)|"([^"\\#$\n]*)")/y
 const NUMBER = /\d[\d_]*/y
 const WORD = /[A-Z]\w*(?:\.[A-Z]\w*)*(?![\w.(])|(?:true|false|nil)\b/y
-const WORDS = /~w(?:\(([^)#]*)\)|\[([^\]#]*)\])a?/y
+const WORDS = /~w(?:\(([^)#$\\]*)\)|\[([^\]#$\\]*)\])a?/y
 // A default in braces would end the reference too early.
-const VARIABLE = /System\.(?:get_env|fetch_env!)\(\s*"(\w+)"\s*(?:,\s*"([^"\\#}]*)"\s*)?\)(?:\s*\|\|\s*"([^"\\#}]*)")?/y
+const VARIABLE =
+  /System\.(?:get_env|fetch_env!)\(\s*"(\w+)"\s*(?:,\s*"([^"\\#$}]*)"\s*)?\)(?:\s*\|\|\s*"([^"\\#$}]*)")?/y
 // What can follow a whole term. An operator means that the term is only a part of the value.
-const END = /\s*(?=[,\]})]|$)|[^\S\n]*(?=\n)(?!\s*(?:\|\||\|>|<>))/y
+const END = /\s*(?=[,\]})]|$)|[^\S\n]*(?=\n)(?!\s*(?:\|\||\|>|<>|\+\+|&&))/y
 const QUOTED = /"(?:[^"\\]|\\.)*"/y
 const RAISE = /\s*\|\|\s*(?=raise\b)/y
-const CODE_TEXT = /"""[\s\S]*?"""|"(?:[^"\\]|\\.)*"|#[^\n]*/g
+const OR_IGNORE = /\s*\|\|\s*:ignore\b/y
+// No config is nested this deep, and the reader is recursive.
+const MAX_DEPTH = 32
 
-/** The code without its comments. */
-export function withoutComments(code: string): string {
-  return code.replace(CODE_TEXT, (found) => (found.startsWith('#') ? '' : found))
+/** The term as a keyword list. Undefined if it is something else. */
+export function keywordsOf(term: ElixirTerm): KeywordList | undefined {
+  if (Array.isArray(term)) return term.length === 0 ? {} : undefined
+  return typeof term === 'object' && term !== null ? term : undefined
 }
 
 /** Reads the term that begins at `start`. The code must have no comments. */
 export function readTerm(code: string, start: number): ElixirTerm {
   let at = start
+  let nesting = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {
     pattern.lastIndex = at
     const found = pattern.exec(code)
@@ -38,7 +48,8 @@ export function readTerm(code: string, start: number): ElixirTerm {
   function value(): ElixirTerm {
     take(BLANK)
     const begin = at
-    const read = term()
+    const read = nesting++ < MAX_DEPTH ? term() : undefined
+    nesting--
     if (read !== undefined && take(END) !== null) return read
     at = begin
     skip()
@@ -52,6 +63,7 @@ export function readTerm(code: string, start: number): ElixirTerm {
     if (name !== undefined) {
       // Without the variable, neither the release nor rollcall starts.
       if (take(RAISE) !== null) skip()
+      take(OR_IGNORE)
       return other === undefined ? `\${${name}}` : `\${${name}:-${other}}`
     }
     const words = take(WORDS)
@@ -61,10 +73,10 @@ export function readTerm(code: string, start: number): ElixirTerm {
     const number = take(NUMBER)
     if (number !== null) return Number(number[0].replaceAll('_', ''))
     const word = take(WORD)?.[0]
-    return word === 'true' || word === 'false' ? word === 'true' : word === 'nil' ? undefined : word
+    return word === 'true' || word === 'false' ? word === 'true' : word === 'nil' ? null : word
   }
 
-  /** The entries up to `close`: a mapping if they have keys, else a list. */
+  /** The entries up to `close`: a mapping if all have keys, else a list. As in Elixir, keys after other entries are its last entry. */
   function entries(close: string): ElixirTerm {
     at++
     const keyed: [string, ElixirTerm][] = []
@@ -78,7 +90,10 @@ export function readTerm(code: string, start: number): ElixirTerm {
       else if (code[at] !== close) return undefined
     }
     at++
-    return keyed.length > 0 ? Object.fromEntries(keyed) : plain
+    if (keyed.length === 0) return plain
+    // Of two entries with one key, the first counts.
+    const keywords = Object.fromEntries(keyed.toReversed())
+    return plain.length === 0 ? keywords : [...plain, keywords]
   }
 
   /** Goes to the end of a value that is not written out. */

@@ -1,75 +1,89 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { listFiles, namesIn } from './list-files.ts'
-import { readTerm, withoutComments, type ElixirTerm } from './elixir.ts'
+// Reads what an Elixir project says about its cluster. No code is run, and only literal values are understood. So the rule of this directory is
+// to report: whatever is seen and not understood stays in the result as undefined, and `init` tells the user about it.
+import type { Clustering } from './clustering.ts'
+import { dnsClusterIn } from './dns-cluster.ts'
+import { type ElixirCode, elixirCode } from './elixir-code.ts'
+import { libclusterIn } from './libcluster.ts'
+import type { ProjectFile, ProjectFiles } from './project-files.ts'
+import { type ReleaseSettings, readRelease } from './release.ts'
 
-/** What libcluster has been told in one topology. */
-export interface ClusterTopology {
-  readonly file: string
-  readonly name: string
-  /** The module of the strategy, as `Cluster.Strategy.Gossip`. */
-  readonly strategy: string
-  readonly config: Readonly<Record<string, ElixirTerm>>
-}
-
-/** What the Elixir code in a folder says about its nodes. */
+/** What the code in a directory says about its nodes. */
 export interface ElixirProject {
-  /** The part before the `@` in the names of its nodes: that of its release, else of its application. */
-  readonly basename: string | undefined
-  readonly topologies: readonly ClusterTopology[]
-  /** The query of dns_cluster, and the file that it is in. */
-  readonly query: { readonly file: string; readonly value: ElixirTerm } | undefined
+  /** The name of its first release, else of its application. */
+  readonly name: string | undefined
+  /** Every sign of clustering, with the config for production first. */
+  readonly clusterings: readonly Clustering[]
+  readonly release: ReleaseSettings
 }
 
-// The config for production comes first. In an umbrella project, each application can have these files.
-const CONFIGS = ['runtime.exs', 'prod.exs', 'config.exs', 'dev.exs']
-// Deep enough for any module name, and it ends the search in a loop of symbolic links.
+// A later config overrides an earlier one, so the last one to be loaded comes first.
+const CONFIGS = ['runtime.exs', 'releases.exs', 'prod.exs', 'config.exs']
+// Deep enough for any module name.
 const MAX_LIB_DEPTH = 8
-const NAMED_LIST = /(?:([A-Za-z_]\w*)|"([^"\n]*)"):\s*(?=\[)/g
-// As a child of the supervisor, or in the config that Phoenix makes.
-const QUERY = /(?:\bDNSCluster,\s*(?:\[\s*)?query:|:?\bdns_cluster_query[:,])(?=\s)/g
+const RELEVANT = /cluster|topolog/i
+const LIBRARY = /(?:\{\s*:?|^\s*"?)(libcluster\w*|dns_cluster|peerage|gen_cluster|nessie_cluster)\b/gm
 
-/** Reads mix.exs, and the config of libcluster or dns_cluster. Code that is no plain value is left out. */
-export function readProject(folder: string): ElixirProject {
-  const roots = ['', ...namesIn(join(folder, 'apps')).map((app) => `apps/${app}/`)]
-  /** The files with this name below a directory of the project, or of an application in its umbrella. */
-  const read = (directory: string, name: string, depth = 0) =>
-    roots
-      .flatMap((root) => listFiles(join(folder, root, directory), { depth }).map((file) => root + directory + file))
-      .filter((file) => file.split('/').at(-1) === name)
-      .toSorted()
-      .map((file) => ({ file, code: withoutComments(readFileSync(join(folder, file), 'utf8')) }))
-  const files = [...CONFIGS.flatMap((name) => read('config/', name)), ...read('lib/', 'application.ex', MAX_LIB_DEPTH)]
+/** Reads mix.exs, the config, the code in `lib` and the files of the release, also in the applications of an umbrella. */
+export function readProject(files: ProjectFiles): ElixirProject {
+  const roots = ['', ...files.names('apps').map((app) => `apps/${app}/`)]
+  const find = (directory: string, name: RegExp, depth = 0): ProjectFile[] =>
+    roots.flatMap((root) => files.find(root + directory, name, { depth }))
+  const configs = find('config/', /\.exs$/, 1).toSorted((one, other) => loadOrderOf(one) - loadOrderOf(other))
+  const sources = [...configs, ...find('lib/', /\.ex$/, MAX_LIB_DEPTH)]
+    .filter(({ text }) => RELEVANT.test(text))
+    .map(elixirCode)
+  const inCode = withoutRepeats([...sources.flatMap(libclusterIn), ...dnsClusterIn(sources)])
+  const mix = find('', /^mix\.exs$/).map(elixirCode)
+  const manifests = [
+    ...mix.map(({ file, code }) => ({ file, text: code })),
+    ...find('', /^(rebar\.config|gleam\.toml)$/),
+  ]
+  const declared = withoutRepeats([...inCode, ...manifests.flatMap(dependenciesIn)])
   return {
-    basename: basenameIn(read('', 'mix.exs').map(({ code }) => code)),
-    topologies: files.flatMap(({ file, code }) => topologiesIn(code).map((topology) => ({ file, ...topology }))),
-    query: files.flatMap(({ file, code }) => queriesIn(code).map((value) => ({ file, value })))[0],
+    name: nameIn(mix),
+    // A dependency can do the clustering. A lock file also keeps what the project has dropped, so it is the last resort.
+    clusterings: declared.length > 0 ? declared : find('', /^mix\.lock$/).flatMap(lockedIn),
+    release: readRelease(find('rel/', /^(env\.sh|vm\.args)(\.eex)?$/, 1)),
   }
 }
 
-function basenameIn(projects: readonly string[]): string | undefined {
-  const find = (pattern: RegExp) => projects.flatMap((code) => pattern.exec(code)?.[1] ?? [])
-  const [release] = find(/\breleases:\s*\[\s*(\w+):/)
-  const [app, ...others] = find(/\bapp:\s*:(\w+)/)
+function loadOrderOf({ file }: ProjectFile): number {
+  const index = CONFIGS.findIndex((name) => file.endsWith(`/${name}`))
+  return index === -1 ? CONFIGS.length : index
+}
+
+function nameIn(projects: readonly ElixirCode[]): string | undefined {
+  const find = (pattern: RegExp): string[] => projects.flatMap(({ bare }) => pattern.exec(bare)?.[1] ?? [])
+  const [release] = find(/\b(?:releases:|defp? releases(?:\(\))?(?: do|, do:))\s*\[\s*(\w+):/)
+  const [app, ...others] = find(/(?:\bapp:|@app)\s*:(\w+)/)
   return release ?? (others.length === 0 ? app : undefined)
 }
 
-function topologiesIn(code: string): Omit<ClusterTopology, 'file'>[] {
-  return [...code.matchAll(NAMED_LIST)].flatMap(({ 0: { length }, 1: word, 2: quoted, index }) => {
-    const written = readTerm(code, index + length)
-    if (!isMapping(written) || typeof written.strategy !== 'string') return []
-    const config = isMapping(written.config) ? written.config : {}
-    return [{ name: word ?? quoted ?? '', strategy: written.strategy, config }]
-  })
+function dependenciesIn({ file, text }: ProjectFile): Clustering[] {
+  return text.split('\n').flatMap((content, index) =>
+    [...content.matchAll(LIBRARY)].map(([, library = '']) => ({
+      file,
+      line: index + 1,
+      isDevelopment: /\bonly: \[?:(dev|test)(, :(dev|test))?\]?[,}](?! :prod)/.test(content),
+      library,
+      strategy: undefined,
+      options: undefined,
+      evidence: 'dependency',
+    })),
+  )
 }
 
-function queriesIn(code: string): ElixirTerm[] {
-  return [...code.matchAll(QUERY)].flatMap(({ 0: { length }, index }) => {
-    const query = readTerm(code, index + length)
-    return query === undefined || query === 'ignore' ? [] : [query]
-  })
+function lockedIn(lock: ProjectFile): Clustering[] {
+  return withoutRepeats(dependenciesIn(lock))
 }
 
-function isMapping(value: ElixirTerm): value is Readonly<Record<string, ElixirTerm>> {
-  return typeof value === 'object' && !Array.isArray(value)
+/** Drops a module or a dependency if an earlier entry, or any config, already names it. */
+function withoutRepeats(all: readonly Clustering[]): Clustering[] {
+  return all.filter(({ evidence, library, strategy }, index) => {
+    if (evidence === 'config') return true
+    const others = all.filter((other, at) => at < index || other.evidence === 'config')
+    if (evidence === 'module') return !others.some((other) => other.strategy === strategy)
+    // The packages with further strategies depend on libcluster.
+    return !others.some((other) => other.library.startsWith(library))
+  })
 }

@@ -1,72 +1,119 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { listFiles } from './list-files.ts'
+import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { isKustomization, kustomized, type YamlDocument } from './kustomize.ts'
+import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
-/** What a manifest says about the pods in which the nodes run. */
+/** What a manifest says about the pods of a workload. A value is undefined where the manifest has a template or a variable. */
 export interface Workload {
   readonly file: string
-  readonly namespace: string | undefined
+  /** `Deployment shop` */
+  readonly title: string
+  /** Whether it has the variables of an Elixir release, or the name of the project. */
+  readonly isRelease: boolean
+  /** Its namespace in each overlay of kustomize. Empty if nothing sets one. */
+  readonly namespaces: readonly (string | undefined)[]
   /** The labels of its pods, as a selector: `app=web`. */
-  readonly selector: string
-  /** The part before the `@` in RELEASE_NODE. */
-  readonly basename: string | undefined
-  /** The secret with the cookie. */
-  readonly secret: { readonly name: string; readonly key: string } | undefined
-}
-
-interface Variable {
-  readonly name: string
-  readonly value?: string
-  readonly valueFrom?: { readonly secretKeyRef?: { readonly name: string; readonly key: string } }
-}
-interface Manifest {
-  readonly kind?: string
-  readonly metadata?: { readonly name?: string; readonly namespace?: string }
-  readonly spec?: {
-    readonly selector?: { readonly matchLabels?: Readonly<Record<string, string>> }
-    readonly template?: { readonly spec?: { readonly containers?: readonly { readonly env?: readonly Variable[] }[] } }
-  }
+  readonly selector: string | undefined
+  /** The value of RELEASE_NODE. */
+  readonly node: string | undefined
+  /** The secret that RELEASE_COOKIE comes from, if it does. */
+  readonly secret: { readonly name: string | undefined; readonly key: string | undefined } | undefined
+  /** Whether kustomize can change the name of that secret. */
+  readonly isRenamed: boolean
 }
 
 // Manifests are rarely deeper, and a project can have many other files.
 const SEARCH = { depth: 3, skip: ['node_modules', 'deps', '_build', 'vendor', 'rollcall'] }
 const WORKLOAD = /^kind:\s*["']?(Deployment|StatefulSet)\b/m
+// RELEASE_NAME and SECRET_KEY_BASE are missing on purpose: Helm charts and Rails use them too.
+const RELEASE_VARIABLE = /^(RELEASE_(NODE|COOKIE|DISTRIBUTION)|PHX_(SERVER|HOST)|DNS_CLUSTER_QUERY)$/
+// What Kubernetes allows in names and labels. No template or variable fits.
+const LITERAL = /^[A-Za-z\d]([\w./-]*[A-Za-z\d])?$/
+const TEMPLATE = '$template'
+// A template on a line of its own can add labels to those that are written out.
+const TEMPLATED_LABELS = /matchLabels:(?:(?!template:)[^])*?^[ \t]*\{\{/m
 
-/** Finds the Deployments and StatefulSets in a folder. Templates that are no YAML, as those of Helm, are left out. */
-export function findWorkloads(folder: string): Workload[] {
-  const files = listFiles(folder, SEARCH).filter((file) => /\.ya?ml$/.test(file))
-  return files.flatMap((file) => {
-    const text = readFileSync(join(folder, file), 'utf8')
-    if (!WORKLOAD.test(text)) return []
-    return parseAllDocuments(text, { logLevel: 'silent' }).flatMap((document) => {
-      try {
-        return workloadIn(document.toJS() as Manifest | null, file)
-      } catch {
-        // It is a template that only looks like a manifest: an alias has no anchor, or a list is something else.
-        return []
-      }
-    })
+/** Finds the Deployments and StatefulSets of a project with this name, also in Helm templates. */
+export function findWorkloads(files: ProjectFiles, project: string | undefined): Workload[] {
+  const found = files.find('', /\.ya?ml$/, SEARCH)
+  const kustomizations = found.filter(({ file }) => isKustomization(file)).flatMap((each) => documentsIn(each, files))
+  return found
+    .filter(({ text }) => WORKLOAD.test(text))
+    .flatMap((each) =>
+      documentsIn(each, files)
+        .flatMap((document) => workloadIn(document, kustomizations, project) ?? [])
+        .map((workload) => (TEMPLATED_LABELS.test(each.text) ? { ...workload, selector: undefined } : workload)),
+    )
+}
+
+function documentsIn({ file, text }: ProjectFile, files: ProjectFiles): YamlDocument[] {
+  const plain = text.replaceAll(/^[ \t]*\{\{.*\}\}[ \t]*$/gm, '').replaceAll(/\{\{.*?\}\}|\$\{\w+\}/g, () => TEMPLATE)
+  // With the failsafe schema, a label such as 1.10 stays a string.
+  return parseAllDocuments(plain, { logLevel: 'silent', schema: 'failsafe', merge: true }).flatMap((document) => {
+    try {
+      if (document.errors.length === 0) return { file, content: document.toJS() as unknown }
+    } catch {
+      // An alias has no anchor.
+    }
+    files.skip(file, plain === text ? 'it is not valid YAML' : 'it is a template that init cannot read')
+    return []
   })
 }
 
-function workloadIn(manifest: Manifest | null, file: string): Workload[] {
-  const { kind = '', metadata, spec } = manifest ?? {}
-  const labels = spec?.selector?.matchLabels
-  if (!/^(Deployment|StatefulSet)$/.test(kind) || labels === undefined) return []
-  // In YAML, `{{ .Values.name }}` is a mapping.
-  if (Object.values(labels).some((value) => typeof value === 'object')) return []
-  const env = (spec?.template?.spec?.containers ?? []).flatMap((container) => container.env ?? [])
-  const variable = (wanted: string) => env.find(({ name }) => name === wanted)
-  return [
-    {
-      file,
-      namespace: metadata?.namespace,
-      selector: Object.entries(labels)
-        .map(([label, value]) => `${label}=${value}`)
-        .join(),
-      basename: /^([\w.-]+)@/.exec(variable('RELEASE_NODE')?.value ?? '')?.[1],
-      secret: variable('RELEASE_COOKIE')?.valueFrom?.secretKeyRef,
-    },
-  ]
+function workloadIn(
+  { file, content }: YamlDocument,
+  kustomizations: readonly YamlDocument[],
+  project: string | undefined,
+): Workload | undefined {
+  const kind = at(content, 'kind')
+  const containers = listAt(content, 'spec', 'template', 'spec', 'containers')
+  // A patch of kustomize has neither a selector nor, as a rule, an image. The manifest that it patches counts.
+  if ((kind !== 'Deployment' && kind !== 'StatefulSet') || at(content, 'spec', 'selector') === undefined)
+    return undefined
+  const env = containers.flatMap((container) => listAt(container, 'env'))
+  const variable = (wanted: string): Fields | undefined => env.find(({ name }) => name === wanted)
+  const name = literal(at(content, 'metadata', 'name'))
+  const images = containers.map(({ image }) =>
+    String(image)
+      .replace(/^.*\//, '')
+      .replace(/[:@].*/, ''),
+  )
+  const isNamedAlike = [name, ...images].some((each) => each !== undefined && sameName(each, project))
+  const overlays = kustomized(file, kustomizations)
+  const namespaces = overlays.map(({ namespace }) => namespace ?? at(content, 'metadata', 'namespace'))
+  const node = variable('RELEASE_NODE')?.['value']
+  const secret = at(variable('RELEASE_COOKIE'), 'valueFrom', 'secretKeyRef')
+  return {
+    file,
+    title: name === undefined ? kind : `${kind} ${name}`,
+    isRelease: isNamedAlike || env.some((each) => RELEASE_VARIABLE.test(String(each['name']))),
+    namespaces: namespaces.every((each) => each === undefined) ? [] : namespaces.map(literal),
+    selector: selectorOf(fieldsOf(at(content, 'spec', 'selector'))),
+    node: typeof node === 'string' ? node : undefined,
+    secret: secret === undefined ? undefined : { name: literal(at(secret, 'name')), key: literal(at(secret, 'key')) },
+    isRenamed: overlays.some(({ renames }) => renames),
+  }
+}
+
+function selectorOf({ matchLabels, matchExpressions }: Fields): string | undefined {
+  const labels = Object.entries(fieldsOf(matchLabels))
+  const isLiteral = labels.length > 0 && labels.flat().every((each) => literal(each) !== undefined)
+  return isLiteral && matchExpressions === undefined ? labels.map((label) => label.join('=')).join() : undefined
+}
+
+function sameName(name: string, project: string | undefined): boolean {
+  return name.replaceAll('-', '_') === project
+}
+
+function literal(value: unknown): string | undefined {
+  return typeof value === 'string' && LITERAL.test(value) ? value : undefined
+}
+
+function at(value: unknown, ...path: readonly string[]): unknown {
+  return path.reduce((inside, key) => fieldsOf(inside)[key], value)
+}
+
+function listAt(value: unknown, ...path: readonly string[]): Fields[] {
+  const list = at(value, ...path)
+  return Array.isArray(list) ? list.map(fieldsOf) : []
 }

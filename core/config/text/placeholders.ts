@@ -6,6 +6,18 @@ const VARIABLE = /(^|[/@.])\$[A-Za-z_]\w*($|[/:.])/
 const CREDENTIAL = /[/:]\$[A-Z_][A-Z\d_]*[:@]/
 const TEMPLATE = /\{\{[^{}]*\}\}|<%[^%]*%>/
 const PORT = /^[^/?#]*:(\d+)/
+// Only a whole value counts, so that a secret may still contain any characters.
+const PLACEHOLDER = /^<fill in: [ -;=?-~]+>$/
+
+/** The value that `rollcall init` writes for an option that it could not read. `what` says what belongs there, and may quote the project. */
+export function placeholder(what: string): string {
+  return `<fill in: ${what.replaceAll(/[^ -~]|[<>${}]/g, '?')}>`
+}
+
+/** Whether a value was made by {@link placeholder}. */
+export function isPlaceholder(value: unknown): boolean {
+  return typeof value === 'string' && PLACEHOLDER.test(value)
+}
 
 /** Names what is not filled in: a variable without braces, or a template of Helm, Ansible or Elixir. Undefined if everything is. */
 export function unfilledIn(text: string): string | undefined {
@@ -16,10 +28,11 @@ export function unfilledIn(text: string): string | undefined {
 
 /**
  * Throws `config` for the first text in a config, with its variables replaced, that no option can use: one that is not filled in, or an address
- * whose port does not exist. A text that somebody else reads may have any characters.
+ * whose port does not exist. A text that somebody else reads may have any characters, but may not be a placeholder.
  */
 export function requireUsable(value: unknown, file: string, path: ConfigPath = []): void {
   if (typeof value === 'string') {
+    if (isPlaceholder(value)) throw configError(file, path, `rollcall init could not read this value. Replace ${value}`)
     const sentence = mistakeOf(value)
     if (sentence !== undefined && !EXACT.test(path.join('.'))) throw configError(file, path, sentence)
   }

@@ -1,0 +1,15 @@
+import type { Clustering } from './project/clustering.ts'
+import { isForProduction } from './strategies/choose.ts'
+import { strategyNamed } from './strategies/table.ts'
+
+const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID/i
+
+/**
+ * The pattern for a source that lists the addresses of one app. Without one there is a cluster for each basename. That would split nodes that each
+ * have their own basename, and builds that a strategy with announcements keeps together. `node` is the value of RELEASE_NODE.
+ */
+export function demandedBasename(node: string | undefined, clusterings: readonly Clustering[]): '*' | undefined {
+  const basename = node?.slice(0, node.lastIndexOf('@')) ?? ''
+  const isAnnounced = clusterings.some((each) => isForProduction(each) && strategyNamed(each.strategy)?.isAnnounced)
+  return PER_INSTANCE.test(basename) || (isAnnounced && basename.includes('$')) ? '*' : undefined
+}

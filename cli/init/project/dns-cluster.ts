@@ -1,0 +1,40 @@
+import type { Clustering } from './clustering.ts'
+import { type ElixirCode, openBracketAt, placeAt } from './elixir-code.ts'
+import { type KeywordList, keywordsOf, readTerm } from './elixir.ts'
+
+const CHILD = /(?<![\w.]|alias )(?:Elixir\.)?DNSCluster(?!\w|\.[A-Z])/g
+// The config that Phoenix generates, but not the default in `Application.get_env(:app, :dns_cluster_query, default)`.
+const SETTING = /\bdns_cluster_query:(?=\s)|\bconfig[ (]:\w+,\s*:dns_cluster_query,/g
+const READS_SETTING = /^[^{}]*\bquery:\s+Application\.\w+!?\(:\w+,\s*:dns_cluster_query\b/
+const DNS_CLUSTER = { library: 'dns_cluster', strategy: 'DNSCluster', evidence: 'config' } as const
+
+/** Finds each query of dns_cluster: in its child of a supervisor, or in the config that the child reads, as Phoenix sets it up. */
+export function dnsClusterIn(sources: readonly ElixirCode[]): Clustering[] {
+  const children = sources.flatMap((source) =>
+    [...source.bare.matchAll(CHILD)].map(({ index }) => ({
+      found: { ...DNS_CLUSTER, ...placeAt(source, index), options: childOptionsAt(source, index) },
+      readsSetting: READS_SETTING.test(source.bare.slice(index)),
+    })),
+  )
+  const shared = children.find(({ readsSetting }) => readsSetting)?.found.options
+  const settings = sources.flatMap((source) =>
+    [...source.bare.matchAll(SETTING)].map(({ 0: { length }, index }) => ({
+      ...DNS_CLUSTER,
+      ...placeAt(source, index),
+      options: {
+        ...shared,
+        query: /^\s*\{/.test(source.code.slice(index + length)) ? undefined : readTerm(source.code, index + length),
+      },
+    })),
+  )
+  const isSet = settings.some(({ isDevelopment }) => !isDevelopment)
+  return [...children.filter(({ readsSetting }) => !(readsSetting && isSet)).map(({ found }) => found), ...settings]
+}
+
+function childOptionsAt(source: ElixirCode, index: number): KeywordList | undefined {
+  const open = openBracketAt(source, index)
+  const child = open !== undefined && source.code[open] === '{' ? readTerm(source.code, open) : undefined
+  const options = Array.isArray(child) ? keywordsOf(child[1]) : undefined
+  // A tuple {basename, query} would read as a list of two queries.
+  return /^[^{}]*\bquery:\s+\{/.test(source.bare.slice(index)) ? { ...options, query: undefined } : options
+}

@@ -1,0 +1,97 @@
+import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { decodeText } from '../../../runtime/decode.ts'
+
+/** Where a search stops. */
+export interface SearchLimits {
+  /** How many levels of subdirectories to search. @default 0 */
+  readonly depth?: number
+  /** The names of directories to skip. */
+  readonly skip?: readonly string[]
+}
+
+/** A file of the project, by its path with `/` as separator. */
+export interface ProjectFile {
+  readonly file: string
+  readonly text: string
+}
+
+/** Reads the files of a project, and remembers what it had to skip, so that `init` can say so. */
+export interface ProjectFiles {
+  /** The sorted names in a directory, without hidden ones. */
+  names(directory: string): string[]
+  /** The files below a directory whose names match, sorted by path. `directory` is empty or ends with `/`. */
+  find(directory: string, name: RegExp, limits?: SearchLimits): ProjectFile[]
+  /** Records that a file was not understood. */
+  skip(file: string, reason: string): void
+  /** Why each file or directory was skipped, by its path. */
+  readonly skipped: ReadonlyMap<string, string>
+}
+
+// Larger files are generated, and parsing them takes seconds.
+const MAX_BYTES = 1024 * 1024
+// A project need not have every usual directory.
+const ABSENT = new Set(['ENOENT', 'ENOTDIR'])
+
+/** Opens the project in a directory. Follows symbolic links. It does not use `fs.globSync`, which Node.js 20 lacks. */
+export function openProject(folder: string): ProjectFiles {
+  const skipped = new Map<string, string>()
+
+  function names(directory: string): string[] {
+    try {
+      return readdirSync(join(folder, directory))
+        .filter((name) => !name.startsWith('.'))
+        .toSorted()
+    } catch (error) {
+      if (!ABSENT.has(codeOf(error))) skipped.set(directory, `it cannot be read (${codeOf(error)})`)
+      return []
+    }
+  }
+
+  function read(file: string): ProjectFile[] {
+    try {
+      const entry = statSync(join(folder, file))
+      // Reading a named pipe would never end.
+      if (!entry.isFile()) skipped.set(file, 'it is not a regular file')
+      else if (entry.size > MAX_BYTES) skipped.set(file, 'it is larger than 1 MB')
+      else {
+        const text = decodeText(readFileSync(join(folder, file)))
+        if (!text.includes('\0')) return [{ file, text }]
+        skipped.set(file, 'it is not text')
+      }
+    } catch (error) {
+      skipped.set(file, `it cannot be read (${codeOf(error)})`)
+    }
+    return []
+  }
+
+  function find(start: string, wanted: RegExp, { depth = 0, skip = [] }: SearchLimits = {}): ProjectFile[] {
+    // Symbolic links can lead to a directory twice, or in a circle.
+    const visited = new Set<string>()
+    function below(directory: string, levels: number): ProjectFile[] {
+      const real = realPathOf(join(folder, directory))
+      if (visited.has(real)) return []
+      visited.add(real)
+      return names(directory).flatMap((name) => {
+        if (wanted.test(name)) return read(directory + name)
+        return levels === 0 || skip.includes(name) ? [] : below(`${directory}${name}/`, levels - 1)
+      })
+    }
+    return below(start, depth)
+  }
+
+  return { names, find, skip: (file, reason) => void skipped.set(file, reason), skipped }
+}
+
+function realPathOf(path: string): string {
+  try {
+    return realpathSync.native(path)
+  } catch {
+    // Listing the directory fails too, and records the reason.
+    return path
+  }
+}
+
+function codeOf(error: unknown): string {
+  return (error as NodeJS.ErrnoException).code ?? 'unknown error'
+}

@@ -1,0 +1,49 @@
+import { isPlaceholder } from '../../core/config/text/placeholders.ts'
+import { type Clustering, describeClustering } from './project/clustering.ts'
+import { type ClusteringRank, isForProduction, rankOf } from './strategies/choose.ts'
+import type { FoundSource } from './strategies/translate.ts'
+
+const REMARKS: Readonly<Record<ClusteringRank, string>> = {
+  translatable: '',
+  unknown: ': init has no translation for it',
+  unconfigured: ': init found no config for it',
+  local: ': only for nodes on one machine',
+  development: ': only for development or tests',
+  off: ': it lists no nodes',
+}
+
+/** Lines under a heading. Nothing if there are none. */
+export function section(heading: string, lines: readonly string[]): string[] {
+  return lines.length === 0 ? [] : [heading, ...lines.map((line) => `  ${line}`)]
+}
+
+/** Names every sign of clustering, and which one the config is made of. */
+export function clusteringNotes(all: readonly Clustering[], taken: Clustering | undefined): string[] {
+  const lines = all.map(
+    (each) => `${each === taken ? 'taken:    ' : 'not taken:'} ${describeClustering(each)}${REMARKS[rankOf(each)]}`,
+  )
+  const production = all.filter(isForProduction)
+  return [
+    ...section('Clustering in this project:', lines),
+    ...(production.some((each) => each !== taken)
+      ? [
+          'init cannot tell what production uses. If the config misses nodes, add or change a source: docs/migrating.md.',
+        ]
+      : []),
+    ...(production.some(({ strategy = '' }) => /postgres/i.test(strategy))
+      ? [
+          'Nodes that announce themselves through PostgreSQL stop doing so when you remove the old library.',
+          'Then either a sidecar beside each node announces it (the postgres source), or a controller uses a source that lists addresses, such as dns, kubernetes or ec2.',
+        ]
+      : []),
+  ]
+}
+
+/** Lists the placeholders among a source's options and further values. */
+export function placeholderNotes({ options }: FoundSource, more: Readonly<Record<string, unknown>> = {}): string[] {
+  const open = Object.entries({ ...options, ...more }).filter(([, value]) => [value].flat().some(isPlaceholder))
+  return section(
+    'Fill in these placeholders. The files are refused until you do:',
+    open.map(([name, value]) => `${name}: ${value}`),
+  )
+}

@@ -1,0 +1,44 @@
+import { placeholder } from '../../core/config/text/placeholders.ts'
+import { configText } from './config-text.ts'
+import { CONFIG, type FirstFiles } from './first-files.ts'
+import { type Clustering, describeClustering } from './project/clustering.ts'
+import { placeholderNotes, section } from './report.ts'
+import { type FoundSource, translate } from './strategies/translate.ts'
+
+/** The variables of a source that have no default and are not set. */
+export function unsetVariables({ options }: FoundSource, env: NodeJS.ProcessEnv): string[] {
+  const names = [...JSON.stringify(options).matchAll(/\$\{(\w+)(?::-)?\}/g)].map(([, name = '']) => name)
+  return names.filter((name) => !env[name])
+}
+
+/** A config that finds the nodes as the project does. If `init` cannot translate that, the whole source is a placeholder. */
+export function sourceFiles(taken: Clustering, more: readonly string[], env: NodeJS.ProcessEnv): FirstFiles {
+  const from = describeClustering(taken)
+  const { source, warnings = [] } = (taken.evidence === 'config' && translate(taken)) || {}
+  if (source === undefined) {
+    const open = placeholder(`a source from docs/sources.md that replaces ${from}`)
+    return {
+      files: { [CONFIG]: configText(open, from) },
+      notes: [
+        ...placeholderNotes({ kind: '', options: {} }, { sources: open }),
+        ...section('Check:', more),
+        'For the nodes on this machine, run rollcall init local instead.',
+      ],
+      next: ['rollcall agent'],
+    }
+  }
+  return {
+    files: { [CONFIG]: configText(source, `as ${from}`) },
+    notes: [
+      ...placeholderNotes(source),
+      ...section('Check:', [...warnings, ...more]),
+      source.isAnnounced
+        ? 'Run an agent beside each node, with the name and the cookie of that node.'
+        : 'The controller needs the cookie of the nodes in RELEASE_COOKIE. It must be the same in all builds.',
+    ],
+    next: [
+      ...unsetVariables(source, env).map((name) => `export ${name}=...`),
+      source.isAnnounced ? 'RELEASE_NODE=app@10.0.0.5 rollcall agent' : 'rollcall agent',
+    ],
+  }
+}
