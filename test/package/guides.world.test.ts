@@ -73,7 +73,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
     for (const host of hosts) {
       await until(`${host.address} to be connected to the others`, async () => {
         const printed = await ask(host, look(host))
-        return hosts.every((peer) => peer === host || printed.includes(`"${name}@${peer.address}"`))
+        return hosts.every((peer) => peer === host || printed.includes(`@${peer.address}"`))
       })
     }
   }
@@ -93,13 +93,13 @@ describe('releases of Elixir are connected by a user who follows', {
     assert.equal(printed.split('next:\n')[1]?.replaceAll(/^ +/gm, ''), deploys)
 
     const { own, hosts, start, meshed } = await startMachines(t, { cwd, name: 'shop', family: 6 })
-    const fly = ({ address }: Host) => `FLY_APP_NAME=shop FLY_PRIVATE_IP=${address}`
+    const fly = ({ address }: Host) => `FLY_APP_NAME=shop FLY_IMAGE_REF=shop:deployment-01J8 FLY_PRIVATE_IP=${address}`
     for (const host of hosts) start(host, `${fly(host)} app/bin/shop start`)
     // Fly puts the file into the machine, and gives the process to the entry point of the image.
     const toml = await readFile(join(cwd, 'rollcall/fly.toml'), 'utf8')
     const [guest, local] = [lineOf(toml, /guest_path = "(.*)"/), lineOf(toml, /local_path = "(.*)"/)]
     start(own, `rollcall ${lineOf(toml, /\[processes\]\s+app = "(.*)"/).replace(guest, `rollcall/${local}`)}`)
-    await meshed((host) => `${fly(host)} .${lineOf(page, /fly ssh console .* -C "(.*)"/)}`)
+    await meshed((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
   it('docs/controller.md, with the unit for systemd', async (t) => {

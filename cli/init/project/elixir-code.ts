@@ -76,7 +76,7 @@ function isInDevelopmentBranch(lines: readonly string[]): boolean {
     const text = line.trim()
     if (/^:(dev|test) ->/.test(text)) return true
     const keyword = /\b(if|unless) /.exec(text)?.[1]
-    const condition = isElse === (keyword === 'unless') ? IN_DEVELOPMENT : IN_PRODUCTION
+    const condition: RegExp = isElse === (keyword === 'unless') ? IN_DEVELOPMENT : IN_PRODUCTION
     if (keyword !== undefined && !/ or |\|\||\bnot |else:/.test(text) && condition.test(text)) return true
     isElse = text === 'else'
   }

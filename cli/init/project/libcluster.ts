@@ -46,7 +46,7 @@ function mentionsIn(source: ElixirCode): Clustering[] {
     const strategy = withoutPrefix(module)
     const rule = strategyNamed(strategy)
     if (before !== undefined || rule === undefined || rule.library === 'dns_cluster') return []
-    return { ...placeAt(source, index), ...named(strategy), evidence: 'config', options: undefined }
+    return { ...placeAt(source, index), ...named(strategy), evidence: 'module', options: undefined }
   })
 }
 

@@ -1,5 +1,5 @@
-// Each strategy that `init` translates, with every option that its library documents. A test holds the tables of docs/migrating.md against this
-// one in both directions, so an option is added to both or to neither.
+// Each strategy that `init` translates, with every option that its library documents. A test checks that docs/migrating.md has a row for
+// each of them, with the same translation.
 import * as read from './readers.ts'
 
 /** How one option of a source is made. */

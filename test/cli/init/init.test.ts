@@ -23,8 +23,8 @@ const PHOENIX = {
 interface First {
   readonly files: Readonly<Record<string, string>>
   readonly said: string
-  /** The config, which must be valid. */
-  readonly config: Config
+  /** Checks the config. */
+  readonly config: () => Config
 }
 
 const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
@@ -55,7 +55,7 @@ async function init(
     DATABASE_URL: 'postgres://db/shop',
     SECRET: 's',
   }
-  const config = parseConfig(parse(files[file] ?? ''), { file, env: set })
+  const config = () => parseConfig(parse(files[file] ?? ''), { file, env: set })
   return { files, said: [...notes, ...next].join('\n'), config }
 }
 
@@ -67,7 +67,8 @@ function sourceOf({ files }: First): unknown {
   return topologies.app.sources[0]
 }
 
-function modeOf({ config: { distribution } }: First): string | undefined {
+function modeOf({ config }: First): string | undefined {
+  const { distribution } = config()
   return distribution !== undefined && 'beam' in distribution ? distribution.beam.mode : undefined
 }
 
@@ -87,9 +88,17 @@ describe('rollcall init finds the nodes as the project does', () => {
     'Gossip, which needs agents that announce their nodes': [
       libcluster(
         'Cluster.Strategy.Gossip',
-        'port: 45_893, secret: "it\'s, {a}: #secret", if_addr: address(), broadcast_only: true',
+        'port: 45_893, secret: "it\'s, {a}: #secret", multicast_addr: {10, 0, 0, 255}, broadcast_only: true',
       ),
-      { gossip: { wire: 'libcluster', port: 45_893, secret: "it's, {a}: #secret", broadcast: true } },
+      {
+        gossip: {
+          wire: 'libcluster',
+          port: 45_893,
+          secret: "it's, {a}: #secret",
+          group: '10.0.0.255',
+          broadcast: true,
+        },
+      },
       'sidecar',
     ],
     'Gossip with a secret of the environment': [
@@ -102,14 +111,19 @@ describe('rollcall init finds the nodes as the project does', () => {
       { postgres: { url: '${DATABASE_URL}', channel: 'shop' } },
       'sidecar',
     ],
-    'the first strategy that is written out': [
-      libcluster('Cluster.Strategy.DNSPoll', 'query: "#{name}.internal", node_basename: "web"') +
-        ['"shop." <> domain', 'System.get_env("APP") <> ".internal"', '""']
-          .map((query) => libcluster('Cluster.Strategy.DNSPoll', `query: ${query}, node_basename: "web"`))
-          .join('') +
-        libcluster('MyApp.Strategy') +
-        libcluster('Cluster.Strategy.Epmd', 'hosts: hosts()') +
-        libcluster('Cluster.Strategy.ErlangHosts'),
+    'EC2 with the Elixir prefix, and its default basename': [
+      libcluster('Elixir.ClusterEC2.Strategy.Tags', 'ec2_tagname: "cluster", ec2_tagvalue: "web"'),
+      { ec2: { tags: { cluster: 'web' }, basename: 'app' } },
+    ],
+    Consul: [
+      libcluster(
+        'Cluster.Strategy.Consul',
+        'service: [name: "web"], node_basename: "web", list_using: [{Cluster.Strategy.Consul.Health, passing: true}]',
+      ),
+      { consul: { service: 'web', health: 'passing', basename: 'web' } },
+    ],
+    'the topology for production, after one for development': [
+      `if config_env() == :dev do\n  ${libcluster('Cluster.Strategy.Gossip')}else\n  ${libcluster('Cluster.Strategy.ErlangHosts')}end\n`,
       { epmd: { hostsFile: '.hosts.erlang' } },
     ],
   }
@@ -119,7 +133,7 @@ describe('rollcall init finds the nodes as the project does', () => {
         const first = await init(t, { [file]: code })
         assert.deepEqual(sourceOf(first), source)
         assert.equal(modeOf(first), mode)
-        assert.ok(first.files['rollcall.yaml']?.includes(` in ${file}\n`))
+        assert.ok(first.files['rollcall.yaml']?.includes(` in ${file}:`))
         assert.doesNotMatch(JSON.stringify(first), /hunter2/)
       }
     })
@@ -127,17 +141,47 @@ describe('rollcall init finds the nodes as the project does', () => {
 
   it('with dns_cluster, as Phoenix sets it up', async (t) => {
     const first = await init(t, PHOENIX, { env: { DNS_CLUSTER_QUERY: 'shop.internal' } })
-    assert.deepEqual(sourceOf(first), { dns: { query: '${DNS_CLUSTER_QUERY}', basename: 'shop' } })
+    assert.deepEqual(sourceOf(first), { dns: { query: '${DNS_CLUSTER_QUERY}' } })
     assert.doesNotMatch(first.said, /export/)
     assert.match((await init(t, PHOENIX)).said, /^export DNS_CLUSTER_QUERY=\.\.\.\nrollcall agent$/m)
     const off = await init(t, { ...PHOENIX, 'config/runtime.exs': 'config :shop, dns_cluster_query: :ignore' })
     assert.deepEqual(sourceOf(off), { epmd: { hosts: ['127.0.0.1'] } })
     const written = await init(t, { ...PHOENIX, 'config/runtime.exs': 'dns_cluster_query: "a.internal"' })
-    assert.deepEqual(sourceOf(written), { dns: { query: 'a.internal', basename: 'shop' } })
+    assert.deepEqual(sourceOf(written), { dns: { query: 'a.internal' } })
+  })
+
+  it('with a placeholder that the config check refuses for each computed option', async (t) => {
+    for (const [option, written] of [
+      ['secret', '[secret: key]'],
+      ['port', '[port: port()]'],
+      ['port', 'options'],
+    ]) {
+      const first = await init(t, { 'config/runtime.exs': `[strategy: Cluster.Strategy.Gossip, config: ${written}]` })
+      assert.throws(first.config, new RegExp(`gossip\\.${option}: .*Replace <fill in: ${option} of Cluster`))
+      assert.match(first.said, new RegExp(`^  ${option}: <fill in`, 'm'))
+    }
+  })
+
+  it('with a placeholder for its own strategy, rather than the topology for development', async (t) => {
+    const first = await init(t, {
+      'config/dev.exs': libcluster('Cluster.Strategy.Gossip'),
+      'config/prod.exs': libcluster('MyApp.PostgresStrategy'),
+      'config/runtime.exs/file': '',
+    })
+    assert.throws(first.config, /<fill in: a source .* replaces MyApp\.PostgresStrategy/)
+    assert.match(first.said, /not taken: Cluster\.Strategy\.Gossip .*config\/dev\.exs:1: only for development/)
+    assert.match(first.said, /through PostgreSQL stop doing so/)
+    assert.match(first.said, /config\/runtime\.exs: it is not a regular file/)
+  })
+
+  it('and keeps control characters of the project out of the config', async (t) => {
+    const first = await init(t, { 'config/a\nb.exs': libcluster('Cluster.Strategy.Gossip', 'secret: "a\n\u001b: b"') })
+    assert.deepEqual(sourceOf(first), { gossip: { wire: 'libcluster', secret: 'a\n\u001b: b' } })
+    assert.doesNotMatch(first.files['rollcall.yaml'] ?? '', /[^\n -~]/)
   })
 
   it('without anything, in the epmd of this machine', async (t) => {
-    const first = await init(t, { 'mix.exs': 'app: :shop', 'config/config.exs': libcluster('MyApp.Strategy') })
+    const first = await init(t, { 'mix.exs': 'app: :shop' })
     assert.deepEqual(sourceOf(first), { epmd: { hosts: ['127.0.0.1'] } })
     assert.match(first.said, /^No node with a name runs on this machine/)
   })
@@ -218,31 +262,44 @@ spec:
   it('takes the labels, the names and the secret from the manifest of the release', async (t) => {
     const project = {
       'k8s/app.yaml': `${deployment('shop', ENV)}---\n${deployment('database')}`,
+      'k8s/kustomization.yaml': 'namespace: live\nresources: [app.yaml]\n',
       'chart/templates/web.yaml': deployment('web', ENV).replace('metadata:', 'labels: *labels\nmetadata:'),
-      'chart/templates/app.yaml': deployment('{{ .Values.name }}', ENV).replace(/^metadata.*/m, ''),
     }
     const first = await init(t, project)
     const selector = 'app.kubernetes.io/name=shop,tier=web'
-    assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector, basename: 'shop' } })
-    assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: production$/m)
+    assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector } })
+    assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: live$/m)
     assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /^ +name: shop-secrets\n +key: erlang$/m)
-    assert.match(first.said, /as in k8s\/app\.yaml\.\nReplace registry/)
+    assert.match(first.said, /pods of Deployment shop in k8s\/app\.yaml\.\nReplace registry/)
+  })
+
+  it('takes no Helm template as a value', async (t) => {
+    const first = await init(t, { 'chart/app.yaml': deployment('{{ .Values.name }}', ENV) })
+    assert.throws(first.config, /selector: .*<fill in: the label selector/)
+    assert.doesNotMatch(JSON.stringify(first.files), /\.Values/)
   })
 
   it('searches three levels of directories, but neither dependencies nor hidden ones', async (t) => {
     const elsewhere = ['a/b/c/d/app.yaml', 'deps/x/app.yaml', 'web/node_modules/app.yaml', '.cache/app.yaml']
     const others = Object.fromEntries(elsewhere.map((path) => [path, deployment('other', ENV)]))
     const { said } = await init(t, { ...others, 'a/b/c/app.yml': deployment('shop', ENV) })
-    assert.match(said, /as in a\/b\/c\/app\.yml\./)
+    assert.match(said, /shop in a\/b\/c\/app\.yml\./)
   })
 
   it('takes them from libcluster too, and says what it does not know', async (t) => {
     const config =
       'mode: :hostname, kubernetes_service_name: "web", kubernetes_node_basename: "shop", kubernetes_selector: "app=shop"'
     const first = await init(t, { 'config/prod.exs': libcluster('Cluster.Strategy.Kubernetes', config) })
-    const options = { resource: 'pods', selector: 'app=shop', basename: 'shop', host: 'hostname', service: 'web' }
+    const options = {
+      resource: 'endpointslices',
+      selector: 'app=shop',
+      basename: 'shop',
+      host: 'hostname',
+      service: 'web',
+    }
     assert.deepEqual(sourceOf(first), { kubernetes: options })
-    const two = await init(t, { 'a.yml': deployment('one'), 'b.yml': deployment('two') })
+    assert.match(first.files['rollcall/rbac.yaml'] ?? '', /\[discovery\.k8s\.io\]\s+resources: \[endpointslices\]/)
+    const two = await init(t, { 'a.yml': deployment('one'), 'b.yml': deployment('two') }, { place: 'kubernetes' })
     assert.match(two.said, /Write the label of your pods into rollcall\/rollcall\.yaml/)
   })
 })
@@ -252,7 +309,9 @@ describe('rollcall init fly', () => {
     const toml = `\uFEFF# app = "old"\r\napp = 'shop-prod'\r\nprimary_region = "ams"\r\n[env]\r\n  app = "no"\r\n`
     const first = await init(t, { ...PHOENIX, 'fly.toml': toml }, { env: { DNS_CLUSTER_QUERY: 'x.internal' } })
     assert.deepEqual(Object.keys(first.files), ['rollcall/fly.toml', 'rollcall/Dockerfile', 'rollcall/rollcall.yaml'])
-    assert.deepEqual(sourceOf(first), { dns: { query: 'shop-prod.internal', basename: 'shop-prod' } })
+    assert.deepEqual(sourceOf(first), { dns: { query: 'shop-prod.internal' } })
+    assert.match(first.files['rollcall/fly.toml'] ?? '', /^\[\[restart\]\]\n +policy = "always"$/m)
+    assert.match(first.said, /^fly deploy rollcall --app shop-prod-rollcall /m)
     assert.equal(modeOf(first), 'controller')
     assert.match(first.files['rollcall/fly.toml'] ?? '', /^app = "shop-prod-rollcall"\nprimary_region = "ams"$/m)
   })
@@ -260,6 +319,6 @@ describe('rollcall init fly', () => {
   it('says what to write if no fly.toml names the app', async (t) => {
     const unnamed = { ...PHOENIX, 'fly.toml': '[processes]\n  app = "server"\n' }
     const { said } = await init(t, unnamed, { place: 'fly' })
-    assert.match(said, /^No fly\.toml here names your app: write its name for shop, in fly\.toml and rollcall\.yaml/)
+    assert.match(said, /^No fly\.toml here names your app: write its name for shop, in fly\.toml and rollcall\.yaml/m)
   })
 })
