@@ -61,8 +61,10 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       [`${FOLDER}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot),
     },
     notes: [
-      ...(app === undefined
-        ? [`No fly.toml here names your app: write its name for ${name}, in fly.toml and rollcall.yaml.`]
+      ...(app?.name === undefined
+        ? [
+            `No fly.toml here names your app: write its name for ${name}, in fly.toml and rollcall.yaml, and in the commands below.`,
+          ]
         : []),
       `A small app beside ${name} connects its machines to each other. Both apps must be in one Fly organization.`,
       ...placeholderNotes(source),

@@ -19,11 +19,11 @@ const PLATFORM = 'linux/amd64'
 // As in the manifests. They have no namespace, so one image of the app works in all of them.
 const BOOT_NAMES = ['boot@rollcall-0.rollcall', 'boot@rollcall-1.rollcall']
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
-const SECRET = [...CONTAINER, 'env', 0, 'valueFrom', 'secretKeyRef']
+const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function namesKubernetes(clustering: Clustering): boolean {
-  return rankOf(clustering) === 'translatable' && /^Cluster\.Strategy\.Kubernetes/.test(clustering.strategy ?? '')
+  return rankOf(clustering) === 'translatable' && (clustering.strategy ?? '').startsWith('Cluster.Strategy.Kubernetes')
 }
 
 /**
@@ -87,8 +87,8 @@ export function kubernetesFiles(
     ),
     'statefulset.yaml': edited('statefulset.yaml', [
       [[...CONTAINER, 'image'], image],
-      [[...SECRET, 'name'], secret],
-      [[...SECRET, 'key'], key],
+      [[...SECRET, 'secretName'], secret],
+      [[...SECRET, 'items', 0, 'key'], key],
     ]),
   }
   const first = {

@@ -44,6 +44,6 @@ export function placeholderNotes({ options }: FoundSource, more: Readonly<Record
   const open = Object.entries({ ...options, ...more }).filter(([, value]) => [value].flat().some(isPlaceholder))
   return section(
     'Fill in these placeholders. The files are refused until you do:',
-    open.map(([name, value]) => `${name}: ${value}`),
+    open.map(([name, value]) => `${name}: ${String(value)}`),
   )
 }

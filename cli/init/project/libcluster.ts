@@ -75,6 +75,8 @@ function withoutPrefix(module: string): string {
 
 function ownCallbacksOf(topology: KeywordList): string[] {
   return Object.entries(USUAL_CALLBACKS)
-    .filter(([key, usual]) => key in topology && !usual.test(String(topology[key])))
+    .filter(
+      ([key, usual]) => key in topology && !usual.test((JSON.stringify(topology[key]) ?? '').replaceAll(/["[\]]/g, '')),
+    )
     .map(([key]) => key)
 }

@@ -61,7 +61,7 @@ export function queries(value: ElixirTerm): string | string[] | undefined {
 
 /** The record types of dns_cluster. */
 export function recordTypes(value: ElixirTerm): string[] | undefined {
-  return listOf(value, (type) => /^(a|aaaa|srv)$/.exec(String(type))?.[0].toUpperCase())
+  return listOf(value, (type) => /^(a|aaaa|srv)$/.exec(text(type) ?? '')?.[0].toUpperCase())
 }
 
 /** dns_cluster resolves the target of an SRV record to its address. */
@@ -71,17 +71,17 @@ export function srvHost(value: ElixirTerm): 'ip' | null {
 
 /** The name that Kubernetes.DNSSRV looks up. */
 export function srvQuery(_value: ElixirTerm, { service, namespace }: KeywordList): string | undefined {
-  return text(service) && text(namespace) && `${service}.${namespace}.svc.cluster.local`
+  return text(service) && text(namespace) && `${text(service)}.${text(namespace)}.svc.cluster.local`
 }
 
 /** The domain of a Kubernetes cluster with this name. */
 export function clusterDomain(value: ElixirTerm): string | undefined {
-  return literalText(value) && `${value}.local`
+  return literalText(value) && `${literalText(value)}.local`
 }
 
 /** The API server. libcluster completes the name by rules of its own, so only the usual one is understood. */
 export function apiServer(value: ElixirTerm): null | undefined {
-  return /^kubernetes\.default\.svc\b/.test(String(value)) ? null : undefined
+  return /^kubernetes\.default\.svc\b/.test(text(value) ?? '') ? null : undefined
 }
 
 /** The service in the host names of a StatefulSet. In the other modes libcluster ignores it. */
@@ -103,7 +103,7 @@ export function ec2Basename(value: ElixirTerm, options: KeywordList): string | u
 
 /** The URL of the database. Its parts are not copied, because they include a password. */
 export function databaseUrl(_value: ElixirTerm, options: KeywordList): string | undefined {
-  const variable = /^\$\{(\w+)/.exec(String(options['url']))?.[1]
+  const variable = /^\$\{(\w+)/.exec(text(options['url']) ?? '')?.[1]
   if (variable !== undefined) return `\${${variable}}`
   const isComputed = ['url', 'hostname', 'port', 'database'].some((key) => key in options && options[key] === undefined)
   return isComputed ? undefined : '${DATABASE_URL}'
@@ -134,7 +134,7 @@ function consulEndpoints({ list_using: endpoints, ...shared }: KeywordList): Key
   return listOf(endpoints, (entry) => {
     const [module, ...rest] = Array.isArray(entry) ? entry : [entry]
     const own = rest.length === 0 ? {} : keywordsOf(rest[0])
-    const kind = CONSUL_ENDPOINT.exec(String(module))?.[1]
+    const kind = CONSUL_ENDPOINT.exec(text(module) ?? '')?.[1]
     if (kind === undefined || own === undefined) return undefined
     if (kind === 'Multisite') {
       const dc = Array.isArray(own['datacenters']) ? own['datacenters'] : undefined

@@ -269,7 +269,7 @@ spec:
     const selector = 'app.kubernetes.io/name=shop,tier=web'
     assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector } })
     assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: live$/m)
-    assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /^ +name: shop-secrets\n +key: erlang$/m)
+    assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /secretName: shop-secrets\s+items:[^]*?key: erlang\b/)
     assert.match(first.said, /pods of Deployment shop in k8s\/app\.yaml\.\nReplace registry/)
   })
 

@@ -9,7 +9,8 @@ describe('docs/migrating.md translates as init does', () => {
       const parts = (await readDocument('docs/migrating.md')).split(/^##+ /m)
       const part = parts.find((each) => each.startsWith(`${section}\n`)) ?? assert.fail(`expected ${section}`)
       const rows = [...part.matchAll(/^\| (.+) \| (.+) \|$/gm)]
-      const has = (cell = '', option: string): boolean => new RegExp(`\`${option.replace('?', '\\?')}[\`:]`).test(cell)
+      const has = (cell = '', option: string): boolean =>
+        new RegExp(`(\`|\\{ )${option.replace('?', '\\?')}[\`:]`).test(cell)
       const missing = [
         ...Object.entries(options).flatMap(([to, { from }]) =>
           from
