@@ -119,6 +119,11 @@ export function kubernetesFiles(
         ...(isPlaceholder(options['resource'])
           ? [`For endpointslices, change the rule in ${FOLDER}/rbac.yaml too.`]
           : []),
+        ...(workloads.some(({ node }) => node !== undefined && !/@.*IP\)$/.test(node))
+          ? [
+              'RELEASE_NODE has a host name. The nodes must be named after hosts that the other pods resolve, also before they are ready.',
+            ]
+          : []),
         ...(translation?.warnings ?? []),
         ...release.warnings,
       ]),
