@@ -17,6 +17,7 @@ import { discover, type Discovery } from './run/discover.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createBootRules } from './loop/boot-rules.ts'
+import { withGroups } from './loop/groups.ts'
 import { createLog } from './loop/log.ts'
 import { createPendingSources } from './loop/pending-sources.ts'
 import { plannedMembers } from './loop/planned-members.ts'
@@ -88,7 +89,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   let started: Promise<void> | undefined
   let stopped: Promise<void> | undefined
   let state: State | undefined
-  let current: Plan | undefined
+  let current: (Plan & Pick<AgentPlan, 'groups'>) | undefined
   let planError: { code: string; message: string } | undefined
   let isDaemon = false
   let isPaused = false
@@ -120,6 +121,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     dialFailures: () => resources?.dialler.failureCounts() ?? new Map<string, number>(),
     confirm: async (node: NodeName) => await resources?.distribution.confirm?.(node),
     oddNodes: () => resources?.distribution.oddNodes?.(),
+    hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
     bootCalls: () => bootRules?.stats(),
     events,
     trouble,
@@ -153,7 +155,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   /** Makes a plan and starts its dials and disconnects. Returns when the next plan is due if nothing changes, in ms since the Unix epoch. */
   function reconcile(
     links: NodeName[],
-    { distribution, mesh, dialler, departure, apart, readiness, writer }: AgentResources,
+    { distribution, groupOf, mesh, dialler, departure, apart, readiness, writer }: AgentResources,
   ): number {
     const deliveries = inbox.splice(0)
     const asked = topologies.map(
@@ -197,6 +199,8 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     mesh.reportLinks()
     if (!isPaused && !current.leave) void distribution.stay?.()
     if (!isPaused) dialler.apply(pending.withoutDisconnects(current), mesh.links())
+    const grouping = { topologies: config.topologies, links: mesh.links(), failures: dialler.failures() }
+    if (groupOf !== undefined) current = withGroups(current, { ...grouping, groupOf })
     distribution.notePlan?.(plannedMembers(current, pending))
     if (!isPaused) apart.review(dialler.failures(), knownNodes(...Object.values(state.topologies)), mesh.links())
     hasHeard ||= deliveries.some(({ observation }) => observation.outcome !== 'failed')

@@ -17,16 +17,22 @@ import { createNode } from './node.ts'
 import { causeOf, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 
+/** A booting node, and the address from which it calls. */
+export interface Caller extends Introduction {
+  readonly address: string | undefined
+}
+
 /** The name that nodes call, and what happens while they wait. */
 export interface BootCallOptions {
   readonly name: NodeName
-  readonly cookie: string
+  /** The cookies of which a caller must have one. */
+  readonly cookies: () => readonly string[]
   /** @default plain TCP */
   readonly tls?: TlsFiles | undefined
   /** The open challenges of this process, which its dials share. See `HandshakeOptions`. */
   readonly challenges: Set<number>
   /** Called for each visible node that has the cookie. The node waits until this settles. `gone` aborts when it has stopped waiting. */
-  readonly hold: (caller: Introduction, gone: AbortSignal) => Promise<void>
+  readonly hold: (caller: Caller, gone: AbortSignal) => Promise<void>
   /** Called for each connection that fails before it has proven the cookie. */
   readonly onFailure: (error: unknown, address: string | undefined) => void
   /** Closes the listener, and releases all callers. */
@@ -45,13 +51,13 @@ export interface BootListenerOptions extends BootCallOptions {
 
 /** Returns the function that answers the call on an accepted socket. */
 export function answerBootCalls(options: BootCallOptions): (socket: Socket) => void {
-  const { name, cookie, tls, challenges, hold, onFailure, signal } = options
+  const { name, cookies, tls, challenges, hold, onFailure, signal } = options
   const self = { name, flags: flagsOf({ hidden: true }), creation: createNode(name).creation }
   const held = new Set<Socket>()
 
   async function handshake(incoming: Incoming): Promise<void> {
     const { socket, reader, ...limits } = incoming
-    const caller = await authenticate(socket, reader, { ...limits, self, cookie, challenges })
+    const caller = await authenticate(socket, reader, { ...limits, self, cookies: cookies(), challenges })
     // A remote shell or `rpc` can inherit the flags of its release. Both are hidden.
     if (isVisible(caller.flags)) void holdCaller(caller, incoming)
     else socket.destroy()
@@ -64,7 +70,7 @@ export function answerBootCalls(options: BootCallOptions): (socket: Socket) => v
     reader.next(headerBytes, 0).then(giveUp, giveUp)
     held.add(socket)
     try {
-      await hold(caller, gone.signal)
+      await hold({ ...caller, address: socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '') }, gone.signal)
     } finally {
       held.delete(socket)
       socket.destroy()

@@ -3,8 +3,8 @@ import { RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { lookUpPort } from './epmd/client.ts'
-import { askName, initiate } from './handshake.ts'
-import { flagsOf } from './handshake-message.ts'
+import { type IdentifyOptions, identify, initiate } from './handshake.ts'
+import { flagsOf, type Introduction } from './handshake-message.ts'
 import { causeOf, createFrameReader, established, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 import { certificateRefused } from './tls-refusal.ts'
@@ -64,16 +64,7 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
       ...(options.epmd?.port !== undefined && { port: options.epmd.port }),
       ...wait,
     }))
-  // Loading node:tls takes a tenth of an agent's start, so it is loaded only when needed. It must be loaded before the socket exists:
-  // the socket has no error listener yet, and an error during the import would end the process.
-  const secure = tls && { files: tls, start: (await import('./tls.ts')).startTls }
-  const tcp = connectTcp({ host, port, noDelay: true })
-  await established(tcp, 'connect', { ...wait, failure: (cause) => portUnreachable(peer, port, cause) })
-  const socket = secure === undefined ? tcp : await secure.start(tcp, hostOf(peer), secure.files)
-  if (secure !== undefined) {
-    const untrusted = (cause: unknown) => certificateRefused(peer, cause) ?? failure('tls_failed', peer, port, cause)
-    await established(socket, 'secureConnect', { ...wait, failure: untrusted })
-  }
+  const socket = await openSocket({ host, port }, { peer, tls, certifiedHost: hostOf(peer), wait })
   const reader = createFrameReader(socket)
   try {
     options.onHandshake?.(socket)
@@ -94,29 +85,61 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
   }
 }
 
+/** Where a node listens. */
+export interface Endpoint {
+  readonly host: string
+  readonly port: number
+}
+
 /**
- * Asks the node that listens on a port for its whole name. It needs no cookie. Rejects with `port_unreachable`, or an error of `askName`, for example
- * if the node uses TLS.
+ * Asks the node that listens on a port who it is. With TLS its certificate must be signed by the CA, but may be for any host, because its name is
+ * not known yet. Rejects with `port_unreachable`, `tls_failed`, `tls_file`, or an error of `identify`.
  */
-export async function askNameAt(
-  { host, port }: { readonly host: string; readonly port: number },
-  { self, stepTimeoutMs = STEP_TIMEOUT_MS }: Pick<DialOptions, 'self' | 'stepTimeoutMs'>,
-): Promise<string> {
-  const peer = `the node on port ${port}`
-  const socket = connectTcp({ host, port, noDelay: true })
+export async function identifyAt(
+  endpoint: Endpoint,
+  options: Pick<DialOptions, 'self' | 'tls'> & Omit<IdentifyOptions, 'self' | 'headerBytes'>,
+): Promise<Introduction> {
+  const { self, tls, signal, stepTimeoutMs = STEP_TIMEOUT_MS } = options
+  const peer = `the node at ${endpoint.host}`
+  const socket = await openSocket(endpoint, {
+    peer,
+    tls,
+    wait: { ...(signal && { signal }), timeoutMs: stepTimeoutMs },
+  })
   try {
-    const unreachable = (cause: unknown) => portUnreachable(peer, port, cause)
-    await established(socket, 'connect', { timeoutMs: stepTimeoutMs, failure: unreachable })
-    const introduction = { flags: flagsOf(self), creation: self.creation, name: self.name }
-    return await askName(socket, createFrameReader(socket), {
-      self: introduction,
+    return await identify(socket, createFrameReader(socket), {
+      ...options,
+      self: { flags: flagsOf(self), creation: self.creation, name: self.name },
       peer,
-      headerBytes: 2,
-      stepTimeoutMs,
+      headerBytes: tls === undefined ? 2 : 4,
     })
   } finally {
     socket.destroy()
   }
+}
+
+interface SocketOptions {
+  readonly peer: string
+  readonly tls: TlsFiles | undefined
+  /** The host that the peer's certificate must contain. */
+  readonly certifiedHost?: string
+  readonly wait: { readonly signal?: AbortSignal; readonly timeoutMs: number }
+}
+
+async function openSocket(
+  { host, port }: Endpoint,
+  { peer, tls, certifiedHost, wait }: SocketOptions,
+): Promise<Socket> {
+  // Loading node:tls takes a tenth of an agent's start, so it is loaded only when needed. It must be loaded before the socket exists:
+  // the socket has no error listener yet, and an error during the import would end the process.
+  const secure = tls && { files: tls, start: (await import('./tls.ts')).startTls }
+  const tcp = connectTcp({ host, port, noDelay: true })
+  await established(tcp, 'connect', { ...wait, failure: (cause) => portUnreachable(peer, port, cause) })
+  if (secure === undefined) return tcp
+  const socket = await secure.start(tcp, certifiedHost, secure.files)
+  const untrusted = (cause: unknown) => certificateRefused(peer, cause) ?? failure('tls_failed', peer, port, cause)
+  await established(socket, 'secureConnect', { ...wait, failure: untrusted })
+  return socket
 }
 
 /** The error for a port of a peer that does not answer. */

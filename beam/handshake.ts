@@ -72,31 +72,51 @@ export async function initiate(
     ...options
   }: HandshakeOptions & { readonly peer: NodeName; readonly replaces?: boolean | undefined },
 ): Promise<Handshake> {
-  const { self, cookie, challenges = new Set() } = options
+  const { self, cookie, challenges } = options
   return await converse(socket, reader, { ...options, peer }, async (dialogue) => {
-    const { send, receive } = dialogue
     const { status, challenged } = await introduce(dialogue, { self, peer, replaces })
     if (challenged.name !== peer) throw otherName(peer, challenged.name)
-    if (challenges.has(challenged.challenge)) throw reflected(peer)
-    await challengePeer(challenges, async (challenge) => {
-      send(encodeReply(challenge, digest(cookie, challenged.challenge)))
-      if (!proves(decodeAck(await receive('ack')), cookie, challenge)) throw digestWrong(peer)
-    })
+    await exchangeProofs(dialogue, challenged, { cookie, challenges })
     return { peer: challenged, replaced: status === 'alive' }
   })
 }
 
+/** The options of {@link identify}. */
+export interface IdentifyOptions extends Omit<HandshakeOptions, 'cookie'> {
+  /**
+   * The cookie that the peer must prove. Without one, it gets no answer to its challenge, and notices nothing. `isConnected`: it has a connection
+   * under this node's name, which a proof would replace.
+   */
+  readonly cookieFor?: ((peer: Introduction, context: { isConnected: boolean }) => string | undefined) | undefined
+}
+
 /**
- * Asks the node on a new socket for its whole name: epmd knows only the part before the `@`. The node gets no answer to its challenge, so this
- * needs no cookie. The caller must destroy the socket then. Rejects as {@link initiate} does.
+ * Asks the node on a new socket for its whole name: epmd knows only the part before the `@`. The caller must destroy the socket then. Rejects as
+ * {@link initiate} does.
  */
-export async function askName(
+export async function identify(
   socket: Socket,
   reader: FrameReader,
-  options: Omit<HandshakeOptions, 'cookie' | 'challenges'> & { readonly peer: string },
-): Promise<string> {
+  options: IdentifyOptions & { readonly peer: string },
+): Promise<Introduction> {
   return await converse(socket, reader, options, async (dialogue) => {
-    return (await introduce(dialogue, options)).challenged.name
+    const { status, challenged } = await introduce(dialogue, options)
+    const cookie = options.cookieFor?.(challenged, { isConnected: status === 'alive' })
+    if (cookie !== undefined) await exchangeProofs(dialogue, challenged, { cookie, challenges: options.challenges })
+    return challenged
+  })
+}
+
+/** Answers the challenge of the accepting node, and checks its answer to this node's. */
+async function exchangeProofs(
+  { send, receive }: Dialogue,
+  peer: Introduction & { challenge: number },
+  { cookie, challenges = new Set() }: Pick<HandshakeOptions, 'cookie' | 'challenges'>,
+): Promise<void> {
+  if (challenges.has(peer.challenge)) throw reflected(peer.name)
+  await challengePeer(challenges, async (challenge) => {
+    send(encodeReply(challenge, digest(cookie, peer.challenge)))
+    if (!proves(decodeAck(await receive('ack')), cookie, challenge)) throw digestWrong(peer.name)
   })
 }
 
@@ -130,7 +150,7 @@ export interface AcceptOptions extends HandshakeOptions {
  */
 export async function accept(socket: Socket, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
   return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
-    const { peer, status, challenge } = await requireProof(dialogue, options)
+    const { peer, status, challenge } = await requireProof(dialogue, { ...options, cookies: [options.cookie] })
     if (!options.admit(peer, status)) throw turnedAway(peer, status)
     dialogue.send(encodeAck(digest(options.cookie, challenge)))
     return { peer, replaced: status === 'alive' }
@@ -138,13 +158,13 @@ export async function accept(socket: Socket, reader: FrameReader, options: Accep
 }
 
 /**
- * Does the handshake as the node that accepts, until the peer has proven that it knows the cookie. The peer then waits for the last message, which
+ * Does the handshake as the node that accepts, until the peer has proven that it knows one of the cookies. The peer then waits for the last message, which
  * is not sent. Rejects as {@link accept} does.
  */
 export async function authenticate(
   socket: Socket,
   reader: FrameReader,
-  options: HandshakeOptions,
+  options: Omit<HandshakeOptions, 'cookie'> & { readonly cookies: readonly string[] },
 ): Promise<Introduction> {
   return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
     return (await requireProof(dialogue, { ...options, answer: () => 'ok' })).peer
@@ -154,7 +174,12 @@ export async function authenticate(
 /** Reads the peer's name and has it answer a challenge. Resolves with the peer's own challenge. */
 async function requireProof(
   { send, receive }: Dialogue,
-  { self, cookie, answer, challenges = new Set() }: Omit<AcceptOptions, 'admit'>,
+  {
+    self,
+    cookies,
+    answer,
+    challenges = new Set(),
+  }: Omit<AcceptOptions, 'admit' | 'cookie'> & { cookies: readonly string[] },
 ): Promise<{ peer: Introduction; status: Status; challenge: number }> {
   const peer = decodeName(await receive('name'))
   if (!isNodeName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
@@ -166,7 +191,7 @@ async function requireProof(
   return await challengePeer(challenges, async (challenge) => {
     send(encodeChallenge({ ...self, challenge }))
     const reply = decodeReply(await receive('reply'))
-    if (!proves(reply.proof, cookie, challenge)) throw digestWrong(peer.name)
+    if (!cookies.some((cookie) => proves(reply.proof, cookie, challenge))) throw digestWrong(peer.name)
     return { peer, status, challenge: reply.challenge }
   })
 }

@@ -21,21 +21,21 @@ interface Pem {
 }
 
 /**
- * Starts TLS as the client on a connected socket. The peer's certificate must contain `host`. Rejects with `tls_file` if a file
+ * Starts TLS as the client on a connected socket. The peer's certificate must contain `host`, if one is given. Rejects with `tls_file` if a file
  * cannot be read. A failed TLS handshake is emitted as an error of the returned socket.
  */
-export async function startTls(socket: Socket, host: string, files: TlsFiles): Promise<TLSSocket> {
+export async function startTls(socket: Socket, host: string | undefined, files: TlsFiles): Promise<TLSSocket> {
   const pem = await readPems(socket, files)
   return connect({
     socket,
     ...pem,
     // RFC 6066, section 3: an IP address is not allowed as a server name.
-    ...(isIP(host) === 0 && { servername: host }),
+    ...(host !== undefined && isIP(host) === 0 && { servername: host }),
     checkServerIdentity(_, certificate) {
       // OTP 25 requires the host of the node name as a DNS name in the certificate, even if the host is an IP address. OTP 27 and later
       // refuse that. Such certificates are in use, so they are accepted here too.
       const named = certificate.subjectaltname?.split(', ').includes(`DNS:${host}`)
-      return named === true ? undefined : checkServerIdentity(host, certificate)
+      return host === undefined || named === true ? undefined : checkServerIdentity(host, certificate)
     },
   })
 }

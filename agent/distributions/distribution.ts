@@ -36,6 +36,8 @@ export interface PlannedMembers {
   readonly known: ReadonlySet<NodeName>
   /** The nodes in the last response of a source, without those that are leaving. */
   readonly listed: ReadonlySet<NodeName>
+  /** Where to dial the nodes for which a source has an address. */
+  readonly addresses: ReadonlyMap<NodeName, { readonly host: string; readonly port: number }>
   /** `pending`: the first lookup of a source has not ended. `failed`: a source has never responded. */
   readonly sources: 'pending' | 'failed' | 'answered'
 }
@@ -62,6 +64,8 @@ export interface BootRules {
   canDecide(node: NodeName): boolean
   /** Why a caller is not joined. Undefined if it is. */
   refusal(node: NodeName): RollcallError | undefined
+  /** Whether the topology's `hosts` allow the controller to dial a caller at this address. */
+  mayDial(node: NodeName, host: string): boolean
   /** Called before the controller connects to a caller. */
   onAdmitted(node: NodeName): void
   onResult(result: BootResult): void
@@ -110,6 +114,10 @@ export interface Distribution {
   confirm?(node: NodeName): Promise<void>
   /** The nodes that are in the cluster in another way than the sources say. */
   oddNodes?(): OddNodes
+  /** The creation of a node to which a controller has a connection. It differs for each incarnation. */
+  creationOf?(node: NodeName): number | undefined
+  /** How reports name the cookie of a node, if it is not the current one. */
+  cookieLabelOf?(node: NodeName): string | undefined
   /** Why the last list may be old. Undefined if it is right. */
   trouble?(): { code: string; message: string } | undefined
   /** The nodes whose last dial failed because they were down, and that answer now. */

@@ -1,7 +1,6 @@
 import type { Config } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
-import type { Log } from '../../runtime/log.ts'
+import type { ControllerSeams } from './controller/controller.ts'
 import type { Distribution } from './distribution.ts'
 
 /** The names of the topologies whose members are all connected to each other. */
@@ -12,7 +11,7 @@ export function fullMeshes(topologies: Config['topologies']): string[] {
 /** Opens the distribution in the config, and loads only its code. Throws `config` if the config has none. */
 export async function openDistribution(
   { distribution, topologies, node, isDefaultName = node === undefined }: Config,
-  { self, log, known = [] }: { self: NodeName; log: Log; known?: readonly NodeName[] },
+  { self, log, ...controller }: Pick<ControllerSeams, 'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies'>,
 ): Promise<Distribution> {
   if (distribution === undefined) {
     throw new RollcallError(
@@ -26,7 +25,7 @@ export async function openDistribution(
   }
   if ('beam' in distribution && distribution.beam.mode === 'controller') {
     const { createController } = await import('./controller/controller.ts')
-    return createController(distribution.beam, { self, isDefaultName, log, known })
+    return createController(distribution.beam, { self, isDefaultName, log, ...controller })
   }
   if ('beam' in distribution) {
     const { createBeamDistribution } = await import('./sidecar/sidecar.ts')

@@ -1,10 +1,12 @@
 // The agent's side of the join at boot: which callers are joined, and what operators see of them. A call is not a response of a source. Until a
 // source lists the caller, the plan sees a connection that it never touches.
 import { bootNameOf, type Config, type TopologyConfig } from '../../core/config/config.ts'
+import { splitsByBasename } from '../../core/config/controller.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
+import { matches } from '../../core/common/glob.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
-import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { basenameOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { forget } from '../../core/plan/node-status.ts'
 import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
 import type { BootResult, BootRules } from '../distributions/distribution.ts'
@@ -56,12 +58,14 @@ function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBoot
   const basenames = () =>
     new Set([...written, ...knownNodes(...Object.values(state()?.topologies ?? {})).map(basenameOf)])
 
+  const hasBasename = (node: NodeName) => [...basenames()].some((pattern) => matches(pattern, basenameOf(node)))
+
   function refusal(node: NodeName): RollcallError | undefined {
     if (isPaused()) return new RollcallError('paused', 'The controller is paused. Run rollcall resume.')
     if (whyNotDialable({ node }, topology) !== undefined)
       return new RollcallError('not_listed', "Its host is outside the topology's hosts.")
     const known = basenames()
-    if (known.has(basenameOf(node))) return undefined
+    if (splitsByBasename(topology.sources) || hasBasename(node)) return undefined
     const others =
       known.size === 0 ? 'The sources have no basename and list no node.' : `They have ${listNames([...known])}.`
     return new RollcallError('not_listed', `No source has the basename ${basenameOf(node)}. ${others}`)
@@ -86,7 +90,8 @@ function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBoot
     onResult,
     stats: () => stats,
     canDecide: (node) =>
-      isPaused() || topology.sources.every(({ takesBasename }) => takesBasename) || basenames().has(basenameOf(node)),
+      isPaused() || topology.sources.every(({ takesBasename }) => takesBasename) || hasBasename(node),
+    mayDial: (node, host) => whyNotDialable({ node: nodeName(basenameOf(node), host) }, topology) === undefined,
     onAdmitted: (node) => void admitted.add(node),
 
     onStranger(error, address) {

@@ -18,10 +18,24 @@ export interface DialFailure {
   readonly since: number
 }
 
+/** One group of a controller. */
+export interface GroupReport {
+  /** The basename, or the name of the topology. During a rotation it ends with `(previous cookie)` for the old nodes. */
+  readonly name: string
+  /** False if too few of its nodes are connected to each other, and a dial of another one has failed. */
+  readonly formed: boolean
+  /** Its listed nodes, and those that are still connected. */
+  readonly nodes: readonly NodeName[]
+  /** How many of them are connected to all others. */
+  readonly connected: number
+}
+
 /** The plan as the agent reports it. A peer that is not connected has the error of its last dial. */
 export interface AgentPlan extends Omit<Plan, 'connect' | 'hold'> {
   connect: (Plan['connect'][number] & { lastError?: DialFailure })[]
   hold: (Plan['hold'][number] & { lastError?: DialFailure })[]
+  /** At a controller: the sets of nodes that it connects to each other. */
+  groups?: readonly GroupReport[]
   /** The agent is paused: it changes no connection. */
   paused?: true
 }

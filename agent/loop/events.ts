@@ -22,6 +22,10 @@ export type AgentEvent =
         | 'boot_refused'
         | 'boot_failed'
         | 'node_not_listed'
+        | 'node_ignored'
+        | 'similar_basenames'
+        | 'cookie_changed'
+        | 'cookie_unreadable'
         | 'leaving'
         | 'left'
         | 'leave_failed'
@@ -118,6 +122,10 @@ const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
   boot_refused: 'warn',
   boot_failed: 'warn',
   node_not_listed: 'warn',
+  node_ignored: 'warn',
+  similar_basenames: 'warn',
+  cookie_changed: 'info',
+  cookie_unreadable: 'warn',
   leaving: 'info',
   left: 'info',
   leave_failed: 'warn',

@@ -4,6 +4,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { AgentPlan } from './dialler.ts'
+import type { GroupOf } from './groups.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 
@@ -19,8 +20,8 @@ export interface MeshReport {
   readonly nodes: readonly NodeReport[]
 }
 
-/** The members that a node is not connected to, or why the node did not list its connections. */
-export type NodeReport = { readonly node: NodeName } & (
+/** The members that a node is not connected to, or why the node did not list its connections. `group` is set if a controller has several. */
+export type NodeReport = { readonly node: NodeName; readonly group?: string } & (
   | { readonly missing: readonly NodeName[] }
   | { readonly error: { readonly code: string; readonly message: string } }
 )
@@ -28,6 +29,8 @@ export type NodeReport = { readonly node: NodeName } & (
 /** What a survey needs from the agent. */
 export interface SurveyOptions {
   distribution: Distribution
+  /** The groups of a controller. */
+  groupOf?: GroupOf | undefined
   /** The topologies whose members are all connected to each other. */
   topologies: readonly string[]
   clock: Clock
@@ -67,7 +70,7 @@ const TIMEOUT_MS = 10_000
 
 /** Creates the survey of one agent. It asks nobody before `report` or `run`. */
 export function createSurvey(options: SurveyOptions): Survey {
-  const { distribution, topologies, clock, signal, log, plan, links } = options
+  const { distribution, groupOf, topologies, clock, signal, log, plan, links } = options
   const { self, isController = false } = distribution
   let last: MeshReport | undefined
   let lastRoll = ''
@@ -78,7 +81,8 @@ export function createSurvey(options: SurveyOptions): Survey {
     // A node that has left may still be listed.
     const left = Object.keys(distribution.farewells?.() ?? {}).filter((node) => !linked.has(node))
     for (const mesh of meshes) for (const node of isController ? [self, ...left] : left) mesh.delete(node)
-    return meshes
+    if (groupOf === undefined) return meshes
+    return meshes.flatMap((mesh) => Array.from(Map.groupBy(mesh, groupOf).values(), (nodes) => new Set(nodes)))
   }
 
   async function ask(own: AbortSignal): Promise<MeshReport> {
@@ -101,7 +105,14 @@ export function createSurvey(options: SurveyOptions): Survey {
     const answers = await distribution.linksOf(peers, { timeoutMs: ANSWER_TIMEOUT_MS, signal: own })
     const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, answers[index] ?? []]))
     if (!isController) views.set(self, [...linked])
-    return { at, by: self, ...compare(meshes, views) }
+    const { missingConnections, nodes } = compare(meshes, views)
+    const isGrouped = groupOf !== undefined && meshes.length > 1
+    return {
+      at,
+      by: self,
+      missingConnections,
+      nodes: isGrouped ? nodes.map((row) => ({ ...row, group: groupOf(row.node) })) : nodes,
+    }
   }
 
   /** The listed and the connected nodes of a controller. Its report costs no call, so it makes a new one when they change. */

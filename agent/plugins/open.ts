@@ -33,6 +33,8 @@ export interface OpenSource {
   look: Look
   /** Gives observations until `signal`. With an interval of 0 it gives none. */
   watch(signal: AbortSignal): AsyncIterable<Observation>
+  /** Whether the source has listed a node, or the address of one, since it was opened. */
+  readonly hasListed: () => boolean
   /** A watch that is silent for longer counts as dead, in ms. */
   readonly silenceMs: number
   /** Tells others that this node leaves the mesh; absent if the source cannot do so. */
@@ -98,15 +100,21 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     return createLook(asked, { options: given, context, clock, timeoutMs })
   }
   let currentLook = lookOf()
-  const look: Look = (signal) => {
+  let hasListed = false
+  function noted(observation: Observation): Observation {
+    hasListed ||= (observation.members?.length ?? 0) > 0
+    return observation
+  }
+  const look: Look = async (signal) => {
     ttlMs = Infinity
-    return currentLook(signal)
+    return noted(await currentLook(signal))
   }
 
   async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
     const { signal: over } = replaced
     const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, over]) })
-    if (stream !== undefined) yield* checked(stream, config)
+    for await (const observation of stream ?? [])
+      yield noted(requireObservation(observation, config.id, config.options))
     if (over.aborted && !signal.aborted) yield* follow(signal)
   }
 
@@ -114,6 +122,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     id: config.id,
     topology,
     look,
+    hasListed: () => hasListed,
     watch(signal) {
       // With `watch: false` a source that could watch is polled.
       const isPolled = intervalMs === 0 || (config.options.watch === false && source.look !== undefined)
@@ -145,10 +154,6 @@ async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
     'config',
     `[config] source ${id}: expected a kind that an agent can query (${kinds}), got ${kind}${hint}`,
   )
-}
-
-async function* checked(stream: AsyncIterable<unknown>, { id, options }: SourceConfig): AsyncGenerator<Observation> {
-  for await (const observation of stream) yield requireObservation(observation, id, options)
 }
 
 /** Makes a `look` for a source that can only be listened to. */

@@ -1,8 +1,8 @@
-import type { Config, SourceConfig } from '../../core/config/config.ts'
+import { type Config, controllerOf, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { plan } from '../../core/plan/plan.ts'
-import { knownNodes, type State } from '../../core/plan/state.ts'
+import type { State } from '../../core/plan/state.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
@@ -19,6 +19,7 @@ import { findSelf, ownNode } from '../config/node-name.ts'
 import type { StateWriter } from '../loop/state-file.ts'
 import { createSurvey, type Survey } from '../loop/survey.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
+import { configuredGroups, type GroupOf } from '../loop/groups.ts'
 
 /** What a program or a test can replace in an agent. */
 export interface AgentSeams {
@@ -41,6 +42,8 @@ export interface AgentResources {
   /** The log of all parts. A line with the `type` of an event is also emitted as that event. */
   readonly log: Log
   readonly distribution: Distribution
+  /** Undefined unless the agent is a controller. */
+  readonly groupOf: GroupOf | undefined
   readonly mesh: Mesh
   readonly dialler: Dialler
   readonly departure: Departure
@@ -83,10 +86,27 @@ export async function openResources(
   let opened: Distribution | undefined
   // A source asks for the address only when it is queried, and the distribution is open by then.
   const address = () => opened?.address
+  const file = config.agent.state
+  // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
+  const stateFile = file === undefined ? undefined : { file, ...(await import('../loop/state-file.ts')) }
+  const left = await stateFile?.readState(stateFile.file, log)
+  const beam = controllerOf(config)
+  const creationOf = (node: NodeName) => opened?.creationOf?.(node)
+  const controller =
+    beam &&
+    (await import('./controller-parts.ts')).openControllerParts(config, {
+      beam,
+      self,
+      log,
+      state: left,
+      creationOf,
+      isKnown: isMember,
+    })
+  const open = controller?.openSource ?? openSource
   const topologies = Object.entries(config.topologies)
   const opening = topologies.flatMap(([topology, { sources, intervalMs, followsTtl }]) =>
     sources.map((source) =>
-      openSource(source, {
+      open(source, {
         topology,
         intervalMs,
         followsTtl,
@@ -99,18 +119,15 @@ export async function openResources(
     ),
   )
   const sources = await Promise.all(opening)
-  const file = config.agent.state
-  // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
-  const stateFile = file === undefined ? undefined : { file, ...(await import('../loop/state-file.ts')) }
-  const left = await stateFile?.readState(stateFile.file, log)
-  const distribution =
-    seams.distribution ??
-    (await openDistribution(config, {
-      self,
-      log,
-      known: knownNodes(...Object.values(left?.topologies ?? {})),
-    }))
+  const distribution = seams.distribution ?? (await openDistribution(config, { self, log, ...controller?.seams }))
   opened = distribution
+  const groupByName = configuredGroups(config)
+  const groupOf = distribution.isController
+    ? (node: NodeName) => {
+        const cookie = distribution.cookieLabelOf?.(node)
+        return cookie === undefined ? groupByName(node) : `${groupByName(node)} (${cookie})`
+      }
+    : undefined
   // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
   const dialTimeoutMs = Math.min(...topologies.map(([, { policy }]) => policy.dialTimeout))
   const mesh = createMesh({ distribution, clock, signal, emit, isMember })
@@ -127,6 +144,7 @@ export async function openResources(
   return {
     log,
     distribution,
+    groupOf,
     mesh,
     dialler,
     apart,
@@ -141,6 +159,7 @@ export async function openResources(
     }),
     survey: createSurvey({
       distribution,
+      groupOf,
       topologies: fullMeshes(config.topologies),
       clock,
       signal,

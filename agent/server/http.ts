@@ -20,7 +20,7 @@ const PAGE = /^\/(status\.\w+)?$/
 const ONE_NODE = '/readyz/'
 
 /**
- * Serves the status page, /healthz, /readyz, /readyz/NODE, /metrics and the reports of {@link reportsOf} on `host:port` until `signal` aborts. `closed` resolves when the server has stopped. Throws `port_in_use` or `listen`.
+ * Serves the status page, /healthz, /readyz, /readyz/sources, /readyz/NODE, /metrics and the reports of {@link reportsOf} on `host:port` until `signal` aborts. `closed` resolves when the server has stopped. Throws `port_in_use` or `listen`.
  *
  * The server is read-only. The page and the paths below /v1 are for programs on this machine and for the token. Only 127.0.0.1 and ::1 count as this machine: a
  * service mesh forwards the requests of others from 127.0.0.6. A web page could send requests through a name that resolves to 127.0.0.1
@@ -34,6 +34,7 @@ export async function serveHealth(
   const open: Record<string, () => AgentAnswer> = {
     '/healthz': () => json(200, { status: 'ok' }),
     '/readyz': () => readiness(view),
+    '/readyz/sources': () => sourceReadiness(view),
     '/metrics': () => ({ status: 200, type: METRICS_TYPE, body: describeMetrics(view) }),
   }
   const guarded = reportsOf(view)
@@ -136,6 +137,11 @@ function readiness(view: HealthView): AgentAnswer {
     ? 'expected the nodes to be connected to each other'
     : 'expected this node to be in its mesh'
   return problem(503, 'not_ready', `${expected}, got ${missing.join('; ')}`, { missing })
+}
+
+function sourceReadiness(view: HealthView): AgentAnswer {
+  if (view.hasListed?.()) return json(200, { status: 'ready' })
+  return problem(503, 'not_ready', 'No source has listed a node since the agent started. rollcall status says why.')
 }
 
 /** Answers for one node, whose name may be URL-encoded. The message of an error can name other nodes, so only some callers get it. */

@@ -43,6 +43,8 @@ export interface HealthView extends MetricsView {
   trouble(): { code: string; message: string } | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
+  /** Whether a source has listed a node since the agent started. */
+  hasListed?(): boolean
   /** As `confirm` of the distribution. */
   confirm?(node: NodeName): Promise<void>
   /** As `oddNodes` of the distribution. Undefined if it does not know them. */

@@ -3,7 +3,7 @@ import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { basenameOf, hostOf, isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { matches } from '../../core/common/glob.ts'
-import { askNameAt } from '../../beam/dial.ts'
+import { identifyAt } from '../../beam/dial.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
 import { withCookie } from '../../agent/config/read.ts'
 import { doctorIdentity, STEP_MS } from '../doctor/node.ts'
@@ -92,7 +92,7 @@ async function findNodes(self: NodeName, env: NodeJS.ProcessEnv): Promise<EpmdEn
   const sorted = registered.toSorted((one, other) => (one.name < other.name ? -1 : 1))
   return await Promise.all(
     sorted.map(async ({ name, port }) => {
-      const node = await askNameAt({ host: HOST, port }, options).catch(() => undefined)
+      const node = (await identifyAt({ host: HOST, port }, options).catch(() => undefined))?.name
       return { name, node: isNodeName(node) ? node : undefined }
     }),
   )

@@ -2,20 +2,22 @@
 //
 // Invariant: a caller is released as joined only after it has exchanged its `global` names with every member whose applications may run. That includes
 // the callers released before it, so of two nodes that boot together, the later one knows the earlier one.
+import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
-import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Introduction } from '../../../beam/handshake-message.ts'
+import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import type { Caller } from '../../../beam/boot-listener.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
 import type { Joins } from './joins.ts'
+import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { WatchedNodes } from './watched-nodes.ts'
 
 /** The calls of booting nodes, and the callers that no source lists yet. */
 export interface BootCalls {
   /** Joins a caller. Its applications start when this resolves. `gone` aborts when it has stopped waiting. Never rejects. */
-  readonly hold: (caller: Introduction, gone: AbortSignal) => Promise<void>
+  readonly hold: (caller: Caller, gone: AbortSignal) => Promise<void>
   /** Called after each plan. */
   notePlan(members: PlannedMembers): void
   /** Whether the controller watches a node because it called, although the plan does not know it. */
@@ -31,11 +33,13 @@ export interface BootCallsOptions {
   readonly nodes: WatchedNodes
   readonly joins: Joins
   readonly rules: BootRules
+  /** Whether the names come from the nodes. The controller may be unable to resolve their hosts then. */
+  readonly asksNames: boolean
   readonly clock: Clock
   readonly signal: AbortSignal
 }
 
-interface BootCall extends Introduction {
+interface BootCall extends Caller {
   /** What the caller waits for. It completes the sentence "It waited for …". */
   waitsFor: string
   isOverdue: boolean
@@ -50,7 +54,7 @@ const RECENT_MS = 10_000
 const AGAIN_MS = 10
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCallsOptions): BootCalls {
+export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal }: BootCallsOptions): BootCalls {
   const { views } = nodes
   /** The last call of each node that the plan does not know. */
   const callers = new Map<NodeName, BootCall>()
@@ -61,19 +65,20 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
   let answeredAt: number | undefined
 
   const isRunning = (node: NodeName) => !held.has(node) && views.get(node)?.isStopping === false
-  const hasRunningMember = () => [...nodes.mesh()].some(isRunning)
+  const hasRunningMember = (group: WatchedGroup) => [...group.mesh()].some(isRunning)
 
-  /** The nodes that a caller must be connected to. */
-  function runningNodes(): NodeName[] {
+  /** The nodes that a caller of this group must be connected to. */
+  function runningNodes(group: WatchedGroup): NodeName[] {
     for (const [node, at] of releasedAt) if (clock.now() - at > RECENT_MS) releasedAt.delete(node)
-    const members = [...new Set([...nodes.mesh(), ...releasedAt.keys()])].filter(isRunning)
-    return members.length > 0 ? members : [...listed].filter(isRunning)
+    const isPeer = (node: NodeName) => group.isWanted(node) && isRunning(node)
+    const members = [...new Set([...group.mesh(), ...releasedAt.keys()])].filter(isPeer)
+    return members.length > 0 ? members : [...listed].filter(isPeer)
   }
 
   /** A controller that has just started must not take a caller for the first node of the cluster. */
-  function knowsCluster(): boolean {
+  function knowsCluster(group: WatchedGroup): boolean {
     // The nodes of the state file can show where the cluster is, even if no source responds.
-    if (answeredAt === undefined) return hasRunningMember() && !nodes.isOpening()
+    if (answeredAt === undefined) return hasRunningMember(group) && !group.isOpening()
     const isTried = (node: NodeName) => nodes.hasAnswered(node) || nodes.errorOf(node) !== undefined
     return clock.now() - answeredAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
   }
@@ -87,22 +92,24 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
     own.throwIfAborted()
   }
 
-  async function watch({ name, creation }: BootCall): Promise<WatchedNode> {
+  async function watch({ name, creation, address }: BootCall): Promise<WatchedNode> {
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
     if (views.get(name)?.creation !== creation) views.get(name)?.close()
-    const open = () => nodes.open(name, nodes.addressOf(name))
-    // The first attempt may be one that began before the node ran.
-    return await open().catch(open)
+    const listedAt = nodes.addressOf(name)
+    // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
+    const isLocated = asksNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
+    // The first attempt may also be one that began before the node ran.
+    return await nodes.open(name, isLocated ? { host: address } : listedAt).catch(() => nodes.open(name, listedAt))
   }
 
   /** Brings the caller and the running nodes into one mesh. A running node that cannot join is left out, unless no other one is in. */
-  async function connect(node: NodeName): Promise<void> {
-    if (!nodes.mesh().has(node)) await joins.join(node)
-    const outside = runningNodes().filter((other) => !nodes.mesh().has(other))
+  async function connect(node: NodeName, group: WatchedGroup): Promise<void> {
+    if (!nodes.isInMesh(node)) await joins.join(node)
+    const outside = runningNodes(group).filter((other) => !nodes.isInMesh(other))
     const attempts = outside.map((other) =>
       joins.join(other).catch((error: unknown) => {
         releasedAt.delete(other)
-        if (!hasRunningMember()) throw error
+        if (!hasRunningMember(group)) throw error
       }),
     )
     await Promise.all(attempts)
@@ -114,17 +121,18 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
     for (; ; await pause(own)) {
       call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
       const watched = await watch(call)
+      const group = nodes.groupOf(name)
       call.waitsFor = 'the first response of the sources'
-      await until(knowsCluster, own)
+      await until(() => knowsCluster(group), own)
       call.waitsFor = 'its connections to the members. Check the firewall between them'
       // A member that restarts or stops meanwhile makes a join fail without a broken pair.
-      await connect(name).catch((error: unknown) => {
+      await connect(name, group).catch((error: unknown) => {
         if (describeError(error).code !== 'not_joined') throw error
       })
       call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
       const synced = await watched.syncGlobal([...views.keys()], own)
       // No await between this check and the release: the next caller's check must see this one as running.
-      if (!nodes.mesh().has(name) || !runningNodes().every((other) => synced.has(other))) continue
+      if (!nodes.isInMesh(name) || !runningNodes(group).every((other) => synced.has(other))) continue
       held.delete(name)
       releasedAt.set(name, clock.now())
       await watched.markJoined()
@@ -147,7 +155,7 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
   async function reportIfUnlisted(call: BootCall): Promise<void> {
     await clock.sleep(rules.graceMs, signal)
     call.isOverdue = true
-    if (!signal.aborted && callers.get(call.name) === call && nodes.mesh().has(call.name)) rules.onUnlisted(call.name)
+    if (!signal.aborted && callers.get(call.name) === call && nodes.isInMesh(call.name)) rules.onUnlisted(call.name)
   }
 
   return {
@@ -173,14 +181,13 @@ export function createBootCalls({ nodes, joins, rules, clock, signal }: BootCall
       listed = members.listed
       if (members.sources === 'answered') answeredAt ??= clock.now()
       for (const node of callers.keys()) {
-        const isAlive = held.has(node) || views.has(node) || nodes.mesh().has(node)
+        const isAlive = held.has(node) || views.has(node) || nodes.isInMesh(node)
         if (members.known.has(node) || !isAlive) callers.delete(node)
       }
     },
 
     keeps: (node) => callers.has(node),
     isHeld: (node) => held.has(node),
-    unlisted: () =>
-      [...callers].flatMap(([node, { isOverdue }]) => (isOverdue && nodes.mesh().has(node) ? [node] : [])),
+    unlisted: () => [...callers].flatMap(([node, { isOverdue }]) => (isOverdue && nodes.isInMesh(node) ? [node] : [])),
   }
 }

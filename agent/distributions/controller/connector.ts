@@ -4,22 +4,26 @@
 // without end. Invariant: a controller replaces only a connection that it gave up itself. The dead connection of another process is ended by its
 // watcher.
 import type { BeamConfig } from '../../../core/config/config.ts'
-import { describeError } from '../../../core/common/error.ts'
-import type { Member } from '../../../core/model/member.ts'
+import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import type { Connection } from '../../../beam/connection.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
+import { type Cookies, withEachCookie } from './cookies.ts'
 import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
+
+/** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
+export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
 
 /** Opens hidden connections. The simulator has one of its own. */
 export interface Connector {
   /** Connects to a node and starts the watcher there. Rejects with the errors of `dial` and `watchNode`, and with `name_in_use`. */
   watch(
     node: NodeName,
-    options: WatchListeners & { readonly address: Member['address']; readonly signal: AbortSignal },
+    options: WatchListeners & { readonly address: NodeAddress; readonly signal: AbortSignal },
   ): Promise<WatchedNode>
   /** Forgets everything about a node. */
   forget(node: NodeName): void
@@ -28,8 +32,9 @@ export interface Connector {
 /** What {@link createConnector} needs beside the config. */
 export interface ConnectorOptions {
   readonly identity: Identity
-  /** The open challenges of the controller's boot listener. See `HandshakeOptions`. */
-  readonly challenges: Set<number>
+  readonly cookies: Cookies
+  /** Whether the names and ports come from the nodes. A node that restarts then has another port, or another name. */
+  readonly asksNames: boolean
   readonly log: Log
   readonly clock: Clock
   readonly env: Readonly<Record<string, string | undefined>>
@@ -40,29 +45,39 @@ const EPMD_TIMEOUT_MS = 1_500
 /** Creates the connector of one controller. */
 export function createConnector(
   config: BeamConfig,
-  { identity, challenges, log, clock, env }: ConnectorOptions,
+  { identity, cookies, asksNames, log, clock, env }: ConnectorOptions,
 ): Connector {
-  const { cookie, tls } = config
+  const { tls } = config
   const epmd = { port: epmdOf(config, env).port }
   /** The nodes that may not know yet that this controller has ended its last connection. */
   const givenUp = new Set<NodeName>()
   /** The nodes at which the controller's name is in use. */
   const taken = new Set<NodeName>()
 
+  async function dial(
+    node: NodeName,
+    target: { host: string; port: number | undefined; signal: AbortSignal },
+  ): Promise<Connection> {
+    try {
+      return await withEachCookie(cookies.all(), async (cookie) => {
+        const options = { ...target, cookie, tls, epmd, challenges: cookies.challenges, replaces: givenUp.has(node) }
+        const connection = await identity.dial(node, options)
+        cookies.noteAccepted(node, cookie)
+        return connection
+      })
+    } catch (error) {
+      const isOtherNode = ['wrong_node', 'name_kind_mismatch'].includes(describeError(error).code)
+      if (!asksNames || !(isOtherNode || isRefusal(error))) throw error
+      if (target.port !== config.port) return await dial(node, { ...target, port: config.port })
+      const message = `[mesh] ${node} does not run at ${target.host} any more. Another node has taken its place.`
+      throw isOtherNode ? new RollcallError('not_registered', message, { cause: error }) : error
+    }
+  }
+
   return {
     async watch(node, { address, ...options }) {
       const { host = hostOf(node), port = config.port } = address ?? {}
-      const dialOptions = {
-        cookie,
-        tls,
-        epmd,
-        host,
-        port,
-        challenges,
-        signal: options.signal,
-        replaces: givenUp.has(node),
-      }
-      const connection = await identity.dial(node, dialOptions).catch((error: unknown) => {
+      const connection = await dial(node, { host, port, signal: options.signal }).catch((error: unknown) => {
         const { code, message } = describeError(error)
         if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)
         if (code === 'name_in_use') taken.add(node)
@@ -72,7 +87,7 @@ export function createConnector(
       taken.delete(node)
       connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
       const isRegistered = async () =>
-        port === undefined &&
+        (asksNames ? config.port : port) === undefined &&
         (await lookUpPort(basenameOf(node), { ...epmd, host, timeoutMs: EPMD_TIMEOUT_MS }).then(Boolean, () => false))
       const watched = await watchNode(connection, { ...options, clock, isRegistered })
       if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
@@ -83,6 +98,13 @@ export function createConnector(
       givenUp.delete(node)
       taken.delete(node)
       identity.forget(node)
+      cookies.forget(node)
     },
   }
+}
+
+/** Whether the host itself said that a node does not run. */
+export function isRefusal(error: unknown): boolean {
+  if (!(error instanceof RollcallError)) return false
+  return error.code === 'not_registered' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 }

@@ -1,11 +1,11 @@
 // The controller: one agent that connects all nodes to each other, and is none of them. docs/controller-design.md explains its protocols.
 //
-// To the agent's loop it is a distribution in which "connected" means connected to all others. plan() decides who belongs to the cluster, and
+// To the agent's loop it is a distribution in which "connected" means connected to all others of its group. plan() decides who belongs to the cluster, and
 // planJoins() how a node gets in.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../../core/common/error.ts'
 import { isDown } from '../../../core/model/dial-errors.ts'
-import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import { isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -18,8 +18,10 @@ import { createIdentity, wireNames } from '../erlang/identity.ts'
 import { createFarewells, type Farewells, SPEAKER, type Word } from '../erlang/leave-notices.ts'
 import { type BootCalls, createBootCalls } from './boot-calls.ts'
 import { haveStrayLink, unlistedPeers } from './cluster-view.ts'
-import { type Connector, createConnector } from './connector.ts'
+import { type Connector, createConnector, type NodeAddress } from './connector.ts'
+import { type Cookies, createCookies } from './cookies.ts'
 import { createJoins } from './joins.ts'
+import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import { createWatchedNodes } from './watched-nodes.ts'
 
@@ -33,6 +35,12 @@ export interface ControllerSeams {
   clock?: Clock
   /** The nodes that an earlier run has listed. */
   known?: readonly NodeName[]
+  /** Where that run found a node. The host in its name may not be a listed address. */
+  addressOf?: ((node: NodeName) => NodeAddress) | undefined
+  /** Set if the names come from the nodes. With `isSplit`, each basename is a group. */
+  naming?: { readonly isSplit: boolean } | undefined
+  /** @default those of the config */
+  cookies?: Cookies | undefined
   /** Opens the hidden connections. @default over the Erlang distribution */
   connector?: Connector
   /** @default process.env */
@@ -58,7 +66,9 @@ const LISTED_ELSEWHERE_MS = 5_000
 
 /** Creates the distribution of a controller. It opens no connection before `list` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): Distribution {
-  const { self, isDefaultName = false, log, clock = systemClock, known = [], env = process.env } = seams
+  const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
+  const { cookies = createCookies(config, log) } = seams
+  const asksNames = naming !== undefined
   const ending = new AbortController()
   const { signal } = ending
   const subscribers = new Set<() => void>()
@@ -66,9 +76,15 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   const farewells = createFarewells(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) hearFarewells(local, farewells)
-  const challenges = new Set<number>()
-  const connector = seams.connector ?? createConnector(config, { identity, challenges, log, clock, env })
-  const nodes = createWatchedNodes({ connector, clock, signal, onChange: () => subscribers.forEach((tell) => tell()) })
+  const connector = seams.connector ?? createConnector(config, { identity, cookies, asksNames, log, clock, env })
+  const nodes = createWatchedNodes({
+    connector,
+    clock,
+    signal,
+    groupKeyOf: (node) => `${naming?.isSplit ? basenameOf(node) : ''}@${cookies.of(node)}`,
+    onChange: () => subscribers.forEach((tell) => tell()),
+  })
+  void cookies.watch({ clock, signal, onChange: () => nodes.noteNewCookie() })
   const { views } = nodes
   const joins = createJoins(nodes, { clock, signal })
   const leaving = new Map<NodeName, Promise<void>>()
@@ -76,19 +92,21 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
   let connected: ReadonlySet<NodeName> = new Set()
+  /** The addresses in the last plan. */
+  let addresses: PlannedMembers['addresses'] = new Map()
   let marking: Promise<unknown> | undefined
 
   /** Connects to the nodes in the state of an earlier run. Without them, a node that has left the list since would be kept. */
   async function openKnown(): Promise<void> {
     // The plan dials each of them that is not in the mesh, and reports the error then.
-    void Promise.allSettled(known.map((node) => nodes.open(node)))
-    await nodes.settle(nodes.isMeshKnown, Infinity, KNOWN_MS)
-    connected = nodes.mesh()
+    void Promise.allSettled(known.map((node) => nodes.open(node, seams.addressOf?.(node))))
+    await nodes.settle(() => nodes.groups().every((group) => group.isMeshKnown()), Infinity, KNOWN_MS)
+    connected = new Set(meshOf(nodes.groups()))
   }
 
   /** While others join, the mesh changes from moment to moment, and a node that answers has not left it. */
   function isStillIn(node: NodeName): boolean {
-    return nodes.mesh().has(node) || (joins.isConnecting() && views.has(node))
+    return nodes.isInMesh(node) || (views.has(node) && joins.isConnecting(nodes.groupOf(node)))
   }
 
   /** Throws `name_in_use` if another agent with this name has the nodes. This one then knows nothing about the mesh. */
@@ -99,25 +117,27 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   }
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
-    const isJoined = () => nodes.mesh().has(node)
-    await nodes.settle(() => !isJoined() || nodes.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+    const group = nodes.groupOf(node)
+    const isJoined = () => nodes.isInMesh(node)
+    await nodes.settle(() => !isJoined() || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
     // Another controller joins its nodes itself. After a netsplit it may see another mesh than this one, and it can hang.
     if (!watched.isOwned) await nodes.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
     // In a netsplit, a node that both sides can reach stays on one.
     const hasUnseenPeer = [...watched.links.keys()].some(
-      (peer) => nodes.isWanted(peer) && !views.has(peer) && !nodes.mesh().has(peer),
+      (peer) => group.isWanted(peer) && !views.has(peer) && !nodes.isInMesh(peer),
     )
     if (!watched.isOwned && hasUnseenPeer) throw decidedElsewhere(node)
     await joins.join(node)
   }
 
   /** Whether the mesh is all of the cluster that runs. One node alone is, only if every source has answered and no other node runs. */
-  function isWholeCluster({ listed, sources }: PlannedMembers): boolean {
-    if (sources === 'pending' || joins.isConnecting() || !nodes.isMeshKnown()) return false
-    const mesh = nodes.mesh()
+  function isWholeCluster(group: WatchedGroup, { listed, sources }: PlannedMembers): boolean {
+    if (sources === 'pending' || joins.isConnecting(group) || !group.isMeshKnown()) return false
+    const mesh = group.mesh()
     const left = farewells.ages()
     const isAbsent = (node: NodeName) =>
+      nodes.groupOf(node) !== group ||
       views.get(node)?.isStopping ||
       isDown(nodes.errorOf(node)?.code) ||
       nodes.errorOf(node)?.code === 'timeout' ||
@@ -126,8 +146,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   }
 
   function forget(node: NodeName): void {
-    nodes.forget(node)
     joins.forget(node)
+    nodes.forget(node)
   }
 
   return {
@@ -135,20 +155,29 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     isController: true,
     awake: () => nodes.awake,
     farewells: farewells.ages,
+    creationOf: (node) => views.get(node)?.creation,
+    cookieLabelOf: (node) => cookies.labelOf(node),
 
     async list() {
       await (opened ??= openKnown())
-      await nodes.settle(() => !joins.isConnecting() && !nodes.hasLostWithin(QUIET_MS), QUIET_MS, BUSY_MS)
+      await nodes.settle(
+        () => !nodes.groups().some(joins.isConnecting) && !nodes.hasLostWithin(QUIET_MS),
+        QUIET_MS,
+        BUSY_MS,
+      )
       // In a netsplit the connections end one after the other, and the mesh is clear after the last one.
       await nodes.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
       requireOwnName()
-      connected = new Set([...(nodes.isMeshKnown() ? nodes.mesh() : []), ...[...connected].filter(isStillIn)])
+      connected = new Set([
+        ...meshOf(nodes.groups().filter((group) => group.isMeshKnown())),
+        ...[...connected].filter(isStillIn),
+      ])
       return [...connected]
     },
 
     trouble() {
-      const { size } = nodes.mesh()
-      if (views.size > 0 || size === 0) return undefined
+      const size = views.size > 0 ? 0 : meshOf(nodes.groups()).length
+      if (size === 0) return undefined
       const message = `[mesh] None of the ${size} nodes responds. Check this machine's network. No node counts as down until one responds.`
       return { code: 'no_node_answers', message }
     },
@@ -157,8 +186,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       // A node that is listed again while it leaves would leave once more.
       if (leaving.has(node)) await leaving.get(node)?.catch(() => undefined)
       const watched = await nodes.open(node, address).catch(async (error: unknown) => {
-        if (nodes.mesh().has(node)) return undefined
-        if (!nodes.unreachable().has(node)) throw error
+        if (nodes.isInMesh(node)) return undefined
+        if (!nodes.groupOf(node).unreachable().has(node)) throw error
         // The members may reach it. If they do not, the controller's own error says most about the cause.
         await joins.join(node).catch(() => Promise.reject(error as Error))
         return undefined
@@ -170,7 +199,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       const refusal = evictions.refusal(node, clock.now())
       if (refusal !== undefined) throw refusal
       const watched = views.get(node)
-      if (watched === undefined && nodes.mesh().has(node)) throw notAsked(node)
+      if (watched === undefined && nodes.isInMesh(node)) throw notAsked(node)
       if (watched?.isOwned === false) throw decidedElsewhere(node)
       if (await watched?.isListedElsewhere(own)) throw listedElsewhere(node)
       const left = watched?.leave([...views.keys()], own, SYNC_MS)
@@ -189,27 +218,32 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       const isKept = (node: NodeName) => members.known.has(node) || leaving.has(node) || bootCalls?.keeps(node)
       for (const node of nodes.wanted()) if (!isKept(node)) forget(node)
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
-      if (!isWholeCluster(members)) return
-      const joined = [...nodes.mesh()].filter((node) => !bootCalls?.isHeld(node))
+      // Only a change counts: a caller's own address is newer than the one that is still listed.
+      for (const [node, address] of members.addresses)
+        if (address.host !== addresses.get(node)?.host) nodes.move(node, address)
+      addresses = members.addresses
+      const whole = nodes.groups().filter((group) => isWholeCluster(group, members))
+      if (whole.length === 0) return
+      const joined = meshOf(whole).filter((node) => !bootCalls?.isHeld(node))
       marking = Promise.all(joined.map(async (node) => await views.get(node)?.markJoined()))
     },
 
     async answerBootCalls(rules) {
-      const { boot: name, cookie, tls, port } = config
+      const { boot: name, tls, port } = config
       if (name === undefined) return
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
-      const calls = createBootCalls({ nodes, joins, rules, clock, signal })
+      const calls = createBootCalls({ nodes, joins, rules, asksNames, clock, signal })
       bootCalls = calls
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const answers = { hold: calls.hold, onFailure: rules.onStranger }
       const bound = await listenForBootCalls({
         name,
-        cookie,
+        cookies: cookies.all,
         tls,
         port,
         epmd,
-        challenges,
+        challenges: cookies.challenges,
         ...answers,
         signal,
         clock,
@@ -226,7 +260,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
         await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notAnswering(node)))
         if (watched.isStopping) throw new RollcallError('node_stopping', `[mesh] ${node} is shutting down.`)
       }
-      const isIn = isStillIn(node) && (nodes.mesh().has(node) || nodes.hasLinks(node))
+      const isIn = isStillIn(node) && (nodes.isInMesh(node) || nodes.groupOf(node).hasLinks(node))
       if (!isIn) throw new RollcallError('not_connected', `[mesh] ${node} is not connected to all others.`)
     },
 
@@ -265,6 +299,10 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
       ending.abort()
     },
   }
+}
+
+function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
+  return groups.flatMap((group) => [...group.mesh()])
 }
 
 /** Notes the nodes that say whether they stay or leave. They say it to all nodes that they are connected to, also to hidden ones. */

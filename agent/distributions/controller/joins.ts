@@ -6,9 +6,10 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { areLinked } from './cluster-view.ts'
 import { createPairs } from './pairs.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type ProbeState, type Refusal } from './plan-joins.ts'
+import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNodes } from './watched-nodes.ts'
 
-/** Connects nodes to the mesh. */
+/** Connects nodes to the mesh of their group. */
 export interface Joins {
   /**
    * Connects a node to all members of the mesh. Resolves when they are connected. Rejects with `pair_apart`, which names two nodes that cannot
@@ -16,8 +17,8 @@ export interface Joins {
    */
   join(node: NodeName): Promise<void>
   /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
-  isConnecting(): boolean
-  /** Forgets everything about a node. */
+  readonly isConnecting: (group: WatchedGroup) => boolean
+  /** Forgets everything about a node. Call it while the node is still watched. */
   forget(node: NodeName): void
 }
 
@@ -31,10 +32,33 @@ const START_MS = 5_000
 // `global` then disconnects others.
 const DIALS_AT_ONCE = 16
 
-/** Creates the joins to the mesh of the watched nodes. */
-export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clock; signal: AbortSignal }): Joins {
-  const { views } = nodes
-  const pairs = createPairs(nodes, { clock, signal })
+/** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
+export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal: AbortSignal }): Joins {
+  const byGroup = new WeakMap<WatchedGroup, GroupJoins>()
+
+  function joinsOf(node: NodeName): GroupJoins {
+    const group = nodes.groupOf(node)
+    const own = byGroup.get(group) ?? createGroupJoins(group, nodes, options)
+    byGroup.set(group, own)
+    return own
+  }
+
+  return {
+    join: (node) => joinsOf(node).join(node),
+    isConnecting: (group) => byGroup.get(group)?.isConnecting() === true,
+    forget: (node) => joinsOf(node).forget(node),
+  }
+}
+
+type GroupJoins = Omit<Joins, 'isConnecting'> & { isConnecting(): boolean }
+
+function createGroupJoins(
+  group: WatchedGroup,
+  nodes: WatchedNodes,
+  { clock, signal }: { clock: Clock; signal: AbortSignal },
+): GroupJoins {
+  const { views } = group
+  const pairs = createPairs(group, { clock, signal })
   const newcomers = new Map<NodeName, PromiseWithResolvers<void>>()
   /** The probes of the current attempt, by the node that is joining. */
   const probes = new Map<NodeName, Map<NodeName, ProbeState>>()
@@ -65,14 +89,14 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
   /** Waits for more newcomers, and brings the views up to date. */
   async function gather(): Promise<void> {
     // At the start of a cluster all nodes are reached at about the same time. Those that come later would need probes.
-    if (nodes.mesh().size < 2) await nodes.settle(() => !nodes.isOpening(), GLOBAL_MS, START_MS)
-    await nodes.settle(() => !nodes.isOpening() && !nodes.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
+    if (group.mesh().size < 2) await nodes.settle(() => !group.isOpening(), GLOBAL_MS, START_MS)
+    await nodes.settle(() => !group.isOpening() && !nodes.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
     arrivals.clear()
     await Promise.all(Array.from(views.values(), (node) => node.requireAnswer(signal)))
   }
 
   function step(): void {
-    const mesh = nodes.mesh()
+    const mesh = group.mesh()
     const connecting = new Set([...admissions].flat())
     for (const node of newcomers.keys()) if (mesh.has(node) && !connecting.has(node)) conclude(node)
     const plan = planJoins({
@@ -80,7 +104,7 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
       views,
       mesh,
       connecting,
-      unreachable: nodes.unreachable(),
+      unreachable: group.unreachable(),
       failedPairs: pairs.failed,
       probeOf: (a, b) => probes.get(a)?.get(b) ?? probes.get(b)?.get(a),
     })
@@ -121,21 +145,21 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
   async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {
     const admission = [...admit, ...mesh]
     admissions.add(admission)
-    const alone = admit.filter((node) => !nodes.hasLinks(node))
+    const alone = admit.filter((node) => !group.hasLinks(node))
     const failed = new Set<NodeName>()
     await forEachPair(connect, async (a, b) => {
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)
     })
-    const isDecided = (node: NodeName) => nodes.mesh().has(node) || failed.has(node) || !nodes.isWanted(node)
+    const isDecided = (node: NodeName) => group.mesh().has(node) || failed.has(node) || !group.isWanted(node)
     await nodes.settle(() => admit.every(isDecided), GLOBAL_MS)
     const undo = planUndo(
       alone.filter((node) => failed.has(node)),
-      { views, mesh: nodes.mesh() },
+      { views, mesh: group.mesh() },
     )
     // A node that cannot leave has lost its connection to the controller, or has an agent that decides for it.
     await Promise.allSettled(undo.map(async (node) => await views.get(node)?.leave([...views.keys()], signal)))
     admissions.delete(admission)
-    for (const node of admit) conclude(node, nodes.mesh().has(node) ? undefined : whyNotJoined(node))
+    for (const node of admit) conclude(node, group.mesh().has(node) ? undefined : whyNotJoined(node))
     void run()
   }
 
@@ -152,7 +176,7 @@ export function createJoins(nodes: WatchedNodes, { clock, signal }: { clock: Clo
   }
 
   function whyNotJoined(node: NodeName): RollcallError {
-    const mesh = nodes.mesh()
+    const mesh = group.mesh()
     const peers = [...(pairs.failed.get(node)?.keys() ?? [])]
     const other = peers.find((peer) => mesh.has(peer)) ?? peers[0]
     if (other !== undefined) return pairApart(node, [node, other])

@@ -4,7 +4,7 @@ import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { explainStep, type FailedStep } from '../erlang/preflight.ts'
 import { areLinked, haveStrayLink } from './cluster-view.ts'
 import type { WatchedNode } from './watched-node.ts'
-import type { WatchedNodes } from './watched-nodes.ts'
+import type { WatchedGroup } from './watched-group.ts'
 
 /** `unknown`: one of the two nodes stopped, restarted or stopped answering meanwhile. That says nothing about the pair. */
 export type PairOutcome = 'passed' | 'failed' | 'unknown'
@@ -26,9 +26,9 @@ type Attempt = (from: WatchedNode, ends: { from: NodeName; to: NodeName }) => Pr
 // The host of an unreachable node is probably off, and a round of `once` waits for this probe.
 const UNREACHABLE_PROBE_MS = 3_000
 
-/** Creates the pairs of the watched nodes. */
-export function createPairs(nodes: WatchedNodes, { clock, signal }: { clock: Clock; signal: AbortSignal }): NodePairs {
-  const { views } = nodes
+/** Creates the pairs of one group. */
+export function createPairs(group: WatchedGroup, { clock, signal }: { clock: Clock; signal: AbortSignal }): NodePairs {
+  const { views } = group
   const failed = new Map<NodeName, Map<NodeName, string>>()
   /** The nodes that can dial others but cannot be dialled, for example behind a firewall. */
   const outboundOnly = new Set<NodeName>()
@@ -51,7 +51,7 @@ export function createPairs(nodes: WatchedNodes, { clock, signal }: { clock: Clo
       if (from === undefined) continue
       // A call that gets no answer gives no cause.
       const step = await attempt(from, ends).catch(() => 'dial' as const)
-      if (step === undefined && causes.size > 0 && nodes.isWanted(ends.from)) outboundOnly.add(ends.from)
+      if (step === undefined && causes.size > 0 && group.isWanted(ends.from)) outboundOnly.add(ends.from)
       if (step === undefined) return record(a, b, undefined)
       if (!causes.has(step)) causes.set(step, explainStep(step, ends.from, ends.to))
     }
@@ -62,7 +62,7 @@ export function createPairs(nodes: WatchedNodes, { clock, signal }: { clock: Clo
 
   /** Records why two nodes cannot connect to each other, or without a cause that they can. */
   function record(a: NodeName, b: NodeName, cause: string | undefined): PairOutcome {
-    const isKept = cause !== undefined && nodes.isWanted(a) && nodes.isWanted(b)
+    const isKept = cause !== undefined && group.isWanted(a) && group.isWanted(b)
     for (const [node, other] of [
       [a, b],
       [b, a],
@@ -85,7 +85,7 @@ export function createPairs(nodes: WatchedNodes, { clock, signal }: { clock: Clo
         const peer = { node: to, rules: rules ?? { hasAllowList: false } }
         const limit = { ms: rules === undefined ? UNREACHABLE_PROBE_MS : Infinity, signal, clock }
         const step = await withTimeout(limit, (own) => prober.preflight(peer, own))
-        if (step === undefined && from === b && nodes.isWanted(a))
+        if (step === undefined && from === b && group.isWanted(a))
           probedBy.set(a, (probedBy.get(a) ?? new Set<NodeName>()).add(b))
         return step
       }),

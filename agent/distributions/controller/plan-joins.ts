@@ -53,7 +53,7 @@ export interface JoinPlan {
   readonly out: Map<NodeName, Refusal>
 }
 
-type Group = readonly NodeName[]
+type Component = readonly NodeName[]
 
 /** Decides the next step of each newcomer. Pure: the same input gives the same output. */
 export function planJoins(input: JoinInput): JoinPlan {
@@ -95,48 +95,48 @@ function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Jo
   }
 }
 
-/** Established members win: a group that fails with one of them stays out, however large it is. */
+/** Established members win: a component that fails with one of them stays out, however large it is. */
 function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
   const { views, mesh, connecting, unreachable, probeOf } = input
   // A member that has stopped answering is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
   const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || unreachable.has(node))
-  /** The nodes whose groups passed with all members. Each probes those before it now, so that none waits for the verdict of another. */
+  /** The nodes whose components passed with all members. Each probes those before it now, so that none waits for the verdict of another. */
   const qualified: NodeName[] = []
-  for (const group of groupsOf(newcomers, input)) {
-    const withMembers = missingPairs(group, members, input)
-    const needed = [...withMembers, ...missingPairs(group, plan.admit, input)]
+  for (const component of componentsOf(newcomers, input)) {
+    const withMembers = missingPairs(component, members, input)
+    const needed = [...withMembers, ...missingPairs(component, plan.admit, input)]
     const failed = needed.filter(([a, b]) => probeOf(a, b) === 'failed')
     const hasPassed = ([a, b]: Pair) => probeOf(a, b) === 'passed'
     if (failed[0] !== undefined) {
-      for (const node of group) {
+      for (const node of component) {
         plan.out.set(node, { reason: 'pair_failed', pair: failed.find(([own]) => own === node) ?? failed[0] })
       }
     } else if (!withMembers.every(hasPassed)) {
       plan.probe.push(...nextProbes(withMembers, input))
     } else {
-      if (needed.every(hasPassed)) admit(group, [...needed, ...missingWithin(group, input)], plan)
-      else plan.probe.push(...missingPairs(group, qualified, input).filter(([a, b]) => probeOf(a, b) === undefined))
-      qualified.push(...group)
+      if (needed.every(hasPassed)) admit(component, [...needed, ...missingWithin(component, input)], plan)
+      else plan.probe.push(...missingPairs(component, qualified, input).filter(([a, b]) => probeOf(a, b) === undefined))
+      qualified.push(...component)
     }
   }
 }
 
-function admit(nodes: Group, pairs: readonly Pair[], plan: JoinPlan): void {
+function admit(nodes: Component, pairs: readonly Pair[], plan: JoinPlan): void {
   plan.admit.push(...nodes)
   // Not push(...pairs): a start of 1,000 nodes has more pairs than a call has room for.
   for (const pair of pairs) plan.connect.push(pair)
 }
 
-/** Divides the newcomers into groups that can only join together, because `global` would pull in the others. */
-function groupsOf(newcomers: readonly NodeName[], input: JoinInput): Group[] {
+/** Divides the newcomers into connected components, which can only join together, because `global` would pull in the others. */
+function componentsOf(newcomers: readonly NodeName[], input: JoinInput): Component[] {
   const neighbours = outsideNeighbours(input)
   const taken = new Set<NodeName>()
   return newcomers.flatMap((newcomer) => {
     if (taken.has(newcomer)) return []
-    const group = new Set([newcomer])
-    for (const node of group) for (const peer of neighbours.get(node) ?? []) group.add(peer)
-    for (const node of group) taken.add(node)
-    return [[...group]]
+    const component = new Set([newcomer])
+    for (const node of component) for (const peer of neighbours.get(node) ?? []) component.add(peer)
+    for (const node of component) taken.add(node)
+    return [[...component]]
   })
 }
 
@@ -172,20 +172,22 @@ function nextProbes(pairs: readonly Pair[], { views, failedPairs, probeOf }: Joi
 }
 
 /** The pairs without a connection. A pair of two unreachable nodes is left to `global`: the controller can ask neither. */
-function missingPairs(group: Group, others: readonly NodeName[], { views }: JoinInput): Pair[] {
-  return group.flatMap((node) => others.map((other): Pair => [node, other])).filter((pair) => isMissing(pair, views))
+function missingPairs(component: Component, others: readonly NodeName[], { views }: JoinInput): Pair[] {
+  return component
+    .flatMap((node) => others.map((other): Pair => [node, other]))
+    .filter((pair) => isMissing(pair, views))
 }
 
-function missingWithin(group: Group, { views }: JoinInput): Pair[] {
-  return pairsWithin(group).filter((pair) => isMissing(pair, views))
+function missingWithin(component: Component, { views }: JoinInput): Pair[] {
+  return pairsWithin(component).filter((pair) => isMissing(pair, views))
 }
 
 function isMissing([a, b]: Pair, views: Views): boolean {
   return (views.has(a) || views.has(b)) && !areLinked(views, a, b)
 }
 
-/** Each pair once. All nodes meet the first ones first: otherwise `global` has many groups to merge, which takes twice as long. */
-function pairsWithin(nodes: Group): Pair[] {
+/** Each pair once. All nodes meet the first ones first: otherwise `global` has many partitions to merge, which takes twice as long. */
+function pairsWithin(nodes: Component): Pair[] {
   return nodes.flatMap((node, index) => nodes.slice(index + 1).map((other): Pair => [node, other]))
 }
 

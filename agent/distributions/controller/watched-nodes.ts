@@ -1,12 +1,12 @@
 // The hidden connections of a controller: one to each node that its plan knows, opened again when it ends.
 import { isDown, isLasting } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
-import type { Member } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { isOverdue, withTimeout } from '../../../runtime/with-timeout.ts'
-import { createClusterView, haveStrayLink, type Views } from './cluster-view.ts'
-import type { Connector } from './connector.ts'
+import type { Views } from './cluster-view.ts'
+import { type Connector, isRefusal, type NodeAddress } from './connector.ts'
+import { type Attempts, createWatchedGroup, type Failure, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 
 /** The nodes that the controller wants to watch, and what they say about their connections. */
@@ -17,45 +17,34 @@ export interface WatchedNodes {
    * Connects to a node, and keeps the connection until `forget`. If the node is down, it is tried again and again: see `awake`. Rejects with the
    * error of this attempt.
    */
-  open(node: NodeName, address?: Member['address']): Promise<WatchedNode>
+  open(node: NodeName, address?: NodeAddress): Promise<WatchedNode>
   /** Ends the hidden connection and the attempts to open one. */
   forget(node: NodeName): void
   /** The nodes between `open` and `forget`. */
   wanted(): Iterable<NodeName>
   readonly isWanted: (node: NodeName) => boolean
   /** The address of the last `open`. */
-  addressOf(node: NodeName): Member['address']
-  /** Whether a hidden connection is being opened, other than to a node that was down. */
-  isOpening(): boolean
+  addressOf(node: NodeName): NodeAddress
+  /** Dials a wanted node at another address from now on. An attempt at the old one ends, and begins again. */
+  move(node: NodeName, address: NodeAddress): void
+  /** Sorts the nodes into their groups again, and dials those that have rejected the cookie. */
+  noteNewCookie(): void
+  /** The group of a node. That of a node that restarts can change, so ask again after `open`. */
+  groupOf(node: NodeName): WatchedGroup
+  /** The groups that have a node. */
+  groups(): WatchedGroup[]
   /** Whether any connection has ended within this time. More losses may follow it. */
   hasLostWithin(ms: number): boolean
-  /** The nodes that are all connected to each other. */
-  mesh(): ReadonlySet<NodeName>
-  /**
-   * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is open: the nearest node alone looks
-   * like a whole mesh.
-   */
-  readonly isMeshKnown: () => boolean
-  /** The nodes that may run although the controller cannot watch them. A member that answered earlier is not among them: it is dead or hangs. */
-  unreachable(): ReadonlySet<NodeName>
+  /** Whether a node is connected to all others of its group. */
+  readonly isInMesh: (node: NodeName) => boolean
   /** Why the last attempt to connect to a node failed. Undefined while it is connected, and until an attempt has ended. */
   readonly errorOf: (node: NodeName) => Failure | undefined
   /** Whether a node has ever answered since `open`. */
   hasAnswered(node: NodeName): boolean
-  /** Whether a node is connected to any other wanted node. */
-  hasLinks(node: NodeName): boolean
   /** The nodes that were down at the last `open`, and that answer now. */
   readonly awake: ReadonlySet<NodeName>
   /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
   settle(isDone: () => boolean, quietMs: number, maxMs?: number): Promise<void>
-}
-
-/** A failed attempt to connect to a node. */
-export interface Failure {
-  readonly code: string
-  readonly message: string
-  /** Whether the host itself said that the node does not run. Then the network between them works. */
-  readonly isRefusal: boolean
 }
 
 /** What {@link createWatchedNodes} needs. */
@@ -63,18 +52,19 @@ export interface WatchedNodesOptions {
   readonly connector: Connector
   readonly clock: Clock
   readonly signal: AbortSignal
+  /** Equal for the nodes of one group. @default one group */
+  readonly groupKeyOf?: (node: NodeName) => string
   /** Called after each change. */
   readonly onChange: () => void
 }
 
-interface WantedNode {
-  address: Member['address']
+interface WantedNode extends Attempts {
+  address: NodeAddress
+  group: GroupState
   /** Aborts when the node is forgotten. */
   readonly forgotten: AbortController
-  attempt?: Promise<WatchedNode> | undefined
-  failure?: Failure | undefined
-  hasAnswered: boolean
-  isRetrying: boolean
+  /** Aborts when the node is forgotten, or when the last attempt says nothing any more, because its address or the cookie has changed. */
+  outdated: AbortController
 }
 
 // A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
@@ -93,42 +83,54 @@ const OPEN_TIMEOUT_MS = 60_000
 const TOGETHER_MS = 10
 
 /** Creates the watched nodes of one controller. */
-export function createWatchedNodes({ connector, clock, signal, onChange }: WatchedNodesOptions): WatchedNodes {
-  const cluster = createClusterView<WatchedNode>()
-  const { views } = cluster
+export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
+  const { connector, clock, signal, groupKeyOf = () => '', onChange } = options
+  const views = new Map<NodeName, WatchedNode>()
   const entries = new Map<NodeName, WantedNode>()
+  const groups = new Map<string, GroupState>()
   const awake = new Set<NodeName>()
-  /** The mesh, until something changes. */
-  let current: ReadonlySet<NodeName> | undefined
-  let last: ReadonlySet<NodeName> = new Set()
   let changedAt = clock.now()
   let lostAt = -Infinity
   /** Wakes those that wait for a change. */
   let changed: AbortController | undefined
 
   function noteChange(): void {
-    current = undefined
+    for (const group of groups.values()) group.invalidate()
     changedAt = clock.now()
     changed?.abort()
     changed = undefined
     onChange()
   }
 
-  /** A hidden connection may be a stray one. Only the node at its other end can tell, so the first attempt to reach that node must have ended. */
-  function canBeVouchedFor(node: NodeName): boolean {
-    const { hasAnswered, failure } = entries.get(node) ?? {}
-    return (
-      hasAnswered || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
-    )
+  function groupFor(node: NodeName): GroupState {
+    const key = groupKeyOf(node)
+    for (const [other, { entries: own }] of groups) if (own.size === 0 && other !== key) groups.delete(other)
+    const group = groups.get(key) ?? createWatchedGroup(() => views.size > 0)
+    groups.set(key, group)
+    return group
   }
 
-  function mesh(): ReadonlySet<NodeName> {
-    if (current !== undefined) return current
-    // If no node answers, this machine has probably lost its network. The mesh stands without it.
-    const mayRun = (node: NodeName) => entries.has(node) && !entries.get(node)?.failure?.isRefusal
-    last =
-      views.size > 0 ? cluster.mesh([...entries.keys()].filter(canBeVouchedFor)) : new Set([...last].filter(mayRun))
-    return (current = last)
+  function regroup(node: NodeName, entry: WantedNode): void {
+    const group = groupFor(node)
+    if (group === entry.group) return
+    entry.group.entries.delete(node)
+    entry.group.invalidate()
+    entry.group = group
+    group.entries.set(node, entry)
+  }
+
+  function outdate(entry: WantedNode): void {
+    if (entry.forgotten.signal.aborted) return
+    entry.outdated.abort()
+    entry.outdated = new AbortController()
+  }
+
+  function move(node: NodeName, address: NodeAddress): void {
+    const entry = entries.get(node)
+    if (entry === undefined) return
+    const hasMoved = entry.address?.host !== address?.host
+    entry.address = address
+    if (hasMoved) outdate(entry)
   }
 
   async function connect(node: NodeName, entry: WantedNode, own: AbortSignal): Promise<WatchedNode> {
@@ -142,13 +144,14 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
           if (view === undefined) return
           if (view.links.size < linkCount) lostAt = clock.now()
           linkCount = view.links.size
-          if (peer === undefined) cluster.set(node, view)
-          else cluster.update(node, peer)
+          if (peer === undefined) entry.group.cluster.set(node, view)
+          else entry.group.cluster.update(node, peer)
           noteChange()
         },
         onEnd() {
           if (entry.forgotten.signal.aborted) return
-          cluster.delete(node)
+          views.delete(node)
+          entry.group.cluster.delete(node)
           lostAt = clock.now()
           noteChange()
           void retry(node, entry)
@@ -156,26 +159,37 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
       })
       if (entry.forgotten.signal.aborted) watched.close()
       entry.forgotten.signal.throwIfAborted()
-      cluster.set(node, watched)
+      regroup(node, entry)
+      views.set(node, watched)
+      entry.group.cluster.set(node, watched)
       linkCount = watched.links.size
       entry.failure = undefined
       entry.hasAnswered = true
       noteChange()
       return watched
     } catch (thrown) {
+      if (own.aborted && !isOverdue(own)) throw thrown
+      if (!entry.forgotten.signal.aborted) regroup(node, entry)
       const error = isOverdue(own) ? new RollcallError('timeout', `[mesh] ${node} did not answer in time.`) : thrown
       const before = entry.failure
       entry.failure = { ...describeError(error), isRefusal: isRefusal(error) }
       if (before?.isRefusal !== entry.failure.isRefusal) noteChange()
       throw error
-    } finally {
-      entry.attempt = undefined
     }
   }
 
   function attempt(node: NodeName, entry: WantedNode, ms: number): Promise<WatchedNode> {
-    const limit = { ms, signal: entry.forgotten.signal, clock }
-    return (entry.attempt ??= withTimeout(limit, (own) => connect(node, entry, own)))
+    async function run(): Promise<WatchedNode> {
+      for (;;) {
+        const { signal: outdated } = entry.outdated
+        try {
+          return await withTimeout({ ms, signal: outdated, clock }, (own) => connect(node, entry, own))
+        } catch (error) {
+          if (!outdated.aborted || entry.forgotten.signal.aborted) throw error
+        }
+      }
+    }
+    return (entry.attempt ??= run().finally(() => (entry.attempt = undefined)))
   }
 
   /** Tries to reach a node until it answers or is forgotten. */
@@ -190,7 +204,7 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
         onChange()
       } catch (error) {
         const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
-        await clock.sleep(Math.max(waitMs, SHARE_MS * (entries.size - views.size)), entry.forgotten.signal)
+        await clock.sleep(Math.max(waitMs, SHARE_MS * (entries.size - views.size)), entry.outdated.signal)
       }
     }
     entry.isRetrying = false
@@ -200,8 +214,12 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
     const entry = entries.get(node)
     if (entry === undefined) return
     entry.forgotten.abort(new RollcallError('not_listed', `[mesh] ${node} is not listed by any source.`))
+    entry.outdated.abort(entry.forgotten.signal.reason)
     views.get(node)?.close()
-    cluster.delete(node)
+    views.delete(node)
+    entry.group.cluster.delete(node)
+    entry.group.entries.delete(node)
+    entry.group.invalidate()
     connector.forget(node)
     entries.delete(node)
     awake.delete(node)
@@ -212,44 +230,43 @@ export function createWatchedNodes({ connector, clock, signal, onChange }: Watch
   return {
     views,
     awake,
-    mesh,
+    move,
     forget,
     wanted: () => entries.keys(),
     isWanted: (node) => entries.has(node),
-    isOpening: () => [...entries.values()].some(({ attempt, isRetrying }) => attempt !== undefined && !isRetrying),
+    groupOf: (node) => entries.get(node)?.group ?? groupFor(node),
+    groups: () => [...groups.values()].filter((group) => group.entries.size > 0),
+    isInMesh: (node) => entries.get(node)?.group.mesh().has(node) === true,
     hasLostWithin: (ms) => clock.now() - lostAt < ms,
     addressOf: (node) => entries.get(node)?.address,
     errorOf: (node) => entries.get(node)?.failure,
     hasAnswered: (node) => entries.get(node)?.hasAnswered === true,
 
-    isMeshKnown: () =>
-      2 * mesh().size > entries.size ||
-      [...entries.values()].every(({ hasAnswered, failure }) => hasAnswered || failure),
-
-    hasLinks: (node) =>
-      [...(views.get(node)?.links.keys() ?? [])].some((peer) => entries.has(peer) && !haveStrayLink(views, node, peer)),
-
-    unreachable() {
-      const mayRun = ({ code, isRefusal }: Failure) =>
-        !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
-      const found = [...entries].filter(
-        ([node, { failure, hasAnswered }]) =>
-          !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasAnswered && mesh().has(node)),
-      )
-      return new Set(found.map(([node]) => node))
+    noteNewCookie() {
+      for (const [node, entry] of entries) {
+        if (views.has(node)) continue
+        regroup(node, entry)
+        if (entry.failure?.code !== 'cookie_rejected') continue
+        outdate(entry)
+        void retry(node, entry)
+      }
+      noteChange()
     },
 
     async open(node, address) {
       signal.throwIfAborted()
       const entry = entries.get(node) ?? {
         address,
+        group: groupFor(node),
         forgotten: new AbortController(),
+        outdated: new AbortController(),
         hasAnswered: false,
         isRetrying: false,
       }
-      if (!entries.has(node)) current = undefined
+      if (!entries.has(node)) entry.group.invalidate()
       entries.set(node, entry)
-      entry.address = address
+      entry.group.entries.set(node, entry)
+      move(node, address)
       awake.delete(node)
       // A retry gives up early, before a dial could say what is wrong. So its failure is not the result.
       if (entry.isRetrying) await entry.attempt?.catch(() => undefined)
@@ -280,9 +297,4 @@ function retryWaitMs(code: string, downForMs: number): number {
   if (downForMs >= OFTEN.forMs) return SELDOM_MS
   if (code === 'name_in_use') return NAME_IN_USE_MS
   return downForMs < AT_FIRST.forMs ? AT_FIRST.everyMs : OFTEN.everyMs
-}
-
-function isRefusal(error: unknown): boolean {
-  if (!(error instanceof RollcallError)) return false
-  return error.code === 'not_registered' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 }

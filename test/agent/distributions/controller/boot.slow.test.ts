@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { hostname } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
-import { askNameAt } from '../../../../beam/dial.ts'
+import { identifyAt } from '../../../../beam/dial.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { startRelay } from '../../../beam/relay.ts'
@@ -37,7 +37,8 @@ test('a dialled host cannot have the controller answer the challenge of its boot
 test('a single round does not listen for boot calls, and an agent that is started does', async (t) => {
   const port = await freePort()
   const agent = createController(t, { port })
-  const ask = () => askNameAt({ host: '127.0.0.1', port }, { self: createNode('asking@127.0.0.1') })
+  const ask = () =>
+    identifyAt({ host: '127.0.0.1', port }, { self: createNode('asking@127.0.0.1') }).then(({ name }) => name)
   await agent.discover()
   await assert.rejects(ask(), { code: 'port_unreachable' })
   await agent.start()

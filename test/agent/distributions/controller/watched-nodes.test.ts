@@ -21,9 +21,9 @@ for (const [type, whileOpening] of [
     const nodes = createWatchedNodes({ connector, clock: createManualClock(), signal: ending.signal, onChange() {} })
     const opening = nodes.open(B)
     await nodes.open(A)
-    assert.deepEqual([...nodes.mesh()], whileOpening)
+    assert.deepEqual([...nodes.groupOf(A).mesh()], whileOpening)
     toB.reject(new Error('not an Erlang node'))
     await assert.rejects(opening)
-    assert.deepEqual([...nodes.mesh()], [A, B])
+    assert.deepEqual([...nodes.groupOf(A).mesh()], [A, B])
   })
 }

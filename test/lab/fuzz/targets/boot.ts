@@ -62,11 +62,11 @@ async function call(said: readonly Buffer[], isLastRaw: boolean) {
   far.on('error', () => {}).on('data', (message: Buffer) => result.heard.push(message))
   const take = answerBootCalls({
     name: 'boot@127.0.0.1',
-    cookie,
+    cookies: () => [cookie],
     challenges: new Set(),
     signal: new AbortController().signal,
     onFailure: (error) => result.codes.push(describeError(error).code),
-    async hold(peer, gone) {
+    async hold({ address: _address, ...peer }, gone) {
       result.held.push(peer)
       await new Promise((resolve) => gone.addEventListener('abort', resolve))
     },

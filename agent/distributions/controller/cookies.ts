@@ -1,0 +1,109 @@
+// The cookies of a controller. With `cookieFile` the cookie can change while nodes with the previous one still run.
+//
+// Invariant: a previous cookie is kept exactly as long as a watched node has it, and only in memory.
+import type { BeamConfig } from '../../../core/config/config.ts'
+import { describeError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import type { Log } from '../../../runtime/log.ts'
+import { readCookieFile } from '../../config/cookie-file.ts'
+
+/** The cookies that a controller accepts and tries, and the one that each node has. */
+export interface Cookies {
+  /** The current cookie first. */
+  readonly all: () => readonly string[]
+  /** The open challenges of all handshakes with these cookies. See `HandshakeOptions`. */
+  readonly challenges: Set<number>
+  /** The cookie that a node last accepted. The current one if it has accepted none. */
+  of(node: NodeName): string
+  /** Tells the node's cookie from the current one in reports, as `previous cookie`. Undefined if it is the current one. */
+  labelOf(node: NodeName): string | undefined
+  noteAccepted(node: NodeName, cookie: string): void
+  forget(node: NodeName): void
+  /** Reads the file again and again until the signal aborts. */
+  watch(options: { clock: Clock; signal: AbortSignal; onChange: () => void }): Promise<void>
+}
+
+// The kubelet replaces a mounted Secret by renaming a symbolic link above it, which a watch on the file would miss.
+const POLL_MS = 1_000
+
+/** Creates the cookies of one controller. Throws `config` if its `cookieFile` cannot be read. */
+export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log): Cookies {
+  /** The readings of the file: see `readCookieFile`. */
+  let current: readonly [string, ...string[]] = file === undefined ? [cookie] : readCookieFile(file)
+  let previous: readonly string[] = []
+  const accepted = new Map<NodeName, string>()
+  const isInUse = (each: string) => [...accepted.values()].includes(each)
+  const of = (node: NodeName) => accepted.get(node) ?? current[0]
+  let isUnreadable = false
+
+  function dropUnused(): void {
+    if (previous.every(isInUse)) return
+    previous = previous.filter(isInUse)
+    log.info({}, 'the last node with a previous cookie is gone, so that cookie is no longer accepted')
+  }
+
+  /** Returns whether the cookie has changed. */
+  function reload(path: string): boolean {
+    try {
+      const next = readCookieFile(path)
+      isUnreadable = false
+      if (next.every((each) => current.includes(each))) return false
+      previous = [...current, ...previous].filter((each) => !next.includes(each) && isInUse(each))
+      current = next
+      log.info(
+        { type: 'cookie_changed' },
+        `The cookie in ${path} has changed. Nodes that have the previous one stay connected to each other.`,
+      )
+      return true
+    } catch (error) {
+      if (!isUnreadable)
+        log.warn({ type: 'cookie_unreadable' }, `${describeError(error).message} The cookie stays as it was.`)
+      isUnreadable = true
+      return false
+    }
+  }
+
+  return {
+    all: () => [...current, ...previous],
+    challenges: new Set(),
+    of,
+
+    labelOf(node) {
+      const age = previous.indexOf(of(node))
+      if (age >= 0) return age === 0 ? 'previous cookie' : `previous cookie ${age + 1}`
+      return of(node) === current[0] ? undefined : 'cookie with another line ending'
+    },
+
+    noteAccepted(node, own) {
+      accepted.set(node, own)
+      if (current.includes(own) && !isInUse(current[0])) current = [own, ...current.filter((each) => each !== own)]
+      dropUnused()
+    },
+
+    forget(node) {
+      accepted.delete(node)
+      dropUnused()
+    },
+
+    async watch({ clock, signal, onChange }) {
+      if (file === undefined) return
+      for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
+        if (reload(file)) onChange()
+      }
+    },
+  }
+}
+
+/** Calls `attempt` with each cookie until the peer accepts one. Rejects with the last error. */
+export async function withEachCookie<Result>(
+  [cookie = '', ...others]: readonly string[],
+  attempt: (cookie: string) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await attempt(cookie)
+  } catch (error) {
+    if (others.length === 0 || describeError(error).code !== 'cookie_rejected') throw error
+    return await withEachCookie(others, attempt)
+  }
+}

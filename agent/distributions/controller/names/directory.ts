@@ -1,0 +1,168 @@
+// Turns the addresses of one source, and the scans of them, into members. This module does no I/O.
+import { listNames } from '../../../../core/common/excerpt.ts'
+import { byName, type Member } from '../../../../core/model/member.ts'
+import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
+import type { HostedNode, HostScan } from './host-scan.ts'
+import { suggestPatterns } from './pattern-hint.ts'
+
+/** An address that a source lists. */
+export interface ListedAddress {
+  readonly host: string
+  readonly status: Member['status']
+}
+
+/** The members at the listed addresses. */
+export interface Listing {
+  readonly members: Member[]
+  /** What an operator should know, a sentence each. */
+  readonly warnings: readonly { readonly type: 'node_ignored' | 'similar_basenames'; readonly message: string }[]
+  /** Says at which addresses no member was found. Undefined if each has one. */
+  readonly vacancy: string | undefined
+}
+
+/** What is known about the addresses of one source. */
+export interface Directory {
+  readonly scans: ReadonlyMap<string, HostScan>
+  set(host: string, scan: HostScan): void
+  delete(host: string): void
+  readonly needsProof: (node: NodeName, host: string) => boolean
+  /** A node that was replaced at its address is `leaving` in it, so that the plan never dials it again. */
+  list(addresses: readonly ListedAddress[]): Listing
+  /** Forgets the replaced nodes. Call it when the plan has got them. */
+  dropReplaced(): void
+}
+
+/** What {@link createDirectory} needs. */
+export interface DirectoryOptions {
+  /** Whether each basename is a cluster of its own. */
+  readonly isSplit: boolean
+  /** Whether a basename counts only after one of its nodes has proven the cookie. */
+  readonly requiresCookie: boolean
+  readonly isConnected: (node: HostedNode) => boolean
+  readonly now: () => number
+}
+
+// After a node was replaced by one with another basename, the other nodes of its build are expected to stop within this time.
+const DEPLOY_MS = 600_000
+
+/** Creates the directory of one source. */
+export function createDirectory({ isSplit, requiresCookie, isConnected, now }: DirectoryOptions): Directory {
+  const scans = new Map<string, HostScan>()
+  /** The basenames of the members. */
+  const basenames = new Map<string, { hadPeers: boolean; replacedAt: number }>()
+
+  const isMember = ({ node }: HostedNode) => basenames.has(basenameOf(node))
+  const hasMember = ({ nodes }: HostScan) => nodes.some((each) => each.state !== 'stopped' && isMember(each))
+
+  /** A stopped node stays listed while nothing else runs at its address, so that it shows as down. */
+  function statusOf(hosted: HostedNode, scan: HostScan): Member['status'] {
+    const { replacedAt = -Infinity } = basenames.get(basenameOf(hosted.node)) ?? {}
+    const isReplaced = hasMember(scan) || (isSplit && now() - replacedAt < DEPLOY_MS)
+    return hosted.state === 'stopped' && isReplaced ? 'leaving' : 'up'
+  }
+
+  /** Of two addresses with one name, the better claim wins. A pod that has moved is still listed at its old address for a while. */
+  function rankOf(hosted: HostedNode): number {
+    if (hosted.state !== 'running') return 0
+    return isConnected(hosted) ? 4 : hosted.hasCookie === undefined ? 2 : hosted.hasCookie ? 3 : 1
+  }
+
+  function dropUnusedBasenames(): void {
+    const used = new Set([...scans.values()].flatMap(({ nodes }) => nodes.map(({ node }) => basenameOf(node))))
+    for (const basename of basenames.keys()) if (!used.has(basename)) basenames.delete(basename)
+  }
+
+  function describeVacancy(addresses: readonly ListedAddress[]): string | undefined {
+    const vacant = addresses.filter(
+      ({ host, status }) => status === 'up' && scans.get(host)?.nodes.some(isMember) === false,
+    )
+    const [epmdError = ''] = vacant.flatMap(({ host }) => scans.get(host)?.epmdError ?? [])
+    return vacant.length === 0
+      ? undefined
+      : `No member was found at ${listNames(vacant.map(({ host }) => host))}. ${epmdError}`.trimEnd()
+  }
+
+  /** The basenames that have only ever had one node. */
+  function singles(members: readonly Member[]): string[] {
+    const groups = Map.groupBy(members, ({ node }) => basenameOf(node))
+    return [...basenames].flatMap(([basename, known]) => {
+      const own = groups.get(basename) ?? []
+      known.hadPeers ||= own.length > 1
+      return !known.hadPeers && own[0]?.status === 'up' ? basename : []
+    })
+  }
+
+  return {
+    scans,
+
+    set(host, scan) {
+      for (const { node, hasCookie } of scan.nodes) {
+        const isNew = !basenames.has(basenameOf(node)) && (hasCookie === true || !requiresCookie)
+        if (isNew) basenames.set(basenameOf(node), { hadPeers: false, replacedAt: -Infinity })
+      }
+      scans.set(host, { ...scan, nodes: scan.nodes.filter((each) => each.state !== 'stopped' || isMember(each)) })
+    },
+
+    delete(host) {
+      scans.delete(host)
+      dropUnusedBasenames()
+    },
+
+    needsProof: (node, host) =>
+      (requiresCookie && !basenames.has(basenameOf(node))) ||
+      [...scans].some(
+        ([other, { nodes }]) => other !== host && nodes.some((each) => each.node === node && each.state === 'running'),
+      ),
+
+    list(addresses) {
+      const ignored: string[] = []
+      const claims = addresses.flatMap(({ host, status }) => {
+        const scan = scans.get(host)
+        ignored.push(...(scan?.problems ?? []))
+        return (
+          scan?.nodes.map((hosted) => ({ hosted, host, status: status === 'up' ? statusOf(hosted, scan) : status })) ??
+          []
+        )
+      })
+      const members = new Map<NodeName, Member>()
+      claims.sort((a, b) => rankOf(b.hosted) - rankOf(a.hosted) || b.hosted.seenAt - a.hosted.seenAt)
+      for (const { hosted, host, status } of claims) {
+        const { node, port, creation, state, hasCookie } = hosted
+        const first = members.get(node)
+        const id = creation?.toString()
+        if (!isMember(hosted)) {
+          if (hasCookie === false)
+            ignored.push(
+              `${node} has another cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`,
+            )
+        } else if (first === undefined) {
+          members.set(node, { node, status, ...(id && { id }), ...(port && { address: { host, port } }) })
+        } else if (state === 'running' && status === 'up' && first.id !== id) {
+          ignored.push(`Both ${first.address?.host} and ${host} have a node named ${node}. Rename one of them.`)
+        }
+      }
+      const sorted = [...members.values()].sort(byName)
+      const hints = isSplit ? suggestPatterns(singles(sorted)) : []
+      const warnings = [
+        ...ignored.sort().map((message) => ({ type: 'node_ignored' as const, message })),
+        ...hints.map((message) => ({ type: 'similar_basenames' as const, message })),
+      ]
+      return { members: sorted, warnings, vacancy: describeVacancy(addresses) }
+    },
+
+    dropReplaced() {
+      for (const [host, scan] of scans) {
+        const stopped = hasMember(scan) ? scan.nodes.filter(({ state }) => state === 'stopped') : []
+        if (stopped.length === 0) continue
+        const rest = scan.nodes.filter((each) => !stopped.includes(each))
+        for (const { node, seenAt } of stopped) {
+          const known = basenames.get(basenameOf(node))
+          const hasSuccessor = rest.some((each) => each.seenAt > seenAt && basenameOf(each.node) !== basenameOf(node))
+          if (known !== undefined && hasSuccessor) known.replacedAt = now()
+        }
+        scans.set(host, { ...scan, nodes: rest })
+      }
+      dropUnusedBasenames()
+    },
+  }
+}

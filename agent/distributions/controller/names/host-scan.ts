@@ -1,0 +1,180 @@
+// Finds out which nodes run at one address. It connects to that address only.
+//
+// Invariant: silence ends no name. A node counts as stopped only when its own port is closed or has another node, and epmd does not list it. An
+// epmd that is unreachable, or that has just restarted, therefore never makes a healthy node missing.
+import { describeError } from '../../../../core/common/error.ts'
+import { excerpt } from '../../../../core/common/excerpt.ts'
+import { type Dialable, whyNotDialable } from '../../../../core/model/allowlist.ts'
+import {
+  basenameOf,
+  canonicalHost,
+  hostOf,
+  isLoopback,
+  isNodeName,
+  type NodeName,
+  parseIpv4,
+  parseIpv6,
+} from '../../../../core/model/node-name.ts'
+import { registeredNames } from '../../../../beam/epmd/client.ts'
+import { type Introduction, isVisible } from '../../../../beam/handshake-message.ts'
+import { isRefusal } from '../connector.ts'
+import { type NameProbe, PROBE_TIMEOUT_MS } from './name-probe.ts'
+
+/** A visible node that was seen at an address. */
+export interface HostedNode {
+  readonly node: NodeName
+  /** Absent if the node is known only from a state file that has no address for it. */
+  readonly port: number | undefined
+  /** Differs for each incarnation. */
+  readonly creation: number | undefined
+  readonly state: 'running' | 'silent' | 'stopped'
+  /** When this incarnation was first seen, in ms since the Unix epoch. */
+  readonly seenAt: number
+  /** Absent if it was not tested. */
+  readonly hasCookie?: boolean | undefined
+  /** Set if it has rejected the cookie. */
+  readonly backoff?: ProbeBackoff | undefined
+}
+
+/** The result of a scan, and the input of the next one. */
+export interface HostScan {
+  readonly nodes: readonly HostedNode[]
+  /** Why something at this address cannot be a member, a sentence each. */
+  readonly problems: readonly string[]
+  /** Why epmd did not answer. */
+  readonly epmdError?: string | undefined
+  /** The ports at which a handshake failed. */
+  readonly failed: ReadonlyMap<number, ProbeBackoff & { readonly problem: string }>
+}
+
+/** When to repeat a question that writes to the log of a node. */
+export interface ProbeBackoff {
+  readonly waitMs: number
+  readonly retryAt: number
+  /** The cookie at that time. Another one is tried at once. */
+  readonly cookie: string | undefined
+}
+
+/** What {@link scanHost} needs. */
+export interface ScanOptions {
+  /** The port of all nodes, or that of their epmd. */
+  readonly ports: { readonly node: number } | { readonly epmd: number }
+  readonly probe: NameProbe
+  readonly dialable: Dialable
+  readonly isWanted: (basename: string) => boolean
+  /** Whether the controller has a connection to this incarnation. It is not asked then. */
+  readonly isConnected: (node: HostedNode) => boolean
+  /** Whether a node that has not proven the cookie must do so. */
+  readonly needsProof: (node: NodeName, host: string) => boolean
+  readonly cookie: () => string | undefined
+  readonly now: () => number
+  readonly signal: AbortSignal
+}
+
+/** The scan of an address that was never asked. */
+export const NO_SCAN: HostScan = { nodes: [], problems: [], failed: new Map() }
+
+// An application may set its cookie a moment after its start, so the first waits are short.
+const BACKOFF = { firstMs: 1_000, maxMs: 300_000 }
+// An epmd can claim any number of nodes.
+const MAX_NODES = 64
+
+/** Scans an address again. Never rejects. */
+export async function scanHost(host: string, before: HostScan, options: ScanOptions): Promise<HostScan> {
+  const { probe, isWanted, isConnected, needsProof, cookie, now, signal } = options
+  const { registered, epmdError } = await listRegistered(host, options)
+  const found = new Map<NodeName, HostedNode>()
+  const problems: string[] = []
+  const failed = new Map<number, ProbeBackoff & { problem: string }>()
+  /** The ports that gave a clear answer. */
+  const answered = new Map<number, 'closed' | 'open'>()
+
+  const isWaiting = (backoff?: ProbeBackoff) =>
+    backoff !== undefined && backoff.cookie === cookie() && now() < backoff.retryAt
+  const earlier = ({ name, creation }: Introduction) =>
+    before.nodes.find((each) => each.node === name && each.creation === creation)
+  const isCandidate = ({ name, flags }: Introduction) => isVisible(flags) && isWanted(basenameOf(name))
+
+  function longer(backoff: ProbeBackoff | undefined): ProbeBackoff {
+    const waitMs = backoff === undefined ? BACKOFF.firstMs : Math.min(BACKOFF.maxMs, 2 * backoff.waitMs)
+    return { waitMs, retryAt: now() + waitMs, cookie: cookie() }
+  }
+
+  function mustProve(peer: Introduction): boolean {
+    const { hasCookie, backoff } = earlier(peer) ?? {}
+    const isUsable = isCandidate(peer) && whyUnusable(peer.name, host, options.dialable) === undefined
+    return isUsable && hasCookie !== true && !isWaiting(backoff) && needsProof(peer.name, host)
+  }
+
+  async function ask(port: number): Promise<void> {
+    const peer = await probe({ host, port }, { needsProof: mustProve, signal })
+    answered.set(port, 'open')
+    if (!isCandidate(peer)) return
+    const problem = whyUnusable(peer.name, host, options.dialable)
+    if (problem !== undefined) return void problems.push(problem)
+    const { seenAt = now(), hasCookie, backoff } = earlier(peer) ?? {}
+    const proof = {
+      hasCookie: peer.hasCookie ?? hasCookie,
+      backoff: peer.hasCookie === false ? longer(backoff) : backoff,
+    }
+    found.set(peer.name, { node: peer.name, port, creation: peer.creation, state: 'running', seenAt, ...proof })
+  }
+
+  async function scanPort(port: number): Promise<void> {
+    const failure = before.failed.get(port)
+    if (before.nodes.some((each) => each.port === port && each.state !== 'stopped' && isConnected(each))) return
+    if (failure !== undefined && isWaiting(failure)) return void failed.set(port, failure)
+    await ask(port).catch((error: unknown) => {
+      const { code, message } = describeError(error)
+      if (isRefusal(error)) answered.set(port, 'closed')
+      const problem = `The node on port ${port} of ${host} did not say its name. ${message}`
+      if (code !== 'port_unreachable') failed.set(port, { ...longer(failure), problem })
+      else if (registered?.some((each) => each.port === port)) problems.push(problem)
+    })
+  }
+
+  function stateOf(hosted: HostedNode): HostedNode['state'] {
+    if (hosted.state === 'stopped') return 'stopped'
+    if (isConnected(hosted)) return 'running'
+    const entry = registered?.find(({ name }) => name === basenameOf(hosted.node))
+    const port = entry?.port ?? hosted.port ?? ('node' in options.ports ? options.ports.node : undefined)
+    if (port === undefined) return registered === undefined ? 'silent' : 'stopped'
+    // A firewall can make the port of a registered node look closed.
+    const isGone = answered.get(port) === 'open' || (answered.get(port) === 'closed' && entry === undefined)
+    return isGone ? 'stopped' : 'silent'
+  }
+
+  const listed = 'node' in options.ports ? [options.ports.node] : (registered ?? []).map(({ port }) => port)
+  const remembered = before.nodes.flatMap(({ port, state }) => (state === 'stopped' ? [] : (port ?? [])))
+  await Promise.all(Array.from(new Set([...listed, ...remembered]), scanPort))
+  const others = before.nodes.filter(({ node }) => !found.has(node)).map((each) => ({ ...each, state: stateOf(each) }))
+  problems.push(...Array.from(failed.values(), ({ problem }) => problem))
+  return { nodes: [...found.values(), ...others], problems: problems.sort(), epmdError, failed }
+}
+
+async function listRegistered(
+  host: string,
+  { ports, isWanted, signal }: ScanOptions,
+): Promise<{ registered?: { name: string; port: number }[]; epmdError?: string }> {
+  if ('node' in ports) return {}
+  try {
+    const all = await registeredNames({ host, port: ports.epmd, signal, timeoutMs: PROBE_TIMEOUT_MS })
+    const usable = all.filter(({ name, port }) => isWanted(name) && port > 0 && port <= 65_535)
+    return { registered: usable.slice(0, MAX_NODES) }
+  } catch (error) {
+    return { epmdError: describeError(error).message }
+  }
+}
+
+/** Why the other nodes must not be told to dial this name. Undefined if they may. */
+function whyUnusable(name: string, host: string, dialable: Dialable): string | undefined {
+  if (!isNodeName(name)) return `A node at ${host} calls itself ${excerpt(name)}, which is not a node name.`
+  const named = canonicalHost(hostOf(name))
+  const isSameFamily = [parseIpv4, parseIpv6].some((parse) => parse(named) && parse(host))
+  const isListedAddress = (parseIpv4(host) ?? parseIpv6(host)) !== undefined
+  const isElsewhere = (isSameFamily && named !== host) || (isListedAddress && isLoopback(named) && !isLoopback(host))
+  const about = `The node at ${host} calls itself ${name}`
+  if (isElsewhere) return `${about}, so the others would dial ${named}. Name it after the listed address.`
+  if (whyNotDialable({ node: name }, dialable) === undefined) return undefined
+  return `${about}, and ${named} is outside the topology's hosts. Add it there.`
+}

@@ -1,0 +1,78 @@
+// Asks the node on a port for its name. A node sends its name before it checks the cookie, so the question alone leaves no line in its log and
+// causes no `nodeup`. The proof of the cookie causes one hidden `nodeup`, or one line in the log, and is made only on request.
+import type { BeamConfig } from '../../../../core/config/config.ts'
+import { describeError } from '../../../../core/common/error.ts'
+import type { NodeName } from '../../../../core/model/node-name.ts'
+import { type Endpoint, identifyAt } from '../../../../beam/dial.ts'
+import type { Introduction } from '../../../../beam/handshake-message.ts'
+import { createNode } from '../../../../beam/node.ts'
+import { type Cookies, withEachCookie } from '../cookies.ts'
+
+/** What a node said about itself. `hasCookie` is absent if it was not tested. */
+export type ProbedNode = Introduction & { readonly hasCookie?: boolean }
+
+/** Rejects with `port_unreachable`, or with the error of a handshake that ended before the node's name. */
+export type NameProbe = (
+  endpoint: Endpoint,
+  options: { readonly needsProof: (peer: Introduction) => boolean; readonly signal: AbortSignal },
+) => Promise<ProbedNode>
+
+/** A healthy node answers within milliseconds. */
+export const PROBE_TIMEOUT_MS = 2_000
+
+/**
+ * Creates the probe that all sources of a controller share. It asks under the first of `names`, and tries the others at a node with an allow list.
+ * Without `cookies`, nothing is proven.
+ */
+export function createNameProbe(
+  names: readonly NodeName[],
+  { tls, cookies }: { tls: BeamConfig['tls']; cookies: Cookies | undefined },
+): NameProbe {
+  const askers = names.map((name) => createNode(name))
+  /** The last question to each port. A node turns down a second handshake under one name. */
+  const queues = new Map<string, Promise<unknown>>()
+
+  async function probe(...[endpoint, { needsProof, signal }]: Parameters<NameProbe>): Promise<ProbedNode> {
+    let refusal: unknown
+    for (const self of askers) {
+      let heard: ProbedNode | undefined
+      try {
+        const peer = await withEachCookie(cookies?.all() ?? [], (cookie) =>
+          identifyAt(endpoint, {
+            self,
+            tls,
+            signal,
+            challenges: cookies?.challenges,
+            stepTimeoutMs: PROBE_TIMEOUT_MS,
+            cookieFor(introduction, { isConnected }) {
+              heard =
+                cookies !== undefined && needsProof(introduction) ? { ...introduction, hasCookie: true } : undefined
+              // A proof under the controller's own name would replace its connection, which is proof enough.
+              return heard === undefined || isConnected ? undefined : cookie
+            },
+          }),
+        )
+        return heard ?? peer
+      } catch (error) {
+        const { code } = describeError(error)
+        if (heard !== undefined && (code === 'cookie_rejected' || code === 'digest_wrong'))
+          return { ...heard, hasCookie: false }
+        if (code !== 'not_allowed') throw error
+        refusal = error
+      }
+    }
+    throw refusal
+  }
+
+  return async (endpoint, options) => {
+    const key = `${endpoint.host} ${endpoint.port}`
+    const start = () => probe(endpoint, options)
+    const own = queues.get(key)?.then(start, start) ?? start()
+    queues.set(key, own)
+    try {
+      return await own
+    } finally {
+      if (queues.get(key) === own) queues.delete(key)
+    }
+  }
+}

@@ -1,0 +1,239 @@
+// Addresses from the source, names from the nodes. A source without a plain basename runs as usual, but only the hosts of its members are used. This
+// wrapper scans them, and gives ordinary observations with the names, ports and incarnations that it finds. No source knows of it.
+import { type Config, controllerOf, type SourceConfig } from '../../../../core/config/config.ts'
+import { basenamePattern, splitsByBasename } from '../../../../core/config/controller.ts'
+import { matches } from '../../../../core/common/glob.ts'
+import { whyNotDialable } from '../../../../core/model/allowlist.ts'
+import { type Member, mergeMembers, type Observation } from '../../../../core/model/member.ts'
+import { basenameOf, hostOf, type NodeName, nodeName } from '../../../../core/model/node-name.ts'
+import type { SourceState } from '../../../../core/plan/state.ts'
+import { systemClock } from '../../../../runtime/clock.ts'
+import { createStream } from '../../../../runtime/stream.ts'
+import { withTimeout } from '../../../../runtime/with-timeout.ts'
+import { type OpenSource, type OpenSourceOptions, openSource } from '../../../plugins/open.ts'
+import { epmdOf } from '../../erlang/diagnosis.ts'
+import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
+import type { Cookies } from '../cookies.ts'
+import { createDirectory, type ListedAddress, type Listing } from './directory.ts'
+import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
+import { createNameProbe } from './name-probe.ts'
+import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
+
+/** What the sources need to know about their controller. */
+export interface NamingOptions {
+  readonly self: NodeName
+  /** The prefix of the basename under which nodes are asked. Two processes on one host need two. */
+  readonly asker: string
+  /** Without them, nodes with another cookie are listed too. */
+  readonly cookies: Cookies | undefined
+  /** The creation of a node to which the controller has a connection. @default none */
+  readonly creationOf?: (node: NodeName) => number | undefined
+  /** Whether the plan knows a node. @default false */
+  readonly isKnown?: (node: NodeName) => boolean
+  /** What a source listed in an earlier run. @default nothing */
+  readonly stateOf?: (source: string) => SourceState | undefined
+}
+
+// The source makes its names with this basename.
+const PLACEHOLDER = '_'
+// `bin/app rpc` and `bin/app remote` of an Elixir release. They are hidden, and live too briefly to be asked.
+const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-/
+// A new address that does not answer delays an observation for this long.
+const NEW_ADDRESS_MS = 300
+const MAX_WARNINGS = 5
+
+/** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with whole names, as it is. */
+export function createSourceOpener(config: Config, naming: NamingOptions): typeof openSource {
+  const { self, asker, cookies, creationOf } = naming
+  const beam = controllerOf(config)
+  const ownNames = wireNames(self, { isDefault: config.isDefaultName ?? config.node === undefined })
+  const askerName = withRingPrefix(nodeName(`${asker}-${basenameOf(self)}`, hostOf(self)))
+  const probe = createNameProbe([askerName, ...ownNames], { tls: beam?.tls, cookies })
+
+  return async (source, opening) => {
+    const pattern = basenamePattern(source)
+    const topology = config.topologies[opening.topology]
+    if (beam === undefined || topology === undefined || pattern === undefined) return await openSource(source, opening)
+    return await openNamedSource(source, opening, {
+      ...naming,
+      isSplit: splitsByBasename(topology.sources),
+      probe,
+      ports: beam.port === undefined ? { epmd: epmdOf(beam, process.env).port } : { node: beam.port },
+      dialable: topology,
+      cookie: () => cookies?.all()[0],
+      isWanted: (basename) => matches(pattern, basename) && !COMMAND_NODE.test(basename),
+      isConnected({ node, creation }) {
+        const connected = creationOf?.(node)
+        return connected !== undefined && connected === (creation ?? connected)
+      },
+    })
+  }
+}
+
+type NamedSourceOptions = NamingOptions & Omit<ScanOptions, 'needsProof' | 'now' | 'signal'> & { isSplit: boolean }
+
+async function openNamedSource(
+  config: SourceConfig,
+  opening: OpenSourceOptions,
+  options: NamedSourceOptions,
+): Promise<OpenSource> {
+  const { isSplit, cookies, isConnected, isKnown, dialable } = options
+  const { clock = systemClock, log, intervalMs } = opening
+  const { now } = clock
+  const source = await openSource({ ...config, options: { ...config.options, basename: PLACEHOLDER } }, opening)
+  const directory = createDirectory({ isSplit, requiresCookie: isSplit && cookies !== undefined, isConnected, now })
+  const schedule = createScanSchedule({ intervalMs, now })
+  const scanning = new Map<string, Promise<void>>()
+  let addresses: readonly ListedAddress[] = []
+  /** The members that are not asked: those that the source has named itself, and those outside `hosts`, which the plan reports. */
+  let others: readonly Member[] = []
+  let reported: ReadonlySet<string> = new Set()
+  let lastAt = 0
+
+  for (const [host, stored] of Map.groupBy(storedNodes(options.stateOf?.(config.id)), (each) => each.host)) {
+    directory.set(host, { ...NO_SCAN, nodes: stored.filter(({ node }) => options.isWanted(basenameOf(node))) })
+  }
+
+  function take(observation: Observation): void {
+    if (observation.outcome === 'failed') return
+    const isAddress = (member: Member) =>
+      basenameOf(member.node) === PLACEHOLDER && whyNotDialable(member, dialable) === undefined
+    addresses = observation.members.filter(isAddress).map(({ node, status }) => ({ host: hostOf(node), status }))
+    others = observation.members.filter((member) => !isAddress(member))
+    const listed = new Set(addresses.map(({ host }) => host))
+    // A DNS server may list only some addresses each time. One that comes back must keep its names, even if its epmd is silent then.
+    for (const [host, { nodes }] of directory.scans) {
+      if (listed.has(host) || nodes.some(({ node }) => isKnown?.(node))) continue
+      directory.delete(host)
+      schedule.delete(host)
+    }
+  }
+
+  function scan(host: string, signal: AbortSignal): Promise<void> {
+    async function run(): Promise<void> {
+      const own = { ...options, needsProof: directory.needsProof, now, signal }
+      const result = await scanHost(host, directory.scans.get(host) ?? NO_SCAN, own)
+      scanning.delete(host)
+      if (signal.aborted) return
+      directory.set(host, result)
+      schedule.noteScan(host)
+    }
+    if (!scanning.has(host)) scanning.set(host, run())
+    return scanning.get(host) ?? Promise.resolve()
+  }
+
+  /** An observation of the source with the names of now. It is dated `at`, because the plan ignores one that is not newer than the last. */
+  function observe(given: Observation, { members: named, warnings, vacancy }: Listing, at: number): Observation {
+    for (const { type, message } of warnings) if (!reported.has(message)) log.warn({ type, source: config.id }, message)
+    reported = new Set(warnings.map(({ message }) => message))
+    lastAt = Math.max(at, lastAt + 1)
+    const { most, holdsMs, ...rest } = given
+    const members = mergeMembers([others, named])
+    if (rest.outcome === 'failed') return { ...given, at: lastAt, ...(members.length > 0 && { members }) }
+    directory.dropReplaced()
+    const notes = [rest.reason ?? [], vacancy ?? [], [...reported].slice(0, MAX_WARNINGS)].flat()
+    const code = rest.code ?? (vacancy === undefined ? warnings[0]?.type : 'address_without_node')
+    return {
+      ...rest,
+      at: lastAt,
+      members,
+      ...(holdsMs !== undefined && { holdsMs: Math.max(0, holdsMs - (lastAt - given.at)) }),
+      // `most` counts addresses, and the plan compares it with the number of members.
+      ...(most === rest.members.length && { most: members.length }),
+      ...(notes.length > 0 && { reason: notes.join(' ') }),
+      ...(code !== undefined && { code }),
+    }
+  }
+
+  async function* watch(outer: AbortSignal): AsyncGenerator<Observation> {
+    const ending = new AbortController()
+    const { signal } = ending
+    const end = () => ending.abort()
+    /** The last observation of the source. Undefined while its new addresses are being scanned. */
+    let latest: Observation | undefined
+    let sent: { observation: Observation; listing: string } | undefined
+    let taken = Promise.withResolvers<void>()
+
+    const { wake, read } = createStream(() => {
+      if (latest === undefined) return undefined
+      const listing = directory.list(addresses)
+      const isRepeat = sent?.observation === latest
+      const text = JSON.stringify(listing)
+      if (isRepeat && sent?.listing === text) return undefined
+      sent = { observation: latest, listing: text }
+      taken.resolve()
+      return observe(latest, listing, isRepeat ? now() : latest.at)
+    }, signal)
+
+    async function follow(): Promise<void> {
+      for await (const observation of source.watch(signal)) {
+        latest = undefined
+        take(observation)
+        const scans = addresses
+          .filter(({ host }) => !schedule.wasScanned(host))
+          .map(({ host }) => scan(host, signal).then(wake))
+        // The first observation must have all nodes that answer. Otherwise a node could be taken for the first of its cluster.
+        const limit = { ms: sent === undefined ? Infinity : NEW_ADDRESS_MS, signal, clock }
+        await withTimeout(limit, (own) => Promise.race([Promise.all(scans), clock.sleep(Infinity, own)]))
+        if (signal.aborted) return
+        taken = Promise.withResolvers()
+        latest = observation
+        wake()
+        await taken.promise
+      }
+    }
+
+    async function rescan(): Promise<void> {
+      for (; !signal.aborted; await clock.sleep(SCAN_TICK_MS, signal)) {
+        const counts = addresses.map(({ host, status }) => {
+          const connected = directory.scans.get(host)?.nodes.filter(isConnected).length ?? 0
+          return { host, connected, isLeaving: status === 'leaving' }
+        })
+        for (const host of schedule.due(counts)) if (!scanning.has(host)) void scan(host, signal).then(wake)
+      }
+    }
+
+    if (outer.aborted) return
+    outer.addEventListener('abort', end)
+    const following = follow()
+    following.then(end, end)
+    void rescan()
+    try {
+      yield* read()
+      if (!outer.aborted) await following
+    } finally {
+      outer.removeEventListener('abort', end)
+      end()
+      taken.resolve()
+    }
+  }
+
+  return {
+    ...source,
+    watch,
+    async look(signal) {
+      const given = await source.look(signal)
+      take(given)
+      await Promise.all(addresses.map(({ host }) => scan(host, signal)))
+      return observe(given, directory.list(addresses), given.at)
+    },
+  }
+}
+
+/** The nodes of an earlier run. They stay listed until their addresses say otherwise. */
+function storedNodes(state: SourceState | undefined): (HostedNode & { host: string })[] {
+  return [...(state?.listed ?? []), ...Object.keys(state?.missing ?? {})].map((node) => {
+    const { id, address } = state?.details[node] ?? {}
+    // Under a plain basename, the id was that of the source, and there was no address.
+    const creation = address !== undefined && /^\d+$/.test(id ?? '') ? Number(id) : undefined
+    return {
+      node,
+      host: address?.host ?? hostOf(node),
+      port: address?.port,
+      creation,
+      state: 'silent',
+      seenAt: 0,
+      hasCookie: true,
+    }
+  })
+}

@@ -1,0 +1,55 @@
+// When to scan each listed address again. An address that lacks a node is scanned often, so that a node that starts is joined at once. The others
+// cost one epmd query for each polling interval.
+
+/** An address, and how many of its nodes the controller has a connection to. */
+export interface AddressCount {
+  readonly host: string
+  readonly connected: number
+  readonly isLeaving: boolean
+}
+
+/** Decides when to scan. */
+export interface ScanSchedule {
+  due(addresses: readonly AddressCount[]): string[]
+  noteScan(host: string): void
+  wasScanned(host: string): boolean
+  delete(host: string): void
+}
+
+/** How often to call `due`. */
+export const SCAN_TICK_MS = 100
+// After this time, nobody waits for a node any more.
+const AWAITED_MS = 120_000
+// Each address that lacks a node adds this much to the wait of all.
+const SHARE_MS = 5
+const SHORTEST_INTERVAL_MS = 1_000
+
+/** Creates the schedule of one source. With an interval of 0, an address is scanned again only while it lacks a node. */
+export function createScanSchedule({ intervalMs, now }: { intervalMs: number; now: () => number }): ScanSchedule {
+  const hosts = new Map<string, { scannedAt: number; connected: number; expected: number; changedAt: number }>()
+  const settledMs = intervalMs === 0 ? Infinity : Math.max(SHORTEST_INTERVAL_MS, intervalMs)
+
+  function isAwaited({ host, connected, isLeaving }: AddressCount): boolean {
+    const known = hosts.get(host)
+    if (known === undefined) return false
+    if (connected !== known.connected) Object.assign(known, { connected, changedAt: now() })
+    const isRecent = now() - known.changedAt < AWAITED_MS
+    known.expected = Math.max(connected, isRecent ? known.expected : 1)
+    return isRecent && connected < known.expected && !isLeaving
+  }
+
+  return {
+    due(addresses) {
+      const awaited = new Set(addresses.filter(isAwaited))
+      return addresses.flatMap((address) => {
+        const waitMs = awaited.has(address) ? SHARE_MS * awaited.size : settledMs
+        // The clock may have been set back.
+        return Math.abs(now() - (hosts.get(address.host)?.scannedAt ?? -Infinity)) >= waitMs ? address.host : []
+      })
+    },
+    noteScan: (host) =>
+      void hosts.set(host, { connected: 0, expected: 1, changedAt: now(), ...hosts.get(host), scannedAt: now() }),
+    wasScanned: (host) => hosts.has(host),
+    delete: (host) => void hosts.delete(host),
+  }
+}
