@@ -40,7 +40,10 @@ export function withGroups<Given extends Plan>(plan: Given, options: GroupOption
   }
 
   const stands = (connected: number) => connected > (minPeers ?? 1)
-  const members = [...new Set([...listedNodes(plan.state), ...links])].sort()
+  // A listed node that has sent a leave notice is in neither list.
+  const listed = listedNodes(plan.state)
+  const wanted = [...plan.connect, ...plan.hold].flatMap(({ node }) => (listed.has(node) ? node : []))
+  const members = [...new Set([...wanted, ...links])].sort()
   const groups = Array.from(Map.groupBy(members, groupOf), ([name, nodes]): GroupReport => {
     const outside = nodes.filter((node) => !links.has(node))
     const connected = nodes.length - outside.length

@@ -4,7 +4,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { knownNodes, ownEntry } from '../../core/plan/state.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import type { Dialler } from './dialler.ts'
+import type { AgentPlan, Dialler } from './dialler.ts'
 import type { AgentEvent } from './events.ts'
 import type { Mesh } from './connections.ts'
 
@@ -43,6 +43,8 @@ interface Formation {
 const REPORT_AFTER_MS = 120_000
 // A message quotes the errors of so many peers. Most peers fail for the same reason, and /v1/plan has every error.
 const MAX_PEERS = 3
+// With these codes, the reason of a source says why a controller found no member at a listed address.
+const NAMING_CODES: ReadonlySet<string> = new Set(['address_without_node', 'node_ignored', 'similar_basenames'])
 
 /** Creates the readiness check of one node. A topology that was formed once stays ready, unless its policy has `readiness: live`. */
 export function createReadiness(options: ReadinessOptions): Readiness {
@@ -112,7 +114,7 @@ export function createReadiness(options: ReadinessOptions): Readiness {
 }
 
 interface FormationState {
-  plan: Plan
+  plan: Plan & Pick<AgentPlan, 'groups'>
   links: ReadonlySet<NodeName>
   minPeers: number | undefined
   isController?: boolean | undefined
@@ -130,20 +132,33 @@ export function describeFormation(
     if (outcome === undefined) return [`${id} has not answered yet`]
     return outcome === 'failed' && staleSince === undefined ? [`${id} has never answered: ${error?.message}`] : []
   })
-  const others = membersOf(topology, plan)
-  const connected = others.filter((node) => links.has(node)).length
   // Where each node has one peer, the mesh has two nodes.
   const least = isController ? minPeers + 1 : minPeers
-  if (connected >= least) return joinMessages(unanswered)
-  if (isController && others.length === 0) return joinMessages([...unanswered, 'the sources list no node'])
   const waiting = new Set(plan.hold.flatMap(({ node, reason }) => (reason === 'backoff' ? [node] : [])))
-  const failed = others.flatMap(
-    (node) => failures?.get(node)?.message ?? (waiting.has(node) ? [`${node} waits for its next dial`] : []),
-  )
-  const more = failed.length > MAX_PEERS ? [`${failed.length - MAX_PEERS} more`] : []
-  const other = isController ? '' : 'other '
-  const count = `${connected} of ${others.length} ${other}members are connected, expected at least ${least}`
-  return joinMessages([...unanswered, count, ...failed.slice(0, MAX_PEERS), ...more])
+
+  function describeShortage(members: readonly NodeName[], prefix = ''): string[] {
+    const connected = members.filter((node) => links.has(node)).length
+    if (connected >= least) return []
+    if (isController && members.length === 0) return ['the sources list no node']
+    const failed = members.flatMap(
+      (node) => failures?.get(node)?.message ?? (waiting.has(node) ? [`${node} waits for its next dial`] : []),
+    )
+    const more = failed.length > MAX_PEERS ? [`${failed.length - MAX_PEERS} more`] : []
+    const other = isController ? '' : 'other '
+    const count = `${prefix}${connected} of ${members.length} ${other}members are connected, expected at least ${least}`
+    return [count, ...failed.slice(0, MAX_PEERS), ...more]
+  }
+
+  const { groups = [] } = plan
+  const broken = groups.filter(({ formed }) => !formed)
+  const shortages =
+    groups.length > 1
+      ? (broken.length > 0 ? broken : groups)
+          .slice(0, MAX_PEERS)
+          .flatMap(({ name, nodes }) => describeShortage(nodes, `in ${name}, `))
+      : describeShortage(membersOf(topology, plan))
+  const notes = sources.flatMap(([, { code = '', reason = [] }]) => (NAMING_CODES.has(code) ? reason : []))
+  return joinMessages([...unanswered, ...shortages, ...notes])
 }
 
 function membersOf(topology: string, { state }: Plan): NodeName[] {

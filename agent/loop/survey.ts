@@ -215,9 +215,14 @@ function compare(
     const view = views.get(node) ?? []
     return 'code' in view ? { node, error: view } : { node, missing: [...(missing.get(node) ?? [])].toSorted() }
   })
-  // Both nodes of a pair may miss each other. Count the pair once.
+  return { missingConnections: countMissing(nodes), nodes }
+}
+
+/** Counts the pairs without a connection. A pair counts once, although both of its nodes may miss each other. */
+export function countMissing(nodes: readonly NodeReport[]): number {
+  const missing = new Map(nodes.map((row) => [row.node, new Set('missing' in row ? row.missing : [])]))
   const pairs = [...missing].map(
     ([node, others]) => [...others].filter((other) => node < other || !missing.get(other)?.has(node)).length,
   )
-  return { missingConnections: pairs.reduce((sum, count) => sum + count, 0), nodes }
+  return pairs.reduce((sum, count) => sum + count, 0)
 }

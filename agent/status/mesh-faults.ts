@@ -1,5 +1,5 @@
 import type { NodeName } from '../../core/model/node-name.ts'
-import { isWhole, type MeshReport } from '../loop/survey.ts'
+import { countMissing, isWhole, type MeshReport } from '../loop/survey.ts'
 
 /** The missing connections of a mesh by their cause. One node that is down is one fault, however many others miss it. */
 export interface MeshFaults {
@@ -13,7 +13,19 @@ export interface MeshFaults {
   readonly gaps: ReadonlyMap<NodeName, number>
 }
 
-/** Finds the causes of the missing connections in a report. */
+/** Splits a controller's report into one for each group. Any other report is one group without a name. */
+export function splitByGroup(report: MeshReport): { group: string | undefined; report: MeshReport }[] {
+  if (report.nodes[0]?.group === undefined) return [{ group: undefined, report }]
+  return Array.from(
+    Map.groupBy(report.nodes, ({ group }) => group),
+    ([group, nodes]) => ({
+      group,
+      report: { ...report, nodes, missingConnections: countMissing(nodes) },
+    }),
+  )
+}
+
+/** Finds the causes of the missing connections in the report of one group. */
 export function faultsOf({ nodes, by }: MeshReport): MeshFaults {
   const answering = nodes.filter((row) => 'missing' in row)
   const missing = new Map(nodes.map((row) => [row.node, new Set('missing' in row ? row.missing : [])]))

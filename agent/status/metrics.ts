@@ -56,6 +56,8 @@ export interface HealthView extends MetricsView {
 
 // A network that breaks takes all nodes away at once, and each has a series of its own.
 const MAX_OUTSIDE = 100
+// If each node has a basename of its own, each is a group.
+const MAX_GROUPS = 100
 
 type TopologyReport = AgentPlan['topologies'][string]
 
@@ -100,6 +102,9 @@ export function metricsOf(view: MetricsView): Metric[] {
   const plan = view.plan()
   const boot = view.bootCalls?.()
   const topologies = Object.entries(view.topologies)
+  const groups = (plan?.groups ?? [])
+    .toSorted((one, other) => Number(one.formed) - Number(other.formed))
+    .slice(0, MAX_GROUPS)
 
   function perTopology(value: (report: TopologyReport) => number): Sample[] {
     return topologies.map(([topology]) => {
@@ -147,6 +152,19 @@ export function metricsOf(view: MetricsView): Metric[] {
       'formed',
       '1 if the topology is formed, else 0.',
       perTopology(({ formed }) => Number(formed)),
+    ),
+    gauge(
+      'group_formed',
+      `1 if the group is formed, else 0. Only at a controller, for at most ${MAX_GROUPS} groups.`,
+      groups.map(({ name, formed }) => [{ group: name }, Number(formed)]),
+    ),
+    gauge(
+      'group_nodes',
+      'Nodes of the group that are connected to all its other nodes, and nodes that are outside. Only at a controller.',
+      groups.flatMap(({ name, nodes, connected }): Sample[] => [
+        [{ group: name, state: 'connected' }, connected],
+        [{ group: name, state: 'outside' }, nodes.length - connected],
+      ]),
     ),
     gauge(
       'guard',
@@ -217,8 +235,8 @@ function outside(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Sam
 
 function emptiness(topology: string, source: string, plan: AgentPlan | undefined): Sample {
   const { outcome, reason, code = 'nobody' } = plan?.topologies[topology]?.sources[source] ?? {}
-  // A complete answer has a reason only if it lists no node.
-  const isEmpty = outcome === 'complete' && reason !== undefined
+  const listed = plan?.state.topologies[topology]?.sources[source]?.listed ?? []
+  const isEmpty = outcome === 'complete' && reason !== undefined && listed.length === 0
   return [{ topology, source, code: isEmpty ? code : '' }, Number(isEmpty)]
 }
 

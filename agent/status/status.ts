@@ -1,5 +1,6 @@
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { GroupReport } from '../loop/dialler.ts'
 import type { RecentEvent } from '../loop/events.ts'
 import type { HealthView } from './metrics.ts'
 import { peersOf, type PeerReport } from './peer-states.ts'
@@ -23,6 +24,8 @@ export interface AgentStatus {
   /** Empty before the first plan. */
   topologies: Record<string, PlanTopologyReport>
   peers: PeerReport[]
+  /** At a controller: the sets of nodes that it connects to each other. Absent unless there are several. */
+  groups?: readonly GroupReport[]
   /** At a controller: visible nodes in the cluster that no source lists. Absent if there are none. */
   unlisted?: readonly NodeName[]
   /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
@@ -34,6 +37,7 @@ export interface AgentStatus {
 /** Collects the status of an agent. */
 export function statusOf(view: HealthView): AgentStatus {
   const [plan, error] = [view.plan(), view.trouble()]
+  const groups = plan?.groups ?? []
   const { unlisted = [], hidden = [] } = view.oddNodes?.() ?? {}
   return {
     at: view.now(),
@@ -45,6 +49,7 @@ export function statusOf(view: HealthView): AgentStatus {
     ...(plan?.paused && { paused: true }),
     topologies: plan?.topologies ?? {},
     peers: peersOf(plan, view.links()),
+    ...(groups.length > 1 && { groups }),
     ...(unlisted.length > 0 && { unlisted }),
     ...(hidden.length > 0 && { hidden }),
     events: view.events.recent(),

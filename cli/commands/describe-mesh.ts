@@ -1,4 +1,4 @@
-import { faultsOf, summarizeMesh } from '../../agent/status/mesh-faults.ts'
+import { faultsOf, splitByGroup, summarizeMesh } from '../../agent/status/mesh-faults.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
 
 // A wider matrix does not fit on a screen.
@@ -8,9 +8,16 @@ const MAX_NAMED = 10
 
 /**
  * Describes the connections between all members, a line each: a matrix, and then the nodes that miss a connection or did not answer. Above 50
- * nodes there is no matrix. In the matrix `●` is a connection, `○` a missing one, and `?` an unknown one.
+ * nodes there is no matrix. In the matrix `●` is a connection, `○` a missing one, and `?` an unknown one. Each group of a controller has its own.
  */
-export function describeMesh(report: MeshReport): string[] {
+export function describeMesh(whole: MeshReport): string[] {
+  return splitByGroup(whole).flatMap(({ group, report }, index) => {
+    const [summary, ...rest] = describeOneMesh(report)
+    return [...(index > 0 ? [''] : []), group === undefined ? summary : `${group}: ${summary}`, ...rest]
+  })
+}
+
+function describeOneMesh(report: MeshReport): [summary: string, ...lines: string[]] {
   const { nodes } = report
   const faults = faultsOf(report)
   const lines = nodes.flatMap((row) => {

@@ -3,6 +3,7 @@ import type { PlanTopology } from '../../core/plan/types.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { createClusterView } from '../../agent/distributions/controller/cluster-view.ts'
+import { configuredGroups } from '../../agent/loop/groups.ts'
 import { askLinks } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { planAnew } from '../doctor/sources.ts'
@@ -47,8 +48,13 @@ export async function findLinks(
   if (seen.length === 0 && failure !== undefined) {
     return { unknown: `neither its agent nor a listed node answers: ${failure}` }
   }
-  // A node that does not answer is still in the mesh if all others say so. The controller counts it too.
-  const mesh = [...createClusterView(seen).mesh(views.keys())]
-  // One node alone is connected to nobody.
-  return { links: mesh.length > 1 ? mesh : [], by: 'the nodes say' }
+  const meshes = Array.from(Map.groupBy(views.keys(), configuredGroups(config)).values(), (group) => {
+    // A node that does not answer is still in the mesh if all others say so. The controller counts it too.
+    return { group, mesh: [...createClusterView(seen.filter(([node]) => group.includes(node))).mesh(group)] }
+  })
+  // One node alone is connected to nobody, unless it is a whole group beside others.
+  const links = meshes.flatMap(({ group, mesh }) =>
+    mesh.length > 1 || (group.length === 1 && meshes.length > 1) ? mesh : [],
+  )
+  return { links, by: 'the nodes say' }
 }

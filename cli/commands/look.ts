@@ -2,7 +2,6 @@ import { durationMistake, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import { readSources } from '../../agent/config/read.ts'
-import { findSelf, ownNode } from '../../agent/config/node-name.ts'
 import { ask } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, open } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -18,7 +17,8 @@ export async function look(given: CommonOptions & { for: string }, topology?: st
   const [name, asked] = chooseTopology(config, topology)
   const observations = await ask(asked, {
     topology: name,
-    self: ownNode(config, findSelf(config, process.env)),
+    config,
+    hasCookie: false,
     log,
     listenMs,
   })

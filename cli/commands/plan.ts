@@ -3,8 +3,9 @@ import { RollcallError } from '../../core/common/error.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import { type Plan, type PlanTopology } from '../../core/plan/types.ts'
+import type { AgentPlan } from '../../agent/loop/dialler.ts'
 import { describeFormation } from '../../agent/loop/readiness.ts'
-import { ownNode } from '../../agent/config/node-name.ts'
+import { configuredGroups, withGroups } from '../../agent/loop/groups.ts'
 import { ageState, readState, writeState } from '../../agent/loop/state-file.ts'
 import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
 import { describeOutcome } from './look.ts'
@@ -52,12 +53,14 @@ export async function plan(given: PlanOptions, topology?: string): Promise<numbe
     throw new RollcallError('usage', `[plan] ${expected}, got --state and ${topology}`)
   }
   const before = given.state === undefined ? undefined : await readState(given.state, log)
-  const topologies = await askAll(asked, { self: ownNode(config, config.node), log, listenMs: LISTEN_MS })
+  const topologies = await askAll(asked, { config, hasCookie: true, log, listenMs: LISTEN_MS })
   const known = assumed === undefined ? await findLinks(topologies, { config, file: given.config }) : undefined
   const links = assumed ?? (known !== undefined && 'links' in known ? known.links : [])
   const now = Date.now()
   const input = { self: config.node, isController: isController(config), now, links, topologies }
-  const decided = decide(before && ageState(before, { now, topologies }), input)
+  const made = decide(before && ageState(before, { now, topologies }), input)
+  const grouping = { topologies: config.topologies, groupOf: configuredGroups(config), links: new Set(links) }
+  const decided = input.isController ? withGroups(made, grouping) : made
   if (given.state !== undefined) await writeState(given.state, decided.state)
   if (given.json) printJson(decided)
   else printLines(describePlan(decided, { ...input, known }))
@@ -84,13 +87,17 @@ interface PlanSummary {
   topologies: Record<string, PlanTopology>
 }
 
-function describeLinks({ isController, links, known = { unknown: '--connected lists none' } }: PlanSummary): string {
+function describeLinks(
+  { isController, links, known = { unknown: '--connected lists none' } }: PlanSummary,
+  groups: number,
+): string {
+  const among = groups > 1 ? ` within ${groups} groups` : ' to each other'
   const count = `${links.length} ${links.length === 1 ? 'node is' : 'nodes are'}`
-  if ('by' in known) return `${known.by} that ${count} connected${isController ? ' to each other' : ''}`
+  if ('by' in known) return `${known.by} that ${count} connected${isController ? among : ''}`
   return `assuming ${links.length === 0 ? `no links, because ${known.unknown}` : `links to ${links.join()}`}`
 }
 
-function describePlan(plan: Plan, summary: PlanSummary): string[] {
+function describePlan(plan: Plan & Pick<AgentPlan, 'groups'>, summary: PlanSummary): string[] {
   const { self, isController, now, links, topologies: asked } = summary
   function describeTopology(topology: string): string {
     if (plan.topologies[topology]?.formed) return `${topology}  formed`
@@ -111,7 +118,7 @@ function describePlan(plan: Plan, summary: PlanSummary): string[] {
     .filter(({ type }) => type !== 'member_listed')
     .map(({ message }) => `note        ${message}`)
   return [
-    `${self}, ${describeLinks(summary)}`,
+    `${self}, ${describeLinks(summary, plan.groups?.length ?? 1)}`,
     ...topologies,
     ...(steps.length === 0 ? ['nothing to do'] : steps),
     ...events,

@@ -1,6 +1,8 @@
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { isApart, type PeerReport } from '../../agent/status/peer-states.ts'
+import type { GroupReport } from '../../agent/loop/dialler.ts'
+import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
@@ -44,6 +46,7 @@ export function describeStatus({
   paused,
   topologies,
   peers,
+  groups = [],
   events,
   ...odd
 }: AgentStatus): string[] {
@@ -60,7 +63,7 @@ export function describeStatus({
     '',
     ...Object.entries(topologies).flatMap(([name, report]) => describeTopology(name, report, at)),
     '',
-    ...describePeers(peers, { now: at, isController: controller === true }),
+    ...describePeers(peers, { now: at, isController: controller === true, groups }),
     ...describeOddNodes(odd).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'last events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
@@ -111,7 +114,7 @@ function describeSource(
 /** Lists the peers without a connection first: they are why somebody looks. */
 function describePeers(
   peers: readonly PeerReport[],
-  { now, isController }: { now: number; isController: boolean },
+  { now, isController, groups }: { now: number; isController: boolean; groups: readonly GroupReport[] },
 ): string[] {
   const connected = peers.filter(({ state }) => state === 'connected')
   const others = peers
@@ -127,11 +130,23 @@ function describePeers(
     ? ['no node is known', `${count} nodes are connected to each other`]
     : ['no other member is known', `${count} other members are connected${more}`]
   return [
-    peers.length === 0 ? none : some,
+    ...(groups.length > 0 ? describeGroups(groups) : [peers.length === 0 ? none : some]),
     ...shown.map((peer) =>
       `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeError(peer, now)}`.trimEnd(),
     ),
     ...(hidden === 0 ? [] : [`  and ${hidden} more: --json lists them`]),
+  ]
+}
+
+/** The broken groups come first. */
+function describeGroups(groups: readonly GroupReport[]): string[] {
+  const shown = groups.toSorted((one, other) => Number(one.formed) - Number(other.formed)).slice(0, MAX_OTHERS)
+  const width = Math.max(...shown.map(({ name }) => name.length))
+  return [
+    `${groups.length} groups, each a cluster of its own`,
+    ...shown.map((group) => `  ${group.name.padEnd(width)}  ${describeGroup(group)}`),
+    ...(groups.length > shown.length ? [`  and ${groups.length - shown.length} more: --json lists them`] : []),
+    'nodes',
   ]
 }
 

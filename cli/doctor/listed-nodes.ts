@@ -6,6 +6,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { createClusterView, type LinkView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
+import { configuredGroups } from '../../agent/loop/groups.ts'
 import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
 import { checkBoot } from './boot.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
@@ -37,13 +38,16 @@ export async function checkListedNodes(
   const { node: self, isDefaultName = false } = config
   const views = await viewNodes(connect, { beam, self, isDefaultName, env, checksBoot: true })
   const peers = new Map(running?.peers.map((peer) => [peer.node, peer]))
-  const odd = oddNames([...views.keys()])
+  const groupOf = configuredGroups(config)
+  const groups = Map.groupBy(views.keys(), groupOf)
+  const oddByGroup = new Map(Array.from(groups, ([group, nodes]) => [group, oddNames(nodes)]))
   const unready: NodeName[] = []
 
   function check(node: NodeName, view: NodeView): CheckResult {
     const { state, lastError } = peers.get(node) ?? {}
     if (state === 'connected') return passed(`${node} is in the mesh`)
-    if (odd.names.includes(node)) {
+    const odd = oddByGroup.get(groupOf(node))
+    if (odd?.names.includes(node)) {
       unready.push(node)
       return failed(new RollcallError('name_kind_mismatch', odd.message), node)
     }
@@ -78,11 +82,14 @@ export async function checkListedNodes(
     hidden: seen.flatMap(({ node, isHidden }) => (isHidden ? [node] : [])),
   })
   const boots = seen.flatMap(({ node, boot }) => (boot === undefined ? [] : [[node, boot] as const]))
+  const meshes = [...Map.groupBy(seen, ({ node }) => groupOf(node))].flatMap(([group, own]) =>
+    describeMesh(own, groups.size > 1 ? `${group}: ` : ''),
+  )
   const [name] = wireNames(self, { isDefault: isDefaultName })
   return {
     results: [
       ...results,
-      ...(running === undefined ? describeMesh(seen) : []),
+      ...(running === undefined ? meshes : []),
       ...odds.map(({ message, code }) => warned(message, code)),
       ...checkRings(
         seen.flatMap(({ rings }) => rings),
@@ -91,7 +98,7 @@ export async function checkListedNodes(
       ...(beam.boot === undefined ? [] : checkBoot(new Map(boots), beam.boot)),
       ...describeClocks(seen),
     ],
-    start: helpToStart(unready, { beam, env, isLong: odd.isLong }),
+    start: helpToStart(unready, { beam, env, isLong: oddByGroup.get(groupOf(unready[0] ?? self))?.isLong ?? true }),
   }
 }
 
@@ -105,14 +112,14 @@ function oddNames(nodes: readonly NodeName[]): { isLong: boolean; names: readonl
 }
 
 /** Says which of the nodes that answer are connected to each other, and what an agent would do. */
-function describeMesh(seen: readonly (LinkView & { node: NodeName })[]): CheckResult[] {
+function describeMesh(seen: readonly (LinkView & { node: NodeName })[], prefix: string): CheckResult[] {
   if (seen.length < 2) return []
   const mesh = [...createClusterView(seen.map((view) => [view.node, view])).mesh()]
   const outside = seen.flatMap(({ node }) => (mesh.includes(node) ? [] : [node]))
-  if (outside.length === 0) return [passed(`the ${seen.length} nodes that answer are connected to each other`)]
+  if (outside.length === 0) return [passed(`${prefix}the ${seen.length} nodes that answer are connected to each other`)]
   const [found, rest] =
     mesh.length < 2
       ? [`none of the ${seen.length} nodes that answer is connected to all others`, 'them']
       : [`${mesh.length} of ${seen.length} nodes that answer are connected to each other`, listNames(outside)]
-  return [warned(`${found}: rollcall agent would connect ${rest}`, 'not_connected')]
+  return [warned(`${prefix}${found}: rollcall agent would connect ${rest}`, 'not_connected')]
 }

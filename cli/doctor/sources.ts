@@ -5,7 +5,6 @@ import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { ownNode } from '../../agent/config/node-name.ts'
 import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 
@@ -20,7 +19,7 @@ export async function lookAtSources({
   log,
 }: CheckContext): Promise<{ topologies: Record<string, PlanTopology> } | { results: CheckResult[] }> {
   try {
-    const options = { self: ownNode(config, config.node), log, listenMs: LISTEN_MS }
+    const options = { config, hasCookie: true, log, listenMs: LISTEN_MS }
     return { topologies: await askAll(Object.entries(config.topologies), options) }
   } catch (error) {
     return { results: [failed(error)] }

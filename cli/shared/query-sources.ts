@@ -1,8 +1,8 @@
-import type { TopologyConfig } from '../../core/config/config.ts'
+import { type Config, controllerOf, type TopologyConfig } from '../../core/config/config.ts'
 import type { PlanTopology } from '../../core/plan/types.ts'
 import type { Observation } from '../../core/model/member.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
+import { findSelf, ownNode } from '../../agent/config/node-name.ts'
 import { openSource } from '../../agent/plugins/open.ts'
 
 /** How long to listen to a source that sends its nodes: longer than the gossip heartbeat, so that every node is heard. */
@@ -11,7 +11,9 @@ export const LISTEN_MS = 6_000
 /** How to query the sources of a topology once. */
 export interface AskOptions {
   topology: string
-  self?: NodeName | undefined
+  config: Config
+  /** Whether the config has the real cookie. Without it, a controller's sources also list nodes that have another one. */
+  hasCookie: boolean
   log: Log
   /** How long to listen to a source that sends its nodes and cannot be queried. */
   listenMs: number
@@ -19,9 +21,23 @@ export interface AskOptions {
 
 /** Queries all sources of a topology once, in parallel. Returns one observation for each source, in the order of the config. */
 export async function ask({ sources, intervalMs }: TopologyConfig, options: AskOptions): Promise<Observation[]> {
-  const opened = await Promise.all(sources.map((source) => openSource(source, { ...options, intervalMs })))
+  const { config, topology, log, listenMs } = options
+  const open = await openerOf(options)
+  const self = ownNode(config, findSelf(config, process.env))
+  const opened = await Promise.all(sources.map((source) => open(source, { topology, self, log, listenMs, intervalMs })))
   const { signal } = new AbortController()
   return await Promise.all(opened.map((source) => source.look(signal)))
+}
+
+/** For a controller, the nodes at the listed addresses are asked for their names. */
+async function openerOf({ config, hasCookie, log }: AskOptions): Promise<typeof openSource> {
+  const [beam, self] = [controllerOf(config), findSelf(config, process.env)]
+  if (beam === undefined || self === undefined) return openSource
+  const [{ createSourceOpener }, { createCookies }] = await Promise.all([
+    import('../../agent/distributions/controller/names/named-source.ts'),
+    import('../../agent/distributions/controller/cookies.ts'),
+  ])
+  return createSourceOpener(config, { self, asker: 'look', cookies: hasCookie ? createCookies(beam, log) : undefined })
 }
 
 /** Queries all sources of these topologies once. Returns the topologies with their observations, as `plan` takes them. */

@@ -1,7 +1,7 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Html, html } from '../../../runtime/page/html.ts'
-import { faultsOf, type MeshFaults, summarizeMesh } from '../../status/mesh-faults.ts'
+import { faultsOf, type MeshFaults, splitByGroup, summarizeMesh } from '../../status/mesh-faults.ts'
 import { isWhole, type MeshReport, type NodeReport } from '../../loop/survey.ts'
 import { drawMatrix } from './matrix.ts'
 
@@ -12,46 +12,64 @@ const MAX_NAMES = 5
 // The size of the ring, in the units of its drawing. The circles of the nodes have room for a number.
 const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
 
-/** A report with all that the page makes of it. */
-export interface DrawnMesh {
+/** The report of one group with all that the page makes of it. */
+export interface DrawnGroup {
+  /** Undefined if all members are one group. */
+  readonly group: string | undefined
   readonly report: MeshReport
   readonly faults: MeshFaults
   readonly drawing: Html | undefined
 }
 
+/** A report, and a drawing for each of its groups. */
+export interface DrawnMesh {
+  readonly report: MeshReport
+  readonly groups: readonly DrawnGroup[]
+}
+
 // A netsplit of 2,000 nodes has a million missing connections, and each letter in the search asks for the page.
 const drawn = new WeakMap<MeshReport, DrawnMesh>()
 
-/** Draws the connections between all members: a ring of up to 12 nodes, or a matrix. Names what is missing. */
-export function drawMesh(report: MeshReport): DrawnMesh {
-  const known = drawn.get(report)
+/** Draws the connections between the members of each group: a ring of up to 12 nodes, or a matrix. Names what is missing. */
+export function drawMesh(whole: MeshReport): DrawnMesh {
+  const known = drawn.get(whole)
   if (known !== undefined) return known
-  const { nodes } = report
-  const faults = faultsOf(report)
-  const draw = nodes.length <= MAX_RING ? drawRing : drawMany
-  const mesh = { report, faults, drawing: nodes.length === 0 ? undefined : draw(nodes, faults) }
-  drawn.set(report, mesh)
+  const groups = splitByGroup(whole).map(({ group, report }) => {
+    const { nodes } = report
+    const faults = faultsOf(report)
+    const draw = nodes.length <= MAX_RING ? drawRing : drawMany
+    return { group, report, faults, drawing: nodes.length === 0 ? undefined : draw(nodes, faults) }
+  })
+  const mesh = { report: whole, groups }
+  drawn.set(whole, mesh)
   return mesh
 }
 
-/** Puts the drawing between a summary and its age. */
-export function describeDrawn(
-  { report, faults, drawing }: DrawnMesh,
-  { self, now }: { self: string; now: number },
-): Html {
-  const summary = summarizeMesh(report, faults)
-  if (drawing === undefined)
-    return html`<p class="wait">${summary}. <code>rollcall look</code> prints the answer of each source.</p>`
-  return html`<p class="${isWhole(report) ? 'ok' : 'bad'}">${summary}.</p>
-${drawing}
+/** Says in one paragraph whether the members of a group are connected to each other. */
+export function summarizeGroup({ group, report, faults }: DrawnGroup): Html {
+  return html`<p class="${isWhole(report) ? 'ok' : 'bad'}">${group !== undefined && `${group}: `}${summarizeMesh(report, faults)}.</p>`
+}
+
+/** Puts each drawing below its summary, and the age of the report below all. */
+export function describeDrawn({ report, groups }: DrawnMesh, { self, now }: { self: string; now: number }): Html {
+  if (report.nodes.length === 0)
+    return html`<p class="wait">No source lists a node. <code>rollcall look</code> prints the answer of each source.</p>`
+  return html`${groups.map(
+    (each) => html`${summarizeGroup(each)}
+${each.drawing}`,
+  )}
 <p class="soft">${report.by === self ? 'This agent' : report.by} asked the members ${describeDuration(now - report.at)} ago.</p>`
 }
 
-/** Says whom one node is connected to. */
-export function describeLinks(row: NodeReport, faults: MeshFaults): Html {
-  const missing = [...(faults.missing.get(row.node) ?? [])]
-  if (!faults.gaps.has(row.node) || 'error' in row) return describeRow(row, faults)
-  return html`<p>Connected to all members${missing.length > 0 && ` except ${nameSome(missing)}`}</p>`
+/** Says whom one node is connected to. Undefined if it is not in the report. */
+export function describeLinks(node: NodeName, { groups }: DrawnMesh): Html | undefined {
+  const own = groups.find(({ faults }) => faults.missing.has(node))
+  const row = own?.report.nodes.find((each) => each.node === node)
+  if (own === undefined || row === undefined) return undefined
+  const { group, faults } = own
+  const missing = [...(faults.missing.get(node) ?? [])]
+  if (!faults.gaps.has(node) || 'error' in row) return describeRow(row, faults)
+  return html`<p>Connected to all members${group !== undefined && ` of ${group}`}${missing.length > 0 && ` except ${nameSome(missing)}`}</p>`
 }
 
 function drawRing(nodes: readonly NodeReport[], faults: MeshFaults): Html {

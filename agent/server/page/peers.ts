@@ -36,11 +36,7 @@ export function listFound(
   const found = peers.filter(({ node, state, lastError }) =>
     matches([node, state, lastError?.code, lastError?.message]),
   )
-  const linksOf = (node: string) => {
-    if (typeof mesh === 'string') return undefined
-    const row = mesh.report.nodes.find((each) => each.node === node)
-    return row && describeLinks(row, mesh.faults)
-  }
+  const linksOf = (node: string) => (typeof mesh === 'string' ? undefined : describeLinks(node, mesh))
   const rows = found.slice(0, MAX_FOUND).map((peer) => {
     const { node, state, lastError } = peer
     const [, kind, title] = GROUPS.find(([condition]) => condition === state) ?? []

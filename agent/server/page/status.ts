@@ -3,12 +3,12 @@ import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { searchField } from '../../../runtime/page/search.ts'
 import type { SourceReport } from '../../../core/plan/types.ts'
 import type { RecentEvent } from '../../loop/events.ts'
-import { summarizeMesh } from '../../status/mesh-faults.ts'
+import { describeGroup } from '../../status/describe-group.ts'
 import { describeOddNodes } from '../../status/odd-nodes.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import { type PeerReport, peersOf } from '../../status/peer-states.ts'
 import { isWhole } from '../../loop/survey.ts'
-import { describeDrawn, type DrawnMesh } from './mesh.ts'
+import { describeDrawn, type DrawnMesh, summarizeGroup } from './mesh.ts'
 import { listFound, listPairs, listPeers } from './peers.ts'
 
 // A page is for the last minutes. The log has the rest.
@@ -72,10 +72,13 @@ function summarize(
   const all = Object.values(view.topologies).flat().length
   const answering = reports.flatMap(({ sources }) => Object.values(sources)).filter(isAnswering).length
   const kept = reports.reduce((sum, { guard }) => sum + (guard?.absent ?? 0), 0)
-  const silent = typeof mesh === 'string' ? undefined : mesh.faults.silent.size
+  const silent =
+    typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, 0)
+  const groups = plan?.groups ?? []
   return html`<section class="summary"><h1>${view.self}</h1>
 ${describeHealth(view, words, wanted.length - connected)}
-${typeof mesh !== 'string' && !isWhole(mesh.report) && html`<p class="bad">${summarizeMesh(mesh.report, mesh.faults)}.</p>`}
+${groups.length > 1 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
+${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isWhole(report)).map(summarizeGroup)}
 ${describeOddNodes(view.oddNodes?.()).map(({ message }) => html`<p class="wait">${message}</p>`)}
 <dl>${fact(words.connected, `${connected} of ${wanted.length}`, connected < wanted.length)}
 ${fact('Sources that answer', `${answering} of ${all}`, answering < all)}
@@ -100,7 +103,8 @@ function describeHealth(view: HealthView, words: typeof NODE_WORDS, unconnected:
   if (unconnected > 0) {
     return html`<p class="wait">${words.apart(unconnected)}.</p>`
   }
-  return html`<p class="ok">${words.ready}.</p>`
+  const groups = view.plan()?.groups?.length ?? 0
+  return html`<p class="ok">${groups > 1 ? `There are ${groups} groups, each a cluster of its own` : words.ready}.</p>`
 }
 
 function isAnswering({ outcome }: SourceReport): boolean {
