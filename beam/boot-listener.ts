@@ -18,7 +18,7 @@ import { causeOf, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 
 /** A booting node, and the address from which it calls. */
-export interface Caller extends Introduction {
+export interface BootCaller extends Introduction {
   readonly address: string | undefined
 }
 
@@ -32,7 +32,7 @@ export interface BootCallOptions {
   /** The open challenges of this process, which its dials share. See `HandshakeOptions`. */
   readonly challenges: Set<number>
   /** Called for each visible node that has the cookie. The node waits until this settles. `gone` aborts when it has stopped waiting. */
-  readonly hold: (caller: Caller, gone: AbortSignal) => Promise<void>
+  readonly hold: (caller: BootCaller, gone: AbortSignal) => Promise<void>
   /** Called for each connection that fails before it has proven the cookie. */
   readonly onFailure: (error: unknown, address: string | undefined) => void
   /** Closes the listener, and releases all callers. */

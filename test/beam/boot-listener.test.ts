@@ -23,7 +23,7 @@ async function listen(t: TestContext, given: Partial<BootListenerOptions> = {}) 
   const failures: string[] = []
   const port = await listenForBootCalls({
     name: BOOT,
-    cookie: COOKIE,
+    cookies: () => [COOKIE],
     port: await freePort(),
     epmd: { port: 0, serve: false },
     challenges: new Set(),

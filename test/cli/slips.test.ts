@@ -74,7 +74,8 @@ function configWith(path: Path, text: string): Mapping {
   if (name.startsWith('distribution.beam')) {
     const tls = name.includes('tls') && { tls: { ca: 'ca.pem' } }
     const mode = /listen|allow/.test(name) ? 'member' : name.endsWith('boot') ? 'controller' : 'sidecar'
-    config['distribution'] = { beam: { mode, cookie: 'c'.repeat(20), ...tls } }
+    const beam = name.endsWith('cookieFile') ? { mode: 'controller' } : { mode, cookie: 'c'.repeat(20), ...tls }
+    config['distribution'] = { beam }
   }
   if (name.startsWith('distribution.exec')) {
     config['distribution'] = { exec: { connect: [...program], disconnect: [...program], list: [...program] } }

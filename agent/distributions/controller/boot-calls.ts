@@ -5,7 +5,7 @@
 import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
-import type { Caller } from '../../../beam/boot-listener.ts'
+import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
@@ -17,7 +17,7 @@ import type { WatchedNodes } from './watched-nodes.ts'
 /** The calls of booting nodes, and the callers that no source lists yet. */
 export interface BootCalls {
   /** Joins a caller. Its applications start when this resolves. `gone` aborts when it has stopped waiting. Never rejects. */
-  readonly hold: (caller: Caller, gone: AbortSignal) => Promise<void>
+  readonly hold: (caller: BootCaller, gone: AbortSignal) => Promise<void>
   /** Called after each plan. */
   notePlan(members: PlannedMembers): void
   /** Whether the controller watches a node because it called, although the plan does not know it. */
@@ -39,7 +39,7 @@ export interface BootCallsOptions {
   readonly signal: AbortSignal
 }
 
-interface BootCall extends Caller {
+interface BootCall extends BootCaller {
   /** What the caller waits for. It completes the sentence "It waited for …". */
   waitsFor: string
   isOverdue: boolean

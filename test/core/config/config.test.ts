@@ -395,7 +395,11 @@ describe('a mistake in a config gives one sentence with the file, the path, what
       { ...web, distribution: { beam: { cookie: COOKIE }, exec: { connect: ['a'], disconnect: ['b'], list: ['c'] } } },
       'distribution: expected either beam or exec, got a mapping with beam, exec',
     ],
-    ['no cookie', { ...web, distribution: { beam: {} } }, 'distribution.beam.cookie: expected text, got nothing'],
+    [
+      'no cookie',
+      { ...web, distribution: { beam: {} } },
+      'distribution.beam.cookie: expected the cookie of the nodes, like "${RELEASE_COOKIE}", got nothing',
+    ],
     [
       'a port beyond all',
       { ...web, distribution: { beam: { cookie: 'c', port: 70_000 } } },

@@ -28,7 +28,6 @@ test('a controller dials all nodes at once, and gives them a minute', () => {
 test('what only a node can do is refused for a controller, with what to write', () => {
   const good = { static: { nodes: ['app@10.0.0.1'] } }
   for (const [given, message] of [
-    [() => parse({ dns: { query: 'app.internal' } }), /sources\[0\]\.dns\.basename: .*write basename: app/],
     [() => parse({ consul: { service: 'web', basename: 'app', register: true } }), /consul\.register: .*remove it/],
     [() => parse({ function: { url: 'https://host', register: true } }), /function\.register: .*remove it/],
     [() => parse({ epmd: {} }), /epmd\.hosts: .*write hosts: \[127\.0\.0\.1\]/],
@@ -42,6 +41,23 @@ test('what only a node can do is refused for a controller, with what to write', 
   }
   assert.ok(parse({ epmd: { hosts: ['127.0.0.1'] } }))
   assert.ok(parse(good))
+})
+
+test('only a controller takes a pattern or a cookie file, and its sources all have a basename or none', () => {
+  const dns = (basename?: string) => ({ dns: { name: `${basename}`, query: 'app.internal', basename } })
+  assert.ok(parse(dns()))
+  assert.ok(parse(dns(), { sources: [dns('shop-*'), dns('blog')] }, { cookie: undefined, cookieFile: 'cookie' }))
+  for (const [given, message] of [
+    [() => parse(dns('shop-*'), {}, { mode: 'sidecar' }), /dns\.basename: only a controller asks/],
+    [() => parse(dns(), { sources: [dns(), dns('shop-*')] }), /sources\[1\]\.dns\.basename: .*all sources, or on none/],
+    [() => parse(dns(), {}, { cookieFile: 'cookie' }), /cookieFile: cookie is set too/],
+    [
+      () => parse(dns(), {}, { mode: 'sidecar', cookie: undefined, cookieFile: 'cookie' }),
+      /cookieFile: only a controller/,
+    ],
+  ] as const) {
+    assert.throws(given, { code: 'config', message })
+  }
 })
 
 test('a config in which boot cannot work is refused, with what to write', () => {

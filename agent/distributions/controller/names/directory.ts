@@ -12,7 +12,7 @@ export interface ListedAddress {
 }
 
 /** The members at the listed addresses. */
-export interface Listing {
+export interface NamedMembers {
   readonly members: Member[]
   /** What an operator should know, a sentence each. */
   readonly warnings: readonly { readonly type: 'node_ignored' | 'similar_basenames'; readonly message: string }[]
@@ -27,7 +27,7 @@ export interface Directory {
   delete(host: string): void
   readonly needsProof: (node: NodeName, host: string) => boolean
   /** A node that was replaced at its address is `leaving` in it, so that the plan never dials it again. */
-  list(addresses: readonly ListedAddress[]): Listing
+  list(addresses: readonly ListedAddress[]): NamedMembers
   /** Forgets the replaced nodes. Call it when the plan has got them. */
   dropReplaced(): void
 }

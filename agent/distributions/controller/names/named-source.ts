@@ -14,7 +14,7 @@ import { type OpenSource, type OpenSourceOptions, openSource } from '../../../pl
 import { epmdOf } from '../../erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
 import type { Cookies } from '../cookies.ts'
-import { createDirectory, type ListedAddress, type Listing } from './directory.ts'
+import { createDirectory, type ListedAddress, type NamedMembers } from './directory.ts'
 import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
 import { createNameProbe } from './name-probe.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
@@ -123,7 +123,7 @@ async function openNamedSource(
   }
 
   /** An observation of the source with the names of now. It is dated `at`, because the plan ignores one that is not newer than the last. */
-  function observe(given: Observation, { members: named, warnings, vacancy }: Listing, at: number): Observation {
+  function observe(given: Observation, { members: named, warnings, vacancy }: NamedMembers, at: number): Observation {
     for (const { type, message } of warnings) if (!reported.has(message)) log.warn({ type, source: config.id }, message)
     reported = new Set(warnings.map(({ message }) => message))
     lastAt = Math.max(at, lastAt + 1)

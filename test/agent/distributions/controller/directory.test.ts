@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createDirectory } from '../../../../agent/distributions/controller/names/directory.ts'
+import { NO_SCAN } from '../../../../agent/distributions/controller/names/host-scan.ts'
+
+function open() {
+  const clock = { ms: 0 }
+  const directory = createDirectory({
+    isSplit: true,
+    requiresCookie: true,
+    isConnected: () => false,
+    now: () => clock.ms,
+  })
+  const list = () => directory.list([...directory.scans.keys()].map((host) => ({ host, status: 'up' })))
+  return {
+    clock,
+    directory,
+    list,
+    members: () => list().members.map(({ node, status, address }) => `${node} ${status} at ${address.host}`),
+    set(host, ...nodes) {
+      const defaults = { port: 1, creation: 1, state: 'running', seenAt: 0, hasCookie: true }
+      directory.set(host, { ...NO_SCAN, nodes: nodes.map((node) => ({ ...defaults, ...node })) })
+    },
+  }
+}
+
+test('a node that has crashed stays listed, unless its build is being replaced', () => {
+  const { set, members, directory, clock } = open()
+  set('a', { node: 'old@a', state: 'stopped' })
+  set('b', { node: 'old@b' })
+  assert.deepEqual(members(), ['old@a up at a', 'old@b up at b'])
+  set('a', { node: 'old@a', state: 'stopped' }, { node: 'new@a', seenAt: 1 })
+  assert.deepEqual(members(), ['new@a up at a', 'old@a leaving at a', 'old@b up at b'])
+  directory.dropReplaced()
+  set('b', { node: 'old@b', state: 'stopped' })
+  assert.deepEqual(members(), ['new@a up at a', 'old@b leaving at b'])
+  clock.ms += 600_000
+  assert.deepEqual(members(), ['new@a up at a', 'old@b up at b'])
+})
+
+test('a name belongs to the address at which its node answers and has the cookie', () => {
+  const { set, members, list } = open()
+  set('a', { node: 'shop@pod', state: 'silent' })
+  set('b', { node: 'shop@pod', creation: 2 })
+  assert.deepEqual([members(), list().warnings], [['shop@pod up at b'], []])
+  set('c', { node: 'shop@pod', creation: 3, seenAt: 1, hasCookie: false })
+  assert.deepEqual(members(), ['shop@pod up at b'])
+  assert.match(list().warnings[0].message, /Both b and c have a node named shop@pod/)
+})
+
+test('the last node of one build and the first of the next get no hint to write a pattern', () => {
+  const { set, list } = open()
+  set('a', { node: 'shop-1@a' })
+  set('b', { node: 'shop-1@b' })
+  list()
+  set('a', { node: 'shop-2@a' })
+  assert.deepEqual(list().warnings, [])
+  set('c', { node: 'shop-3@c' })
+  assert.match(list().warnings[0].message, /shop-2, shop-3 are not connected.*basename: "shop\*"/)
+})

@@ -1,0 +1,284 @@
+// A controller whose source lists only addresses, with real nodes on hosts of their own and a real name server.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { promisify } from 'node:util'
+import { makeCertificates } from '../../../support/certificates.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
+import { defaultRelease as otp } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { until } from '../../../support/until.ts'
+import { startNamed } from '../../dns/named.ts'
+import { callFlags, EPMD_PORT, PATIENT_S } from '../boot/boot-lab.ts'
+import { type Peer, type PeerOptions, startEpmd } from '../erlang.ts'
+import { COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
+
+const options = { skip: missingPrograms('erl', 'named', 'nsupdate', 'nft') || missingNamespaces(), timeout: 300_000 }
+const run = promisify(execFile)
+
+/** Host 0 has the controller and the name server, which lists the hosts 1 to `count`. */
+async function openLab(t: TestContext, count: number) {
+  const network = createNetwork(count + 1)
+  const { hosts } = network
+  const [{ enter }, ...listed] = hosts
+  const folder = await temporaryFolder()
+  const epmds = await Promise.all(listed.map((host) => startEpmd({ port: EPMD_PORT, enter: host.enter })))
+  const named = await startNamed({
+    zones: { test: listed.map(({ address }) => `app A ${address}`) },
+    host: hosts[0],
+    port: 53,
+  })
+  const mesh = await openControlledMesh({ otp, epmd: { port: EPMD_PORT, pid: 0, stop: async () => undefined } })
+  t.after(async () => {
+    await mesh.end()
+    await Promise.all([named, ...epmds].map((each) => each.stop()))
+    await folder.remove()
+    network.remove()
+  })
+
+  const configOf = ({ basename = undefined as string | undefined, beam = {}, agent = {} } = {}) => ({
+    name: 'remsh-rollcall@one',
+    enter,
+    beam,
+    agent: { listen: '127.0.0.1:8788', ...agent },
+    topology: { sources: [{ dns: { query: 'app.test', server: named.server, basename } }] },
+  })
+  const on = (number: number, command: string[]) => {
+    const [program, ...args] = [...hosts[number].enter, ...command]
+    return run(program, args)
+  }
+
+  return {
+    hosts,
+    named,
+    folder: folder.path,
+    on,
+    whole: mesh.whole,
+    control: (given?: Parameters<typeof configOf>[0]) => mesh.control(configOf(given)),
+    run: (args: string[], given?: Parameters<typeof configOf>[0]) => mesh.run(args, configOf(given)),
+    /** Starts a node on a host. A name without `@` gets the host's address. */
+    start(number: number, name: string, { flags = [], ...rest }: Partial<PeerOptions> = {}): Promise<Peer> {
+      const { address, enter: own } = hosts[number]
+      return mesh.start(name.includes('@') ? name : `${name}@${address}`, {
+        enter: own,
+        flags: ['+S', '1', ...flags],
+        ...rest,
+      })
+    },
+    /** The status and the body of a response of the controller. */
+    async get(path: string): Promise<string> {
+      const script = `fetch('http://127.0.0.1:8788${path}').then(async (r) => console.log(r.status, await r.text()))`
+      return (await on(0, [process.execPath, '-e', script])).stdout
+    },
+  }
+}
+
+const peersOf = (peer: Peer) => peer.evaluate('nodes()')
+
+test(
+  'each build of a rolling deploy is a cluster of its own, and a replaced name is not dialled again',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 3)
+    const old = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'shop-old')))
+    const controller = await lab.control()
+    await lab.whole(old)
+    await seen(old)
+    const fresh: Peer[] = []
+    for (const number of [1, 2, 3]) {
+      const { node, kill } = old.shift()
+      await kill()
+      fresh.push(await lab.start(number, 'shop-new'))
+      await controller.emits('member_leaving', (event) => event.node === node)
+      await Promise.all([lab.whole(fresh), lab.whole(old)])
+      await until('the old name to be gone', async () => !(await lab.get('/v1/status')).includes(`{"node":"${node}"`))
+    }
+    assert.deepEqual(await seen(fresh), ['{2,0,0}', '{2,0,0}', '{2,0,0}'])
+    assert.doesNotMatch(JSON.stringify(controller.events('dial_failed')), /RELEASE_NODE/)
+    assert.match(await lab.get('/readyz'), /^200/)
+  },
+)
+
+test('a healthy group does not hide a broken one in any report', options, async (t) => {
+  const lab = await openLab(t, 2)
+  const [good, , rabbit, ...shops] = await Promise.all([
+    lab.start(1, 'blog'),
+    lab.start(2, 'blog', { cookie: 'another' }),
+    lab.start(2, 'rabbit', { cookie: 'another' }),
+    lab.start(1, 'shop'),
+    lab.start(2, 'shop'),
+  ])
+  const once = await lab.run(['once'])
+  assert.equal(once.code, 1)
+  assert.match(once.stderr, /in blog, 1 of 2 members are connected.*blog@10.77.0.3 to accept the cookie/)
+  await lab.whole(shops)
+  assert.match((await lab.run(['plan'])).stdout, /web {2}not formed: in blog, /)
+  assert.match((await lab.run(['doctor'])).stdout, /shop: the 2 nodes that answer are connected to each other/)
+
+  const controller = await lab.control()
+  await controller.emits('dial_failed', ({ code }) => code === 'cookie_rejected')
+  await controller.emits('nodeup', 3)
+  assert.match((await controller.emits('node_ignored')).msg, new RegExp(`^${rabbit.node} has another cookie`))
+  assert.match(await lab.get('/readyz'), /^503.*in blog, /)
+  assert.match(await lab.get(`/readyz/${shops[0].node}`), /^200/)
+  const status = await controller.run('status')
+  assert.equal(status.code, 1)
+  assert.match(status.stdout, /blog {2}not formed: 1 of 2 nodes.*\n {2}shop {2}2 of 2 nodes/)
+  const matrix = (await controller.run('status', '--mesh')).stdout
+  assert.match(matrix, /^shop: All 2 members are connected to each other\n +1 2\n.* · ●\n.* ● ·$/m)
+  assert.equal(matrix.match(/●/g).length, 2)
+  const metrics = await lab.get('/metrics')
+  for (const line of [
+    'formed{topology="web"} 0',
+    'group_formed{group="blog"} 0',
+    'group_formed{group="shop"} 1',
+    'source_empty{topology="web",source="dns",code=""} 0',
+  ]) {
+    assert.ok(metrics.includes(`rollcall_${line}\n`), line)
+  }
+  assert.match(await lab.get('/'), /<p class="bad">blog: 1 node does not answer.*<p class="ok">shop: All 2 members/s)
+  assert.deepEqual(await Promise.all([good, rabbit].map(peersOf)), ['[]', '[]'])
+})
+
+test('nodes with similar basenames get a hint, and its pattern connects them and nobody else', options, async (t) => {
+  const lab = await openLab(t, 2)
+  const [hidden, liar, ...apps] = await Promise.all([
+    lab.start(1, 'app8', { flags: ['-hidden'] }),
+    lab.start(1, 'app9@10.77.0.99'),
+    lab.start(1, 'app1'),
+    lab.start(2, 'app2'),
+  ])
+  const [, basename] = /write basename: "(.*?)"/.exec((await lab.run(['look'])).stdout)
+  const { code, stderr } = await lab.run(['once'], { basename })
+  assert.equal(code, 0)
+  assert.match(stderr, /calls itself app9@10.77.0.99, so the others would dial/)
+  await lab.whole(apps)
+  assert.deepEqual(await Promise.all([hidden, liar].map((peer) => peer.evaluate('nodes(connected)'))), ['[]', '[]'])
+})
+
+test(
+  'one node is not a formed cluster while another listed address has none, or one that refuses',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 2)
+    await lab.start(1, 'shop-1')
+    const vacant = await lab.run(['once'])
+    assert.deepEqual([vacant.code, /No member was found at 10.77.0.3/.test(vacant.stderr)], [1, true])
+    await lab.start(2, 'shop-2', { cookie: 'another' })
+    const refused = await lab.run(['once'], { basename: 'shop-*' })
+    assert.deepEqual([refused.code, /shop-2@10.77.0.3 to accept the cookie/.test(refused.stderr)], [1, true])
+  },
+)
+
+test(
+  'with every epmd unreachable and a restart of the controller, only the node that the source drops is disconnected',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 4)
+    const peers = await Promise.all([1, 2, 3, 4].map((number) => lab.start(number, 'shop')))
+    const agent = { state: join(lab.folder, 'state.json') }
+    const first = await lab.control({ agent })
+    await lab.whole(peers)
+    await first.emits('nodeup', 4)
+    await seen(peers)
+    const drop = 'table inet outage { chain out { type filter hook output priority 0; tcp dport 4369 drop; }; }'
+    await lab.on(0, ['nft', drop])
+    await first.end()
+    const second = await lab.control({ agent })
+    await second.emits('nodeup', 4)
+    // Its removal shows that the grace period has passed for the others too.
+    const removed = peers.pop()
+    await lab.named.update(`update delete app.test A ${lab.hosts[4].address}`)
+    await until('the dropped node to be alone', async () => (await peersOf(removed)) === '[]')
+    await lab.whole(peers)
+    assert.deepEqual(await seen(peers), ['{0,1,0}', '{0,1,0}', '{0,1,0}'])
+  },
+)
+
+test(
+  'a booting node joins its own group, also with a host name that the controller cannot resolve',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 3)
+    await lab.named.update(`update delete app.test A ${lab.hosts[3].address}`)
+    const inetrc = join(lab.folder, 'inetrc')
+    const entries = [1, 2, 3].map((number) => `{host, {10,77,0,${number + 1}}, ["box${number}.pod"]}.`)
+    await writeFile(inetrc, [...entries, '{lookup, [file]}.\n'].join('\n'))
+    const resolver = ['-kernel', 'inetrc', `"${inetrc}"`]
+    const [shop, blog] = await Promise.all([
+      lab.start(1, 'shop@box1.pod', { flags: resolver }),
+      lab.start(2, 'blog@box2.pod', { flags: resolver }),
+    ])
+    const boot = `boot@${lab.hosts[0].address}`
+    const controller = await lab.control({ beam: { boot, epmd: { serve: true } } })
+    await controller.emits('nodeup', 2)
+    const note = 'persistent_term:put(at_start, nodes())'
+    const flags = [...resolver, ...callFlags([boot]), '-kernel', 'net_setuptime', String(PATIENT_S), '-eval', note]
+    const callers = await Promise.all(
+      ['shop', 'blog', 'wiki'].map((name) => lab.start(3, `${name}@box3.pod`, { flags })),
+    )
+    const atStart = await Promise.all(callers.map(({ evaluate }) => evaluate('persistent_term:get(at_start)')))
+    assert.deepEqual(atStart, [`['${shop.node}']`, `['${blog.node}']`, '[]'])
+    await controller.emits('boot_joined', 3)
+  },
+)
+
+test(
+  'nodes over TLS whose allow lists have only the controller are named, and keep their connection to it',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 2)
+    const { tls, flags } = makeCertificates(
+      lab.folder,
+      otp === '25' ? 'DNS:10.77.0.2,DNS:10.77.0.3' : 'IP:10.77.0.2,IP:10.77.0.3',
+    )
+    const peers = await Promise.all([1, 2].map((number) => lab.start(number, 'shop', { flags })))
+    const allowed = ['remsh-rollcall@one', ...peers.map(({ node }) => node)].map((name) => `'${name}'`)
+    await Promise.all(peers.map(({ evaluate }) => evaluate(`net_kernel:allow([${allowed.join()}])`)))
+    const controller = await lab.control({ beam: { tls } })
+    await lab.whole(peers)
+    const watchers = () => Promise.all(peers.map(({ evaluate }) => evaluate('whereis(rollcall_controller)')))
+    const before = await watchers()
+    assert.match((await controller.run('plan')).stdout, /dns {2}complete, 2 members\n/)
+    assert.deepEqual(await watchers(), before)
+  },
+)
+
+test(
+  'after a change of the cookie file, old and new nodes are two groups until the last old one is gone',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 3)
+    const cookieFile = join(lab.folder, 'cookie')
+    await writeFile(cookieFile, `${COOKIE}\n`)
+    const old = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'shop')))
+    const controller = await lab.control({ basename: 'shop', beam: { cookie: undefined, cookieFile } })
+    await lab.whole(old)
+
+    async function replace(number: number): Promise<Peer> {
+      await old.shift().kill()
+      return await lab.start(number, 'shop', { cookie: 'the next one' })
+    }
+    // The first new node can be faster than the file.
+    const fresh = [await replace(1)]
+    await controller.emits('dial_failed', ({ code }) => code === 'cookie_rejected')
+    await writeFile(`${cookieFile}.next`, 'the next one')
+    await rename(`${cookieFile}.next`, cookieFile)
+    await until('the new node to be ready', async () => (await lab.get(`/readyz/${fresh[0].node}`)).startsWith('200'))
+    assert.match((await controller.run('status')).stdout, /web \(previous cookie\) {2}2 of 2 nodes/)
+    await lab.whole(old)
+    await writeFile(cookieFile, '')
+    await controller.emits('cookie_unreadable')
+    for (const number of [2, 3]) {
+      fresh.push(await replace(number))
+      await lab.whole(fresh)
+    }
+    assert.deepEqual(await seen(fresh), ['{2,0,0}', '{2,0,0}', '{2,0,0}'])
+    await fresh.pop().kill()
+    const late = await lab.start(3, 'shop')
+    await controller.emits('dial_failed', ({ node, code }) => node === late.node && code === 'cookie_rejected')
+  },
+)
