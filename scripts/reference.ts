@@ -18,11 +18,14 @@ An option without a default can be omitted, unless it is **required**: then the 
 | it finds | it writes |
 |---|---|
 | \`fly.toml\` | a small app for Fly.io that connects the machines of yours, in \`rollcall/\` |
-| a Deployment or a StatefulSet, or a Kubernetes strategy of libcluster | manifests for Kubernetes, in \`rollcall/\` |
-| another strategy of libcluster, or the query of dns_cluster | \`rollcall.yaml\` with the same source |
+| a Deployment or a StatefulSet that looks like the release, or a Kubernetes strategy of libcluster | manifests for Kubernetes, in \`rollcall/\` |
+| another strategy of libcluster, or the query of dns_cluster | \`rollcall.yaml\` with the same source, or a placeholder if \`init\` has no translation |
 | none of these | \`rollcall.yaml\` for the nodes that run on this machine |
 
 \`rollcall init fly\`, \`rollcall init kubernetes\` and \`rollcall init local\` choose the first, the second and the last one.
+
+\`init\` runs no code of the project. It lists each clustering library and strategy that it saw, and says which one it took. A value that it cannot
+evaluate becomes a placeholder, \`<fill in: …>\`, and the config is refused until you replace it. See [what init reads](migrating.md#what-init-reads).
 
 ## Durations and variables
 
