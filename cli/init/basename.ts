@@ -9,7 +9,16 @@ const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID/i
  * have their own basename, and builds that a strategy with announcements keeps together. `node` is the value of RELEASE_NODE.
  */
 export function demandedBasename(node: string | undefined, clusterings: readonly Clustering[]): '*' | undefined {
-  const basename = node?.slice(0, node.lastIndexOf('@')) ?? ''
+  const basename = node?.replace(/@[^@]*$/, '') ?? ''
   const isAnnounced = clusterings.some((each) => isForProduction(each) && strategyNamed(each.strategy)?.isAnnounced)
   return PER_INSTANCE.test(basename) || (isAnnounced && basename.includes('$')) ? '*' : undefined
+}
+
+/** Says why a source has the pattern of {@link demandedBasename}. */
+export function patternNotes(basename: unknown): string[] {
+  return basename === '*'
+    ? [
+        'The basename in RELEASE_NODE varies, so basename "*" makes one cluster of all listed nodes that have the cookie.',
+      ]
+    : []
 }

@@ -1,5 +1,5 @@
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { demandedBasename } from './basename.ts'
+import { demandedBasename, patternNotes } from './basename.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'
@@ -8,6 +8,7 @@ import type { ElixirProject } from './project/project.ts'
 import { bootNotes } from './boot-notes.ts'
 import { configText } from './config-text.ts'
 import { dockerfileFor, type ProjectFirstFiles, FOLDER, withArchive } from './first-files.ts'
+import { namesKubernetes } from './kubernetes.ts'
 import type { PackageArchive } from './package-archive.ts'
 
 const GUEST = '/etc/rollcall/rollcall.yaml'
@@ -23,7 +24,9 @@ export function flyFiles(
   const own = `${name}-rollcall`
   const boot = `boot@${own}.internal`
   const taken = choose(
-    clusterings.filter((each) => rankOf(each) === 'translatable' && translate(each)?.source.kind === 'dns'),
+    clusterings.filter(
+      (each) => rankOf(each) === 'translatable' && !namesKubernetes(each) && translate(each)?.source.kind === 'dns',
+    ),
   )
   const translation = taken && translate(taken)
   const env = { ...app?.env, ...(app?.name !== undefined && { FLY_APP_NAME: name }) }
@@ -72,6 +75,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
         ...(taken !== undefined && !isWritten
           ? [`The query of ${taken.strategy} is not written out, so the source lists all machines of ${name}.`]
           : []),
+        ...patternNotes(source.options.basename),
         ...(translation?.warnings ?? []),
         ...(node === undefined
           ? ['No rel/env.sh.eex sets RELEASE_NODE. Nodes need names with their private address: docs/fly.md.']

@@ -1,6 +1,6 @@
 import { isNode, parseDocument } from 'yaml'
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { demandedBasename } from './basename.ts'
+import { demandedBasename, patternNotes } from './basename.ts'
 import { placeholderNotes, section } from './report.ts'
 import { rankOf } from './strategies/choose.ts'
 import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'
@@ -20,6 +20,8 @@ const PLATFORM = 'linux/amd64'
 const BOOT_NAMES = ['boot@rollcall-0.rollcall', 'boot@rollcall-1.rollcall']
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
+// The host in RELEASE_NODE is the pod's address: $(POD_IP) in a manifest, ${POD_IP} or $(hostname -i) in a script.
+const AT_ADDRESS = /@\$[({]?((\w+_)?IP(_\w+)?|hostname -i)\W*$/i
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function namesKubernetes(clustering: Clustering): boolean {
@@ -49,7 +51,8 @@ export function kubernetesFiles(
     'the label selector for the pods',
     workloads.map((each) => each.selector),
   )
-  const basename = demandedBasename(workloads[0]?.node ?? release.node, clusterings)
+  const nodes = workloads.length === 0 ? [release.node] : workloads.map(({ node }) => node ?? release.node)
+  const basename = nodes.map((node) => demandedBasename(node, clusterings)).find((pattern) => pattern !== undefined)
   const pods: FoundSource = {
     kind: 'kubernetes',
     options: { resource: 'pods', selector: selector ?? 'app=app', basename },
@@ -73,14 +76,11 @@ export function kubernetesFiles(
     'the key in the cookie secret',
     secrets.map((each) => each.key),
   )
-  const isSlices = options['resource'] === 'endpointslices'
   const files = {
     Dockerfile: dockerfileFor(archive),
     ...MANIFESTS,
     'kustomization.yaml': edited('kustomization.yaml', [[['namespace'], namespace]]),
-    'rbac.yaml': isSlices
-      ? (MANIFESTS['rbac.yaml'] ?? '').replace('[""]', '[discovery.k8s.io]').replace('[pods]', '[endpointslices]')
-      : (MANIFESTS['rbac.yaml'] ?? ''),
+    'rbac.yaml': rbacFor({ kind, options }),
     'rollcall.yaml': edited('rollcall.yaml', [[['topologies', 'app', 'sources', 0, 'kubernetes'], options]]).replace(
       '- kubernetes:',
       `- ${kind}:`,
@@ -98,9 +98,9 @@ export function kubernetesFiles(
       ...placeholderNotes(
         { kind, options },
         {
-          'namespace in kustomization.yaml': namespace,
-          'secret in statefulset.yaml': secret,
-          'key in statefulset.yaml': key,
+          [`namespace in ${FOLDER}/kustomization.yaml`]: namespace,
+          [`secretName in ${FOLDER}/statefulset.yaml`]: secret,
+          [`key in ${FOLDER}/statefulset.yaml`]: key,
         },
       ),
       ...section('Check:', [
@@ -119,11 +119,8 @@ export function kubernetesFiles(
         ...(isPlaceholder(options['resource'])
           ? [`For endpointslices, change the rule in ${FOLDER}/rbac.yaml too.`]
           : []),
-        ...(workloads.some(({ node }) => node !== undefined && !/@.*IP\)$/.test(node))
-          ? [
-              'RELEASE_NODE has a host name. The nodes must be named after hosts that the other pods resolve, also before they are ready.',
-            ]
-          : []),
+        ...hostNotes(nodes),
+        ...patternNotes(options['basename']),
         ...(translation?.warnings ?? []),
         ...release.warnings,
       ]),
@@ -137,6 +134,29 @@ export function kubernetesFiles(
     ],
   }
   return { ...withArchive(first, FOLDER, archive), taken }
+}
+
+/** The permissions for a source. A `dns` source does not call the API server, so it gets only the ServiceAccount, which comes first. */
+function rbacFor({ kind, options }: FoundSource): string {
+  const text = MANIFESTS['rbac.yaml'] ?? ''
+  if (kind !== 'kubernetes') {
+    return text.replace(/^#.*/, `# The ${kind} source needs no permissions.`).replace(/^---\n[^]*/m, '')
+  }
+  if (options['resource'] !== 'endpointslices') return text
+  return text.replace('[""]', '[discovery.k8s.io]').replace('[pods]', '[endpointslices]')
+}
+
+/** The nodes dial each other by the hosts in their names, whatever the controller does. `nodes` are the values of RELEASE_NODE. */
+function hostNotes(nodes: readonly (string | undefined)[]): string[] {
+  if (nodes.includes(undefined)) {
+    return [
+      "init found no RELEASE_NODE. By default a node is named after its pod, which other pods do not resolve. Use the pod's address: docs/kubernetes.md.",
+    ]
+  }
+  if (nodes.every((node) => AT_ADDRESS.test(node ?? ''))) return []
+  return [
+    'RELEASE_NODE has a host name. The nodes must be named after hosts that the other pods resolve, also before they are ready.',
+  ]
 }
 
 /** The text of a manifest with other values at these paths. Everything else stays as it is written there. */

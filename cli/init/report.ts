@@ -30,7 +30,7 @@ export function clusteringNotes(all: readonly Clustering[], taken: Clustering | 
           'init cannot tell what production uses. If the config misses nodes, add or change a source: docs/migrating.md.',
         ]
       : []),
-    ...(production.some(({ strategy = '' }) => /postgres/i.test(strategy))
+    ...(production.some(({ library, strategy = library }) => /postgres/i.test(strategy))
       ? [
           'Nodes that announce themselves through PostgreSQL stop doing so when you remove the old library.',
           'Then either a sidecar beside each node announces it (the postgres source), or a controller uses a source that lists addresses, such as dns, kubernetes or ec2.',
@@ -43,7 +43,7 @@ export function clusteringNotes(all: readonly Clustering[], taken: Clustering | 
 export function placeholderNotes({ options }: FoundSource, more: Readonly<Record<string, unknown>> = {}): string[] {
   const open = Object.entries({ ...options, ...more }).filter(([, value]) => [value].flat().some(isPlaceholder))
   return section(
-    'Fill in these placeholders. The files are refused until you do:',
+    'Fill in these placeholders. rollcall does not start until you do:',
     open.map(([name, value]) => `${name}: ${String(value)}`),
   )
 }

@@ -1,6 +1,6 @@
 import type { Clustering } from './clustering.ts'
 import { type ElixirCode, openBracketAt, placeAt } from './elixir-code.ts'
-import { type KeywordList, keywordsOf, readTerm } from './elixir.ts'
+import { type ElixirTerm, type KeywordList, keywordsOf, readTerm } from './elixir.ts'
 
 const CHILD = /(?<![\w.]|alias )(?:Elixir\.)?DNSCluster(?!\w|\.[A-Z])/g
 // The config that Phoenix generates, but not the default in `Application.get_env(:app, :dns_cluster_query, default)`.
@@ -21,10 +21,7 @@ export function dnsClusterIn(sources: readonly ElixirCode[]): Clustering[] {
     [...source.bare.matchAll(SETTING)].map(({ 0: { length }, index }) => ({
       ...DNS_CLUSTER,
       ...placeAt(source, index),
-      options: {
-        ...shared,
-        query: /^\s*\{/.test(source.code.slice(index + length)) ? undefined : readTerm(source.code, index + length),
-      },
+      options: { ...shared, query: queryAt(source, index + length) },
     })),
   )
   const isSet = settings.some(({ isDevelopment }) => !isDevelopment)
@@ -35,6 +32,12 @@ function childOptionsAt(source: ElixirCode, index: number): KeywordList | undefi
   const open = openBracketAt(source, index)
   const child = open !== undefined && source.code[open] === '{' ? readTerm(source.code, open) : undefined
   const options = Array.isArray(child) ? keywordsOf(child[1]) : undefined
-  // A tuple {basename, query} would read as a list of two queries.
-  return /^[^{}]*\bquery:\s+\{/.test(source.bare.slice(index)) ? { ...options, query: undefined } : options
+  const key = /^[^{}]*\bquery:(?=\s)/.exec(source.bare.slice(index))
+  return options && key ? { ...options, query: queryAt(source, index + key[0].length) } : options
+}
+
+/** A tuple `{basename, query}` goes into a list, as dns_cluster does it. Alone it would read as a list of two queries. */
+function queryAt({ code }: ElixirCode, index: number): ElixirTerm {
+  const query = readTerm(code, index)
+  return query !== undefined && /^\s*\{/.test(code.slice(index)) ? [query] : query
 }

@@ -54,9 +54,17 @@ export function unreadable(): undefined {
   return undefined
 }
 
-/** The query of dns_cluster: one name or a list. A tuple `{basename, name}` reads like a list, so the finder of queries rules it out. */
+/** The query of dns_cluster: a name, a list of names, or a list of tuples `{basename, name}`. A source has one basename, so they must agree in it. */
 export function queries(value: ElixirTerm): string | string[] | undefined {
-  return text(value) ?? listOf(value, text)
+  if (queryBasename(value) === null) return text(value) ?? listOf(value, text)
+  return listOf(value, (tuple) => (Array.isArray(tuple) ? text(tuple[1]) : undefined))
+}
+
+/** The basename that all tuples in the query of dns_cluster have. */
+export function queryBasename(value: ElixirTerm): string | null {
+  const names = listOf(value, (tuple) => (Array.isArray(tuple) && tuple.length === 2 ? basename(tuple[0]) : undefined))
+  const [only = null, ...others] = new Set(names)
+  return others.length === 0 ? only : null
 }
 
 /** The record types of dns_cluster. */
@@ -96,9 +104,9 @@ export function ec2Tags(_value: ElixirTerm, options: KeywordList): Record<string
   return name === undefined || value === undefined ? undefined : { [name]: value }
 }
 
-/** With a function that makes the names, the prefix says nothing about them. */
-export function ec2Basename(value: ElixirTerm, options: KeywordList): string | undefined {
-  return 'ip_to_nodename' in options ? undefined : basename(value)
+/** A reader for a basename that says nothing about the names if the option `custom` makes them in another way. */
+export function basenameUnless(custom: string): OptionReader {
+  return (value, options) => (custom in options ? undefined : basename(value))
 }
 
 /** The URL of the database. Its parts are not copied, because they include a password. */

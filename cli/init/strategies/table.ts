@@ -1,5 +1,5 @@
-// Each strategy that `init` translates, with every option that its library documents. A test checks that docs/migrating.md has a row for
-// each of them, with the same translation.
+// Each strategy that `init` translates, with every option that its library documents. A test checks that docs/migrating.md has the same
+// options, with the same translation.
 import * as read from './readers.ts'
 
 /** How one option of a source is made. */
@@ -18,6 +18,8 @@ export interface OptionRule {
   readonly role?: 'required' | 'selects' | 'names'
   /** What a placeholder asks for, if the name of the strategy's option does not say it. */
   readonly asks?: string
+  /** What the user has to check if the source gets this option. */
+  readonly caveat?: string
 }
 
 /** How a strategy becomes a source. */
@@ -111,6 +113,7 @@ export const STRATEGIES: readonly StrategyRule[] = [
       server: RESOLVER,
     },
     ignored: ['polling_interval'],
+    caveat: 'If your pods set CLUSTER_DOMAIN, write its value for cluster.local in the query.',
   },
   {
     modules: ['Cluster.Strategy.Kubernetes'],
@@ -176,6 +179,12 @@ export const STRATEGIES: readonly StrategyRule[] = [
     kind: 'dns',
     options: {
       query: { from: ['query'], read: read.queries, role: 'required' },
+      basename: {
+        from: ['query'],
+        read: read.queryBasename,
+        caveat:
+          "The source lists only the nodes with the query's basename. If yours have another one, add a source for them.",
+      },
       types: { from: ['resource_types'], read: read.recordTypes },
       host: { from: ['resource_types'], read: read.srvHost },
       server: RESOLVER,
@@ -194,7 +203,12 @@ export const STRATEGIES: readonly StrategyRule[] = [
         role: 'required',
         asks: 'a map from ec2_tagname to ec2_tagvalue',
       },
-      basename: { from: ['app_prefix', 'ip_to_nodename'], read: read.ec2Basename, default: 'app', role: 'names' },
+      basename: {
+        from: ['app_prefix', 'ip_to_nodename'],
+        read: read.basenameUnless('ip_to_nodename'),
+        default: 'app',
+        role: 'names',
+      },
       address: { from: ['ip_type'], read: read.oneOf({ private: null, public: 'public' }) },
     },
     ignored: ['polling_interval', 'show_debug'],
@@ -217,7 +231,11 @@ export const STRATEGIES: readonly StrategyRule[] = [
         read: read.consulDatacenters,
         asks: 'the datacenters in list_using or dc',
       },
-      basename: basenameFrom('node_basename'),
+      basename: {
+        from: ['node_basename', 'node_name_template'],
+        read: read.basenameUnless('node_name_template'),
+        role: 'names',
+      },
     },
     ignored: ['polling_interval', 'async_initial_connection?'],
   },

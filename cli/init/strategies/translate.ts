@@ -33,6 +33,7 @@ export function translate(clustering: Clustering): Translation | undefined {
       const unless = role === 'required' ? '' : ', or remove this option for its default'
       return [name, value ?? placeholder(`${asks} of ${strategy} in ${file}:${line}${unless}`)]
     })
+  const caveats = values.flatMap(({ each, value }) => (value === null ? [] : (each.caveat ?? [])))
   const unnamed = `The node names depend on ${computed.filter((key) => key in (given ?? {})).join(' and ')}, which init cannot evaluate, so the source has no basename.`
   return {
     source: {
@@ -40,7 +41,7 @@ export function translate(clustering: Clustering): Translation | undefined {
       options: { ...rule.fixed, ...Object.fromEntries(options) },
       isAnnounced: rule.isAnnounced === true,
     },
-    warnings: [...(computed.length === 0 ? [] : [unnamed]), ...warningsOf(clustering, rule)],
+    warnings: [...(computed.length === 0 ? [] : [unnamed]), ...caveats, ...warningsOf(clustering, rule)],
   }
 }
 

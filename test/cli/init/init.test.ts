@@ -32,7 +32,7 @@ const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffe
 /** What `rollcall init` writes beside these files, on a machine without nodes. */
 async function init(
   t: TestContext,
-  project: Readonly<Record<string, string>>,
+  project: Readonly<Record<string, string | Uint8Array>>,
   { place, env = {} }: { place?: InitPlace; env?: Record<string, string> } = {},
 ): Promise<First> {
   const folder = await temporaryFolder()
@@ -74,6 +74,14 @@ function modeOf({ config }: First): string | undefined {
 
 const libcluster = (strategy: string, config = '') =>
   `config :libcluster, topologies: [web: [strategy: ${strategy}, config: [${config}]]]\n`
+
+const deployment = (name: string, env = '') => `apiVersion: apps/v1
+kind: Deployment
+metadata: { name: ${name}, namespace: production }
+spec:
+  selector: { matchLabels: { app.kubernetes.io/name: ${name}, tier: web } }
+  template: { spec: { containers: [{ name: ${name}, env: [${env}] }] } }
+`
 
 describe('rollcall init finds the nodes as the project does', () => {
   const cases: Record<string, [code: string, source: object, mode?: string]> = {
@@ -122,6 +130,10 @@ describe('rollcall init finds the nodes as the project does', () => {
       ),
       { consul: { service: 'web', health: 'passing', basename: 'web' } },
     ],
+    'Consul with a template for the names, which the nodes are asked for instead': [
+      libcluster('Cluster.Strategy.Consul', 'service_name: "web", node_basename: "web", node_name_template: [:host]'),
+      { consul: { service: 'web' } },
+    ],
     'the topology for production, after one for development': [
       `if config_env() == :dev do\n  ${libcluster('Cluster.Strategy.Gossip')}else\n  ${libcluster('Cluster.Strategy.ErlangHosts')}end\n`,
       { epmd: { hostsFile: '.hosts.erlang' } },
@@ -148,6 +160,67 @@ describe('rollcall init finds the nodes as the project does', () => {
     assert.deepEqual(sourceOf(off), { epmd: { hosts: ['127.0.0.1'] } })
     const written = await init(t, { ...PHOENIX, 'config/runtime.exs': 'dns_cluster_query: "a.internal"' })
     assert.deepEqual(sourceOf(written), { dns: { query: 'a.internal' } })
+  })
+
+  it('with the basename in a tuple of dns_cluster, unless the queries have different ones', async (t) => {
+    const child = (query: string) => init(t, { 'lib/app.ex': `{DNSCluster, query: ${query}, log: :info}` })
+    const setting = (query: string) =>
+      init(t, { ...PHOENIX, 'config/runtime.exs': `config :shop, dns_cluster_query: ${query}` })
+    for (const withQuery of [child, setting]) {
+      const tuple = await withQuery('{"jobs", "jobs.internal"}')
+      assert.deepEqual(sourceOf(tuple), { dns: { query: ['jobs.internal'], basename: 'jobs' } })
+      assert.match(tuple.said, /lists only the nodes with the query's basename/)
+      const list = await withQuery('["jobs", "jobs.internal"]')
+      assert.deepEqual(sourceOf(list), { dns: { query: ['jobs', 'jobs.internal'] } })
+      assert.doesNotMatch(list.said, /basename/)
+      for (const query of ['["a.internal", {"b", "b.internal"}]', '[{"a", "a.io"}, {"b", "b.io"}]', '{name, "a.io"}']) {
+        assert.throws((await withQuery(query)).config, /<fill in: query of DNSCluster/)
+      }
+    }
+  })
+
+  it('in files with a byte order mark, CRLF or UTF-16', async (t) => {
+    const encodings: Record<string, (text: string) => Uint8Array> = {
+      'UTF-8': (text) => Buffer.from(text),
+      'UTF-16LE': (text) => Buffer.from(text, 'utf16le'),
+      'UTF-16BE': (text) => Buffer.from(text, 'utf16le').swap16(),
+    }
+    const release = { ...PHOENIX, 'rel/env.sh.eex': 'export RELEASE_NODE=shop-$HOSTNAME@$POD_IP\nRELEASE_COOKIE=c\n' }
+    for (const project of [
+      { ...release, 'config/prod.exs': libcluster('Cluster.Strategy.DNSPoll', 'query: "a.io"\n') },
+      { ...release, 'fly.toml': 'app = "shop"\n[env]\nDNS_CLUSTER_QUERY = "ams.shop.internal"\n' },
+      { ...release, 'app.yaml': deployment('shop'), 'kustomization.yaml': 'namespace: a\nresources:\n- app.yaml\n' },
+    ]) {
+      const { files, said } = await init(t, project)
+      for (const [encoding, encode] of Object.entries(encodings)) {
+        const saved = Object.entries(project).map(([name, text]) => [
+          name,
+          encode(`\uFEFF${text.replaceAll('\n', '\r\n')}`),
+        ])
+        const first = await init(t, Object.fromEntries(saved))
+        assert.deepEqual([encoding, first.files, first.said], [encoding, files, said])
+      }
+    }
+  })
+
+  it('and names the settings in rel/ that the config does not cover, but not those in comments', async (t) => {
+    for (const [file, line, warning] of [
+      ['rel/vm.args.eex', '-start_epmd false', /rel\/vm\.args\.eex can start nodes without the usual epmd/],
+      ['rel/vm.args.eex', '-proto_dist inet_tls', /rel\/vm\.args\.eex can turn on TLS/],
+      ['rel/env.sh.eex', 'export RELEASE_COOKIE=hunter2', /rel\/env\.sh\.eex sets the cookie/],
+    ] as const) {
+      for (const place of [{}, { place: 'fly' }, { place: 'kubernetes' }] as const) {
+        const { said } = await init(t, { ...PHOENIX, [file]: line }, place)
+        assert.match(said, warning)
+        assert.doesNotMatch(said, /hunter2/)
+      }
+      assert.doesNotMatch((await init(t, { ...PHOENIX, [file]: `# ${line}` })).said, warning)
+    }
+  })
+
+  it('and warns about PostgreSQL even if it found only the dependency', async (t) => {
+    const { said } = await init(t, { 'mix.exs': '[{:libcluster_postgres, "~> 0.2"}]' })
+    assert.match(said, /through PostgreSQL stop doing so/)
   })
 
   it('with a placeholder that the config check refuses for each computed option', async (t) => {
@@ -237,13 +310,6 @@ describe('rollcall init finds the nodes as the project does', () => {
 })
 
 describe('rollcall init kubernetes', () => {
-  const deployment = (name: string, env = '') => `apiVersion: apps/v1
-kind: Deployment
-metadata: { name: ${name}, namespace: production }
-spec:
-  selector: { matchLabels: { app.kubernetes.io/name: ${name}, tier: web } }
-  template: { spec: { containers: [{ name: ${name}, env: [${env}] }] } }
-`
   const ENV = `{ name: RELEASE_NODE, value: shop@$(POD_IP) },
     { name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: shop-secrets, key: erlang } } }`
 
@@ -277,6 +343,59 @@ spec:
     const first = await init(t, { 'chart/app.yaml': deployment('{{ .Values.name }}', ENV) })
     assert.throws(first.config, /selector: .*<fill in: the label selector/)
     assert.doesNotMatch(JSON.stringify(first.files), /\.Values/)
+  })
+
+  it('takes the namespace of the outermost overlay, and asks if overlays disagree', async (t) => {
+    const project = {
+      'k8s/base/app.yaml': deployment('shop', ENV),
+      'k8s/base/kustomization.yaml': 'namespace: base\nresources: [app.yaml]\n',
+      'k8s/overlays/live/kustomization.yaml': 'namespace: live\nresources: [../../base/]\n',
+      'k8s/overlays/live/patch.yaml': 'kind: Deployment\nmetadata: { name: shop }\nspec: { replicas: 3 }\n',
+    }
+    const one = await init(t, project)
+    assert.match(one.files['rollcall/kustomization.yaml'] ?? '', /^namespace: live$/m)
+    assert.doesNotMatch(one.said, /fill in|may rename/)
+    const test = 'namespace: test\nnamePrefix: test-\nbases: [../../base]\n'
+    const two = await init(t, { ...project, 'k8s/overlays/test/kustomization.yml': test })
+    assert.match(two.files['rollcall/kustomization.yaml'] ?? '', /^namespace: "<fill in: the namespace of /m)
+    assert.match(two.said, /^ {2}namespace in rollcall\/kustomization\.yaml: <fill in/m)
+    assert.match(two.said, /kustomize may rename the cookie secret/)
+  })
+
+  it('names the placeholders for the cookie secret', async (t) => {
+    const env = ENV.replace('shop-secrets', '"${SECRET}"').replace('erlang', '"{{ .Values.key }}"')
+    const { files, said } = await init(t, { 'app.yaml': deployment('shop', env) })
+    assert.match(files['rollcall/statefulset.yaml'] ?? '', /secretName: "<fill in: [^]*key: "<fill in: /)
+    assert.match(said, /^ {2}secretName in rollcall\/statefulset\.yaml: <fill in.*\n {2}key in rollcall\/statefulset/m)
+  })
+
+  it('writes a pattern only if each pod has its own basename', async (t) => {
+    for (const [node, basename] of [
+      ['$(POD_NAME)@$(POD_IP)', '*'],
+      ['$(HOSTNAME)', '*'],
+      ['shop@$(POD_NAME).shop', undefined],
+      ['shop-$(VERSION)@$(POD_IP)', undefined],
+    ]) {
+      const first = await init(t, { 'app.yaml': deployment('shop', `{ name: RELEASE_NODE, value: ${node} }`) })
+      const selector = 'app.kubernetes.io/name=shop,tier=web'
+      assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector, ...(basename && { basename }) } })
+      assert.equal(first.said.includes('basename "*" makes one cluster'), basename !== undefined)
+    }
+  })
+
+  it('warns unless the nodes are named after their addresses', async (t) => {
+    const saidFor = async (script: string) =>
+      (await init(t, { ...PHOENIX, 'app.yaml': deployment('shop'), 'rel/env.sh.eex': script })).said
+    assert.match(await saidFor(''), /init found no RELEASE_NODE/)
+    assert.match(await saidFor('export RELEASE_NODE="shop@$(hostname -f)"'), /RELEASE_NODE has a host name/)
+    assert.doesNotMatch(await saidFor('export RELEASE_NODE="shop@${POD_IP}"'), /RELEASE_NODE/)
+  })
+
+  it('gives no role to a controller that only asks DNS', async (t) => {
+    const config = libcluster('Cluster.Strategy.Kubernetes.DNS', 'service: "shop-nodes", application_name: "shop"')
+    const first = await init(t, { 'config/prod.exs': config })
+    assert.deepEqual(sourceOf(first), { dns: { query: 'shop-nodes', basename: 'shop' } })
+    assert.deepEqual(first.files['rollcall/rbac.yaml']?.match(/^kind: .*/gm), ['kind: ServiceAccount'])
   })
 
   it('searches three levels of directories, but neither dependencies nor hidden ones', async (t) => {
@@ -314,6 +433,24 @@ describe('rollcall init fly', () => {
     assert.match(first.said, /^fly deploy rollcall --app shop-prod-rollcall /m)
     assert.equal(modeOf(first), 'controller')
     assert.match(first.files['rollcall/fly.toml'] ?? '', /^app = "shop-prod-rollcall"\nprimary_region = "ams"$/m)
+  })
+
+  it('keeps the builds in one cluster only if the old strategy did', async (t) => {
+    const project = {
+      'fly.toml': 'app = "shop"',
+      'rel/env.sh.eex': 'export RELEASE_NODE="${FLY_APP_NAME}-${FLY_IMAGE_REF##*-}@${FLY_PRIVATE_IP}"',
+    }
+    assert.deepEqual(sourceOf(await init(t, { ...project, ...PHOENIX })), { dns: { query: 'shop.internal' } })
+    const announced = await init(t, { ...project, 'config/prod.exs': libcluster('LibclusterPostgres.Strategy') })
+    assert.deepEqual(sourceOf(announced), { dns: { query: 'shop.internal', basename: '*' } })
+    assert.match(announced.said, /basename "\*" makes one cluster/)
+  })
+
+  it('does not take the query of a strategy for Kubernetes', async (t) => {
+    const config = libcluster('Cluster.Strategy.Kubernetes.DNS', 'service: "shop-nodes"')
+    const first = await init(t, { 'fly.toml': 'app = "shop"', 'config/prod.exs': config })
+    assert.deepEqual(sourceOf(first), { dns: { query: 'shop.internal' } })
+    assert.match(first.said, /not taken: Cluster\.Strategy\.Kubernetes\.DNS/)
   })
 
   it('says what to write if no fly.toml names the app', async (t) => {
