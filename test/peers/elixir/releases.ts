@@ -45,11 +45,20 @@ const MIX = `
     def application, do: [mod: {App, []}, extra_applications: [:logger, :mnesia]]
   end`
 
-/** Builds the release `app`. `source` defines the application `App`, and `vmArgs` are the lines of `rel/vm.args.eex`. */
-export async function buildRelease(source: string, vmArgs: readonly string[] = []): Promise<BuiltRelease> {
+/** Builds the release `app`. `source` defines the application `App`, `vmArgs` are the lines of `rel/vm.args.eex`, and `envScript` is `rel/env.sh.eex`. */
+export async function buildRelease(
+  source: string,
+  vmArgs: readonly string[] = [],
+  envScript = '',
+): Promise<BuiltRelease> {
   const cwd = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
   await mkdir(join(cwd, 'rel'))
-  const files = { 'mix.exs': MIX, 'app.ex': source, 'rel/vm.args.eex': `${vmArgs.join('\n')}\n` }
+  const files = {
+    'mix.exs': MIX,
+    'app.ex': source,
+    'rel/vm.args.eex': `${vmArgs.join('\n')}\n`,
+    'rel/env.sh.eex': envScript,
+  }
   await Promise.all(Object.entries(files).map(([name, text]) => writeFile(join(cwd, name), text)))
   const common = { ...environmentOf(ELIXIR_OTP), MIX_ENV: 'prod', MIX_HOME: cwd, LANG: 'C.UTF-8' }
   await promisify(execFile)('mix', ['release', '--path', 'release'], { cwd, env: common })
