@@ -129,7 +129,6 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
         .toSorted()
       const reported = () => nodes.map(({ lines }) => lines.findLast((line) => line.startsWith('@')) ?? '').toSorted()
       await until(wanted.join('\n'), () => reported().join() === wanted.join(), {
-        timeoutMs: 25_000,
         hint: () => [...nodes.flatMap(({ lines }) => lines), log].join('\n'),
       })
     },
