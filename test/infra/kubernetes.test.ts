@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { request } from 'node:http'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
 import { parse } from 'yaml'
 import { serveHealth } from '../../agent/server/http.ts'
@@ -116,7 +116,7 @@ for (const folder of [sidecars, controller]) {
       const { livenessProbe, readinessProbe, ports } = container(folder)
       const [, host = '', port] = /^(.+):(\d+)$/.exec(config.agent.listen ?? '') ?? []
       // The mesh of other pods is no reason to stop the update of a controller.
-      const expected = folder === controller ? '/healthz' : '/readyz'
+      const expected = folder === controller ? '/readyz/sources' : '/readyz'
       assert.deepEqual([livenessProbe.httpGet.path, readinessProbe.httpGet.path], ['/healthz', expected])
       for (const { httpGet } of [livenessProbe, readinessProbe]) {
         assert.equal(ports.find((each) => each.name === httpGet.port)?.containerPort, Number(port))
@@ -243,17 +243,45 @@ describe('the manifests for an agent in each pod', () => {
 describe('the manifests for one agent for all pods', () => {
   const { workload, config, one } = controller
 
-  test('run two controllers, which know the cookie and their source, and no name: each is called after its host', () => {
+  test('run two controllers, which have no name in their config: each is named after its host', () => {
     assert.deepEqual([one('StatefulSet').metadata.name, workload.replicas], ['rollcall', 2])
     assert.ok(isController(config))
     assert.equal(config.node, undefined)
+  })
+
+  test('require no particular node names', () => {
+    assert.equal(sourceOptions(controller).basename, undefined)
+  })
+
+  test('read the cookie from a file that the kubelet updates when the Secret changes', () => {
+    const { env, volumeMounts } = container(controller)
+    // `rollcall init` writes the name of the Secret into the first volume.
+    const { name, secret } = controller.pod.volumes[0] ?? assert.fail()
+    const { mountPath, subPath } = volumeMounts.find((mount) => mount.name === name) ?? assert.fail()
+    const { cookieFile } = (config.distribution as { beam: { cookieFile?: string } }).beam
     assert.deepEqual(
-      container(controller).env.map(({ name, valueFrom }) => [name, typeof valueFrom?.secretKeyRef?.name]),
-      [
-        ['RELEASE_COOKIE', 'string'],
-        ['POD_NAME', 'undefined'],
-      ],
+      secret?.items.map(({ path }) => join(mountPath, path)),
+      [cookieFile],
     )
+    assert.equal(subPath, undefined)
+    assert.deepEqual(
+      env.map((each) => each.name),
+      ['POD_NAME'],
+    )
+  })
+
+  test('start both controllers and publish their names while neither is ready', () => {
+    const { podManagementPolicy } = one('StatefulSet').spec as { podManagementPolicy: string }
+    const { publishNotReadyAddresses } = one('Service').spec as { publishNotReadyAddresses: boolean }
+    assert.deepEqual([podManagementPolicy, publishNotReadyAddresses], ['Parallel', true])
+  })
+
+  test('let a drain evict one ready controller at a time, and an unready one always', () => {
+    assert.deepEqual(one('PodDisruptionBudget').spec, {
+      maxUnavailable: 1,
+      unhealthyPodEvictionPolicy: 'AlwaysAllow',
+      selector: { matchLabels: workload.template.metadata.labels },
+    })
   })
 
   test('let all reach the health of a controller, and only the pods of its namespace its boot listener', () => {

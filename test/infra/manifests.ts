@@ -16,6 +16,7 @@ export interface Manifest {
 export interface Container {
   readonly name: string
   readonly args: string[]
+  readonly workingDir?: string
   readonly env: {
     readonly name: string
     readonly value?: string
@@ -28,17 +29,23 @@ export interface Container {
     readonly preStop: { readonly exec?: { readonly command: string[] }; readonly sleep?: { readonly seconds: number } }
   }
   readonly securityContext: Record<string, unknown>
-  readonly volumeMounts: { readonly name: string; readonly mountPath: string }[]
+  readonly volumeMounts: { readonly name: string; readonly mountPath: string; readonly subPath?: string }[]
 }
 
 interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string }
 }
 
+export interface Volume {
+  readonly name: string
+  readonly configMap?: { readonly name: string }
+  readonly secret?: { readonly secretName: string; readonly items: { readonly key: string; readonly path: string }[] }
+}
+
 export interface PodSpec extends SecuredPod {
   readonly serviceAccountName: string
   readonly containers: Container[]
-  readonly volumes: { readonly name: string; readonly configMap?: { readonly name: string } }[]
+  readonly volumes: Volume[]
 }
 
 /** The spec of a Deployment or a StatefulSet. */
