@@ -45,8 +45,14 @@ rules:
   - level: None
 `
 
-/** Makes the certificates and keys of a control plane in a folder. Call `start` next. */
-export async function createControlPlane(folder: string): Promise<ControlPlane> {
+/**
+ * Makes the certificates and keys of a control plane in a folder. Call `start` next. `controllers` names more controllers of
+ * kube-controller-manager to run.
+ */
+export async function createControlPlane(
+  folder: string,
+  { controllers = [] }: { controllers?: readonly string[] } = {},
+): Promise<ControlPlane> {
   const file = (name: string) => join(folder, name)
   const { tls } = makeCertificates(folder)
   execFileSync('openssl', ['ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', file('account.key')])
@@ -98,7 +104,7 @@ export async function createControlPlane(folder: string): Promise<ControlPlane> 
   }
   const controllerManager = {
     kubeconfig: file('kubeconfig'),
-    controllers: 'endpoints-controller,endpointslice-controller',
+    controllers: ['endpoints-controller', 'endpointslice-controller', ...controllers].join(),
     'leader-elect': false,
     'secure-port': 0,
     'kube-api-qps': 500,

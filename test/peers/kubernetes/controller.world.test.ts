@@ -1,30 +1,22 @@
 import assert from 'node:assert/strict'
-import { cp, mkdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
 import { after, before, test } from 'node:test'
 import { parse } from 'yaml'
-import { firstFiles } from '../../../cli/init/platform.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { missingReleases } from '../../support/otp.ts'
-import { startNamed } from '../dns/named.ts'
 import { buildRelease, ELIXIR_OTP } from '../elixir/releases.ts'
 import { assertOneCluster, SINGLETON_APP, startOf } from '../elixir/singleton-app.ts'
-import { PATIENT_S } from '../erlang/boot/boot-lab.ts'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
-import { type ManifestFolder, readKustomization, type Workload } from '../../infra/manifests.ts'
+import { NODEDOWNS } from '../erlang/erlang.ts'
+import { temporaryFolder } from '../../support/cli-process.ts'
+import { readKustomization } from '../../infra/manifests.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
-import { startEpmd } from '../erlang/erlang.ts'
-import { createNamespace } from './namespace.ts'
-import { enterPod, lendPort } from './pod.ts'
-import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
+import { apply, type AppPod, CONTROLLERS, deployControllers, hasJoined, isCluster } from './controller-lab.ts'
+import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
-import { until } from '../../support/until.ts'
 
-const CLI = new URL('../../../cli/main.ts', import.meta.url).pathname
 const COOKIE = 'cluster'
 const HOUR_MS = 3_600_000
 const skip = missingPrograms('kube-apiserver', 'openssl')
+const skipWithErlang = skip || missingPrograms('erl', 'epmd', 'named') || missingNamespaces()
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>
 let plane: ControlPlane
@@ -32,7 +24,7 @@ let plane: ControlPlane
 before(async () => {
   if (skip) return
   folder = await temporaryFolder()
-  plane = await createControlPlane(folder.path)
+  plane = await createControlPlane(folder.path, { controllers: ['statefulset-controller'] })
   await plane.start()
   await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
 })
@@ -41,118 +33,36 @@ after(async () => {
   await folder?.remove()
 })
 
-/** Creates everything in a folder of manifests, as `kubectl apply -k` does. An unknown field is an error. */
-async function apply({ manifests }: ManifestFolder, namespace: string): Promise<void> {
-  for (const { apiVersion, kind, ...given } of manifests) {
-    const group = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
-    const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`
-    const subjects = given.subjects?.map((subject) => ({ ...subject, namespace }))
-    const body = { apiVersion, kind, ...given, ...(subjects && { subjects }) }
-    await plane.call('POST', `${group}/namespaces/${namespace}/${plural}?fieldValidation=Strict`, body)
-  }
-}
-
 for (const name of ['kubernetes', 'kubernetes/controller']) {
   test(`an API server that admits only restricted pods accepts infra/${name}`, { skip }, async () => {
     const given = await readKustomization(name)
     const namespace = name.replace('/', '-')
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
     await plane.call('POST', '/api/v1/namespaces', { metadata: { name: namespace, labels } })
-    await apply(given, namespace)
-    // The controllers of Kubernetes make the pods, and do not run here.
+    await apply(plane, given, namespace)
+    // Pod Security only warns about a workload. It refuses the pods.
     const { metadata, spec } = given.workload.template
     const pod = { metadata: { ...metadata, name: 'pod' }, spec }
     await plane.call('POST', `/api/v1/namespaces/${namespace}/pods?dryRun=All`, pod)
   })
 }
 
-/** Writes the files of `rollcall init kubernetes`. Returns them with the lines that it prints for `vm.args`. */
-async function init(): Promise<{ given: ManifestFolder; vmArgs: string[] }> {
-  const project = join(folder.path, 'project')
-  await mkdir(join(project, 'rollcall'), { recursive: true })
-  const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-  const { files, notes } = await firstFiles('kubernetes', { folder: project, env: {}, pack })
-  for (const [path, text] of Object.entries(files)) await writeFile(join(project, path), text)
-  const vmArgs = notes.filter((line) => line.includes('-kernel'))
-  return { given: await readKustomization(pathToFileURL(join(project, 'rollcall/'))), vmArgs }
-}
-
-/** Creates the pods of the StatefulSet, not yet ready. Returns the records that the cluster's DNS would have for them. */
-async function createControllerPods({ workload }: ManifestFolder, hosts: readonly Host[]): Promise<string[]> {
-  const core = '/api/v1/namespaces/mesh'
-  const { template, serviceName } = workload as Workload & { serviceName: string }
-  for (const [index, { address }] of hosts.entries()) {
-    const name = `rollcall-${index}`
-    const spec = { ...template.spec, nodeName: 'worker', hostname: name, subdomain: serviceName }
-    await plane.call('POST', `${core}/pods`, { metadata: { ...template.metadata, name }, spec })
-    await plane.call('PATCH', `${core}/pods/${name}/status`, {
-      status: { phase: 'Running', podIP: address, podIPs: [{ ip: address }] },
-    })
-  }
-  let addresses: { hostname: string; ip: string }[] = []
-  await until('the endpoints of the Service', async () => {
-    const { subsets } = await plane.call('GET', `${core}/endpoints/${serviceName}`)
-    addresses = (subsets as { addresses: typeof addresses }[]).flatMap((subset) => subset.addresses)
-    return addresses.length === hosts.length
-  })
-  return addresses.map(({ hostname, ip }) => `${hostname}.${serviceName}.mesh.svc A ${ip}`)
-}
-
 test('with the files of init, each release of a rolling update joins at boot, and a rollout goes on without the controllers', {
   skip: skip || missingReleases([ELIXIR_OTP], 'elixir', 'named') || missingNamespaces(),
   timeout: 900_000,
 }, async (t) => {
-  const space = await createNamespace(plane, 'mesh', folder.path)
-  const { given, vmArgs } = await init()
-  await apply(given, 'mesh')
-  const asked = { spec: { expirationSeconds: 3_600 } }
-  const answer = await plane.call('POST', '/api/v1/namespaces/mesh/serviceaccounts/rollcall/token', asked)
-  const serviceAccount = join(folder.path, 'rollcall')
-  await cp(space.inCluster.serviceAccount, serviceAccount, { recursive: true })
-  await writeFile(join(serviceAccount, 'token'), (answer.status as { token: string }).token)
-
-  const release = await buildRelease(SINGLETON_APP, [...vmArgs, `-kernel net_setuptime ${PATIENT_S}`])
-  const network = createNetwork(10)
-  t.after(() => release.remove().finally(() => network.remove()))
-  const [dns = assert.fail(), ...rest] = network.hosts
-  const [controllerHosts, podHosts] = [rest.slice(0, 2), rest.slice(2)]
-  const named = await startNamed({
-    zones: { 'cluster.local': await createControllerPods(given, controllerHosts) },
-    host: dns,
-    port: 53,
-  })
-  t.after(() => named.stop())
-  const resolvConf = join(folder.path, 'resolv.conf')
-  await writeFile(
-    resolvConf,
-    `search mesh.svc.cluster.local svc.cluster.local cluster.local\nnameserver ${dns.address}\noptions ndots:5\n`,
-  )
-
-  const agents = await Promise.all(
-    controllerHosts.map(async (host, index) => {
-      await lendPort(t, host, Number(new URL(plane.url).port))
-      const POD_NAME = `rollcall-${index}`
-      const program = [...enterPod(host, { serviceAccount, hostname: POD_NAME }), process.execPath, CLI]
-      const agent = startCli(['agent'], {
-        cwd: fileURLToPath(given.url),
-        env: { ...(space.inCluster.env as Record<string, string>), RELEASE_COOKIE: COOKIE, POD_NAME },
-        program: program as [string, ...string[]],
-      })
-      t.after(() => agent.child.kill('SIGKILL'))
-      await agent.says(/listening for boot calls/)
-      return agent
-    }),
-  )
+  const lab = await deployControllers(t, plane, { namespace: 'mesh', folder: folder.path, cookie: COOKIE })
+  const { space } = lab
+  const release = await buildRelease(SINGLETON_APP, lab.vmArgs)
+  t.after(() => release.remove())
 
   const probeBlock = blocks(await readDocument('docs/boot.md'), 'yaml').find((block) => block.includes('startupProbe'))
   const [, ...probe] = parse(probeBlock ?? '').startupProbe.exec.command
 
   /** Starts a release in the next pod. As with a kubelet, the API server learns the pod's address only afterwards. */
   async function startPod() {
-    const { address, enter } = podHosts.shift() ?? assert.fail()
-    const epmd = await startEpmd({ port: 4369, enter })
-    t.after(() => epmd.stop())
-    const options = { node: `app@${address}`, cookie: COOKIE, enter: withResolvConf(enter, resolvConf) }
+    const { address, enter } = await lab.nextHost()
+    const options = { node: `app@${address}`, cookie: COOKIE, enter }
     const running = release.run(options)
     const start = await startOf(running)
     const name = `app-${address.replaceAll('.', '-')}`
@@ -185,8 +95,97 @@ test('with the files of init, each release of a rolling update joins at boot, an
   await hidden.ended
   assert.match(hidden.lines.join(''), /remsh-rollcall@rollcall-0.*remsh-rollcall@rollcall-1/)
 
-  for (const { child } of agents) child.kill('SIGKILL')
-  await Promise.all(agents.map(({ ended }) => ended))
+  await lab.kubelet.stop()
   const alone = await startPod()
   assert.deepEqual([alone.hasJoined, await alone.passes(HOUR_MS), await alone.passes(1)], [false, false, true])
+})
+
+const lossesOf = (pods: readonly AppPod[]) =>
+  Promise.all(pods.map(async (pod) => Number(await pod.evaluate(NODEDOWNS))))
+
+test('a cookie rotation keeps the old pods connected, and ends with one cluster and no restart of a controller', {
+  skip: skipWithErlang,
+  timeout: 600_000,
+}, async (t) => {
+  const lab = await deployControllers(t, plane, { namespace: 'rotation', folder: folder.path, cookie: COOKIE })
+  const { kubelet } = lab
+  const old = await Promise.all([lab.startApp(), lab.startApp(), lab.startApp()])
+  for (const pod of old) await lab.untilReady(pod)
+  await lab.until('a cluster of the old pods', () => isCluster(old))
+  await lab.untilStatus({ readyReplicas: 2 })
+  const controllers = CONTROLLERS.map(kubelet.container)
+
+  // A new pod has the new cookie at once. A kubelet updates the file of a running pod up to a minute later.
+  await lab.setCookie('rotated')
+  const early = await lab.startApp()
+  assert.deepEqual([await hasJoined(early), await isCluster([early])], [false, true])
+  for (const { syncVolumes, agent } of controllers) {
+    await syncVolumes()
+    await agent.says(/cookie_changed/)
+  }
+
+  const added: AppPod[] = []
+  while (old.length > 0) {
+    const pod = added.length === 0 ? early : await lab.startApp()
+    if (pod !== early) assert.ok(await hasJoined(pod), 'a pod with the new cookie joins at boot')
+    await lab.untilReady(pod)
+    added.push(pod)
+    assert.deepEqual([await isCluster(old), await isCluster(added)], [true, true])
+    // Each old pod has lost only the pods that were deleted.
+    assert.deepEqual(await lossesOf(old), Array(old.length).fill(added.length - 1))
+    await old.shift()?.remove()
+    await lab.until('the old pods to lose the deleted one', () => isCluster(old))
+  }
+
+  for (const { get } of controllers)
+    await lab.until('a complete mesh', async () => (await get('/readyz')).status === 200)
+  assert.ok(await isCluster(added))
+  assert.deepEqual(await lossesOf(added), [0, 0, 0])
+  assert.deepEqual(CONTROLLERS.map(kubelet.container), controllers)
+  for (const { agent, readiness } of controllers) {
+    assert.deepEqual([agent.child.exitCode, agent.child.signalCode, readiness], [null, null, [false, true]])
+  }
+})
+
+test('the controllers work while they wait for the app, and a wrong selector stops their rollout at the first replica', {
+  skip: skipWithErlang,
+  timeout: 600_000,
+}, async (t) => {
+  const lab = await deployControllers(t, plane, { namespace: 'selector', folder: folder.path, cookie: COOKIE })
+  const { kubelet } = lab
+  for (const name of CONTROLLERS) {
+    await lab.untilLookup(name)
+    assert.equal((await kubelet.container(name).probe()).status, 503)
+    // An unready controller does not block a drain.
+    const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } }
+    await plane.call('POST', `/api/v1/namespaces/selector/pods/${name}/eviction?dryRun=All`, eviction)
+  }
+  const first = await lab.startApp()
+  assert.ok(await hasJoined(first), 'the first pod joins at boot, through controllers that are not ready')
+  const pods = [first, await lab.startApp()]
+  await lab.untilStatus({ readyReplicas: 2 })
+  await lab.until('a cluster of two pods', () => isCluster(pods))
+  const working = kubelet.container('rollcall-0')
+
+  const misspelled = lab.config.replace('app=app', 'app=ap')
+  assert.notEqual(misspelled, lab.config)
+  await lab.rollOut(misspelled)
+  await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
+  await lab.untilLookup('rollcall-1')
+  const broken = kubelet.container('rollcall-1')
+
+  // One pod calls both controllers at boot. The other calls none, so only a source can find it.
+  pods.push(await lab.startApp())
+  assert.ok(await hasJoined(pods[2] ?? assert.fail()), 'a pod joins at boot while the rollout is stopped')
+  pods.push(await lab.startApp({ callsAtBoot: false }))
+  await lab.until('a cluster of four pods', () => isCluster(pods))
+  assert.deepEqual([(await broken.probe()).status, broken.readiness], [503, [false]])
+  await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
+  assert.equal(kubelet.container('rollcall-0'), working)
+
+  // A corrected config replaces both, and nobody has to delete the unready pod.
+  await lab.rollOut(`${lab.config}# corrected\n`)
+  await lab.untilStatus({ updatedReplicas: 2, readyReplicas: 2 })
+  assert.ok(await isCluster(pods))
+  assert.deepEqual(await lossesOf(pods), [0, 0, 0, 0])
 })

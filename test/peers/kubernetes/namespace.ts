@@ -21,6 +21,7 @@ export interface Namespace {
   readonly inCluster: InClusterConfig
   /** Creates a pod of the service. No kubelet runs, so the test also sets its status. */
   pod(name: string, options: PodOptions): Promise<void>
+  markReady(name: string): Promise<void>
   /** Begins to terminate a pod, which then stays until it is removed. */
   terminate(name: string): Promise<void>
   remove(name: string): Promise<void>
@@ -103,6 +104,10 @@ export async function createNamespace(plane: ControlPlane, name: string, folder:
       })
     },
 
+    async markReady(pod) {
+      const conditions = [{ type: 'Ready', status: 'True' }]
+      await plane.call('PATCH', `${core}/pods/${pod}/status`, { status: { conditions } })
+    },
     async terminate(pod) {
       await plane.call('DELETE', `${core}/pods/${pod}?gracePeriodSeconds=3600`)
     },

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, type Server } from 'node:net'
@@ -6,18 +7,32 @@ import type { TestContext } from 'node:test'
 import type { Host } from '../../support/namespaces.ts'
 
 // As a kubelet does it for each container. The mounts and the host name end with the program.
-const WITH_ACCOUNT = `
-  folder=/run/secrets/kubernetes.io/serviceaccount
-  mount -t tmpfs none /run && mkdir -p $folder && mount --bind "$0" $folder &&
-  mount -t tmpfs none /var/lib && mkdir /var/lib/rollcall &&
-  echo "$1" > /proc/sys/kernel/hostname && shift && exec "$@"`
+const WITH_MOUNTS = `
+  set -e
+  echo "$0" > /proc/sys/kernel/hostname
+  mount -t tmpfs none /run
+  mount -t tmpfs none /var/lib
+  while [ "$1" != -- ]; do mkdir -p "$2"; mount --bind "$1" "$2"; shift 2; done
+  shift
+  exec "$@"`
 
-/** Arguments before a program that run it as in a pod: with the files of a service account, a host name, and an empty /var/lib/rollcall. */
+/** A directory of this machine, and its path in a pod. */
+export interface Mount {
+  readonly directory: string
+  readonly mountPath: string
+}
+
+/** Arguments before a program that run it as in a pod: with a host name, and with volumes below /var/run and /var/lib. */
 export function enterPod(
   { enter }: Host,
-  { serviceAccount, hostname }: { serviceAccount: string; hostname: string },
+  { hostname, mounts }: { hostname: string; mounts: readonly Mount[] },
 ): string[] {
-  return [...enter, 'unshare', '--uts', 'sh', '-c', WITH_ACCOUNT, serviceAccount, hostname]
+  const pairs = mounts.flatMap(({ directory, mountPath }) => {
+    // Any other mount point would be created on this machine, and stay there.
+    assert.match(mountPath, /^\/var\/(run|lib)\//)
+    return [directory, mountPath]
+  })
+  return [...enter, 'unshare', '--uts', 'sh', '-c', WITH_MOUNTS, hostname, ...pairs, '--']
 }
 
 /** Makes a port of this host's loopback reachable on the loopback of another host. */
@@ -33,4 +48,40 @@ export async function lendPort(t: TestContext, { enter }: Host, port: number): P
     // The agent and the API server may end a connection at any time.
     pipeline(socket, connect(port, '127.0.0.1'), socket).catch(() => undefined)
   })
+}
+
+/** The response to a GET. The status is 0 if the request failed. */
+export interface Probed {
+  readonly status: number
+  readonly body: string
+}
+
+const HTTP_CLIENT = `
+  process.on('message', async ({ id, url }) => {
+    try {
+      const response = await fetch(url, { headers: { Connection: 'close' } })
+      process.send({ id, status: response.status, body: await response.text() })
+    } catch (error) {
+      process.send({ id, status: 0, body: String(error.cause ?? error) })
+    }
+  })`
+
+/** Starts an HTTP client on another host. */
+export function startHttpClient({ enter }: Host): { get(url: string): Promise<Probed>; stop(): void } {
+  const [program, ...args] = [...enter, process.execPath, '-e', HTTP_CLIENT] as const
+  const child = spawn(program ?? '', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+  const waiting = new Map<number, (response: Probed) => void>()
+  let requests = 0
+  child.on('message', ({ id, ...response }: Probed & { id: number }) => {
+    waiting.get(id)?.(response)
+    waiting.delete(id)
+  })
+  return {
+    get: (url) =>
+      new Promise((resolve) => {
+        waiting.set(++requests, resolve)
+        child.send({ id: requests, url })
+      }),
+    stop: () => void child.kill(),
+  }
 }
