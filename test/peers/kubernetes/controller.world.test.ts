@@ -119,15 +119,20 @@ test('a cookie rotation keeps the old pods connected, and ends with one cluster 
   await lab.setCookie('rotated')
   const early = await lab.startApp()
   assert.deepEqual([await hasJoined(early), await isCluster([early])], [false, true])
-  for (const { syncVolumes, agent } of controllers) {
+  async function updateFile(name: string): Promise<void> {
+    const { syncVolumes, agent } = kubelet.container(name)
     await syncVolumes()
     await agent.says(/cookie_changed/)
   }
+  // Each kubelet has its own schedule. One controller with the new cookie is enough, even if it is not the one that nodes call first.
+  await updateFile('rollcall-1')
+  await lab.until('the early pod to join', () => hasJoined(early))
+  await updateFile('rollcall-0')
 
   const added: AppPod[] = []
   while (old.length > 0) {
     const pod = added.length === 0 ? early : await lab.startApp()
-    if (pod !== early) assert.ok(await hasJoined(pod), 'a pod with the new cookie joins at boot')
+    assert.ok(await hasJoined(pod), 'a later pod joins at boot')
     await lab.untilReady(pod)
     added.push(pod)
     assert.deepEqual([await isCluster(old), await isCluster(added)], [true, true])
