@@ -188,7 +188,7 @@ export async function deployControllers(
       await plane.call('PATCH', statefulSet, { spec: { template: { spec: { volumes } } } })
     },
 
-    until: (what, condition) => until(what, condition, { hint: kubelet.logs, timeoutMs: 25_000 }),
+    until: (what, condition) => until(what, condition, { hint: kubelet.logs }),
 
     async untilReady(pod) {
       await lab.until(`${pod.node} to join`, () => hasJoined(pod))
