@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { RollcallError } from '../../core/common/error.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { listFiles } from './project/list-files.ts'
+import { listFiles } from './list-files.ts'
 import { type TarEntry, writeTar } from './tar.ts'
 
 /** The package as a tarball that npm installs. */

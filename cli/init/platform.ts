@@ -5,6 +5,7 @@ import { findWorkloads } from './project/workload.ts'
 import { clusteringNotes, section } from './report.ts'
 import { sourceFiles, unsetVariables } from './source-files.ts'
 import { choose, isForProduction } from './strategies/choose.ts'
+import { strategyNamed } from './strategies/table.ts'
 import { translate } from './strategies/translate.ts'
 import type { FirstFiles, ProjectFirstFiles } from './first-files.ts'
 import { flyFiles } from './fly.ts'
@@ -29,7 +30,7 @@ export interface InitContext {
  */
 export async function firstFiles(place: InitPlace | undefined, context: InitContext): Promise<FirstFiles> {
   const files = openProject(context.folder)
-  const project = readProject(files)
+  const project = readProject(files, (module) => strategyNamed(module)?.library)
   const { taken, ...first } = await filesAt(place, { ...context, files, project })
   const skipped = [...files.skipped].map(([file, reason]) => `${file}: ${reason}`)
   return {

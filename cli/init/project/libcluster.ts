@@ -1,4 +1,3 @@
-import { strategyNamed } from '../strategies/table.ts'
 import type { Clustering } from './clustering.ts'
 import { type ElixirCode, openBracketAt, placeAt } from './elixir-code.ts'
 import { type KeywordList, keywordsOf, readTerm } from './elixir.ts'
@@ -14,12 +13,18 @@ const USUAL_CALLBACKS: Readonly<Record<string, RegExp>> = {
   list_nodes: /^erlang,nodes,(connected)?$/,
 }
 
+/** The library that a strategy module belongs to. Undefined if the module is not known. */
+export type LibraryOf = (module: string | undefined) => string | undefined
+
 /** Finds the topologies of libcluster in a file, wherever they stand, and strategies that it names or defines in other ways. */
-export function libclusterIn(source: ElixirCode): Clustering[] {
-  return [...topologiesIn(source), ...mentionsIn(source), ...definitionsIn(source)]
+export function libclusterIn(source: ElixirCode, libraryOf: LibraryOf): Clustering[] {
+  const found = [...topologiesIn(source), ...mentionsIn(source, libraryOf), ...definitionsIn(source)]
+  return found.map((each) => ({ ...each, library: libraryOf(each.strategy) ?? 'libcluster' }))
 }
 
-function topologiesIn(source: ElixirCode): Clustering[] {
+type StrategyUse = Omit<Clustering, 'library'>
+
+function topologiesIn(source: ElixirCode): StrategyUse[] {
   const { code, bare } = source
   const isAboutTopologies = /libcluster|Cluster\.Supervisor|topolog/.test(bare)
   return [...bare.matchAll(STRATEGY_KEY)].flatMap(({ 0: { length }, index }) => {
@@ -32,7 +37,7 @@ function topologiesIn(source: ElixirCode): Clustering[] {
     if (!isTopology) return []
     return {
       ...placeAt(source, index),
-      ...named(strategy),
+      strategy,
       evidence: 'config',
       options: topology && ('config' in topology ? keywordsOf(topology['config']) : {}),
       callbacks: ownCallbacksOf(topology ?? {}),
@@ -41,24 +46,20 @@ function topologiesIn(source: ElixirCode): Clustering[] {
 }
 
 /** A known strategy anywhere else, as in `adapter: Cluster.Strategy.Gossip`. */
-function mentionsIn(source: ElixirCode): Clustering[] {
+function mentionsIn(source: ElixirCode, libraryOf: LibraryOf): StrategyUse[] {
   return [...source.bare.matchAll(MODULE_NAME)].flatMap(({ 1: before, 2: module = '', index }) => {
     const strategy = withoutPrefix(module)
-    const rule = strategyNamed(strategy)
-    if (before !== undefined || rule === undefined || rule.library === 'dns_cluster') return []
-    return { ...placeAt(source, index), ...named(strategy), evidence: 'module', options: undefined }
+    const library = libraryOf(strategy)
+    if (before !== undefined || library === undefined || library === 'dns_cluster') return []
+    return { ...placeAt(source, index), strategy, evidence: 'module', options: undefined }
   })
 }
 
-function definitionsIn(source: ElixirCode): Clustering[] {
+function definitionsIn(source: ElixirCode): StrategyUse[] {
   return [...source.bare.matchAll(/(?:\buse|@behaviour) Cluster\.Strategy(?![\w.])/g)].map(({ index }) => {
     const modules = [...source.bare.slice(0, index).matchAll(/\bdefmodule\s+([\w.]+)/g)]
-    return { ...placeAt(source, index), ...named(modules.at(-1)?.[1]), evidence: 'module', options: undefined }
+    return { ...placeAt(source, index), strategy: modules.at(-1)?.[1], evidence: 'module', options: undefined }
   })
-}
-
-function named(strategy: string | undefined): Pick<Clustering, 'library' | 'strategy'> {
-  return { strategy, library: strategyNamed(strategy)?.library ?? 'libcluster' }
 }
 
 /** The module that is written at a position, with a plain `alias` of the file resolved. */

@@ -3,7 +3,7 @@
 import type { Clustering } from './clustering.ts'
 import { dnsClusterIn } from './dns-cluster.ts'
 import { type ElixirCode, elixirCode } from './elixir-code.ts'
-import { libclusterIn } from './libcluster.ts'
+import { type LibraryOf, libclusterIn } from './libcluster.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 import { type ReleaseSettings, readRelease } from './release.ts'
 
@@ -24,7 +24,7 @@ const RELEVANT = /cluster|topolog/i
 const LIBRARY = /(?:\{\s*:?|^\s*"?)(libcluster\w*|dns_cluster|peerage|gen_cluster|nessie_cluster)\b/gm
 
 /** Reads mix.exs, the config, the code in `lib` and the files of the release, also in the applications of an umbrella. */
-export function readProject(files: ProjectFiles): ElixirProject {
+export function readProject(files: ProjectFiles, libraryOf: LibraryOf): ElixirProject {
   const roots = ['', ...files.names('apps').map((app) => `apps/${app}/`)]
   const find = (directory: string, name: RegExp, depth = 0): ProjectFile[] =>
     roots.flatMap((root) => files.find(root + directory, name, { depth }))
@@ -32,7 +32,10 @@ export function readProject(files: ProjectFiles): ElixirProject {
   const sources = [...configs, ...find('lib/', /\.ex$/, MAX_LIB_DEPTH)]
     .filter(({ text }) => RELEVANT.test(text))
     .map(elixirCode)
-  const inCode = withoutRepeats([...sources.flatMap(libclusterIn), ...dnsClusterIn(sources)])
+  const inCode = withoutRepeats([
+    ...sources.flatMap((source) => libclusterIn(source, libraryOf)),
+    ...dnsClusterIn(sources),
+  ])
   const mix = find('', /^mix\.exs$/).map(elixirCode)
   const manifests = [
     ...mix.map(({ file, code }) => ({ file, text: code })),

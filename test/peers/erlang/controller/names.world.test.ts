@@ -147,14 +147,14 @@ test('nodes with similar basenames get a hint, and its pattern connects them and
   const lab = await openLab(t, 2)
   const [hidden, liar, ...apps] = await Promise.all([
     lab.start(1, 'app8', { flags: ['-hidden'] }),
-    lab.start(1, 'app9@10.77.0.99'),
+    lab.start(1, 'app9@localhost'),
     lab.start(1, 'app1'),
     lab.start(2, 'app2'),
   ])
   const [, basename] = /write basename: "(.*?)"/.exec((await lab.run(['look'])).stdout)
   const { code, stderr } = await lab.run(['once'], { basename })
   assert.equal(code, 0)
-  assert.match(stderr, /calls itself app9@10.77.0.99, so the others would dial/)
+  assert.match(stderr, /calls itself app9@localhost, so the others would dial/)
   await lab.whole(apps)
   assert.deepEqual(await Promise.all([hidden, liar].map((peer) => peer.evaluate('nodes(connected)'))), ['[]', '[]'])
 })
@@ -233,7 +233,7 @@ test(
     const lab = await openLab(t, 2)
     const { tls, flags } = makeCertificates(
       lab.folder,
-      otp === '25' ? 'DNS:10.77.0.2,DNS:10.77.0.3' : 'IP:10.77.0.2,IP:10.77.0.3',
+      otp === '25' ? 'DNS:one,DNS:10.77.0.2,DNS:10.77.0.3' : 'DNS:one,IP:10.77.0.2,IP:10.77.0.3',
     )
     const peers = await Promise.all([1, 2].map((number) => lab.start(number, 'shop', { flags })))
     const allowed = ['remsh-rollcall@one', ...peers.map(({ node }) => node)].map((name) => `'${name}'`)

@@ -2,7 +2,7 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** Where a search stops. */
-export interface SearchLimits {
+export interface ListLimits {
   /** How many levels of subdirectories to search. */
   readonly depth: number
   /** The names of directories to skip. */
@@ -16,7 +16,7 @@ const UNREADABLE = new Set(['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ELOOP'])
  * The files below a directory, as sorted paths relative to it, with `/` as separator. Follows symbolic links, and skips hidden entries and
  * those that cannot be read. It stands in for `fs.globSync`, which Node.js 20 lacks.
  */
-export function listFiles(directory: string, { depth, skip = [] }: SearchLimits): string[] {
+export function listFiles(directory: string, { depth, skip = [] }: ListLimits): string[] {
   return namesIn(directory)
     .flatMap((name) => {
       const path = join(directory, name)
