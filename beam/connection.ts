@@ -28,8 +28,11 @@ export interface Connection extends Channel {
    * when the peer has been silent for the whole tick time.
    */
   setTickTime(tickTimeMs: number): void
-  /** Ends the connection. Data that was sent before still goes out. */
-  close(): void
+  /**
+   * Ends the connection. Data that was sent before still goes out. With `lingers`, the socket stays open until the peer has closed it too, for at
+   * most a second. Otherwise a message that the peer is just sending causes a TCP reset, and the peer may never read the last data.
+   */
+  close(options?: { readonly lingers?: boolean }): void
 }
 
 /** The two sides of a connection, and its limits. */
@@ -58,6 +61,7 @@ const TICK = Buffer.alloc(4)
 const MAX_UNSENT_BYTES = 256 * 1024 * 1024
 // Waiting actions run when less than this is unsent: enough to keep the socket busy, and little memory.
 const FULL_BYTES = 1024 * 1024
+const LINGER_MS = 1_000
 
 /** Runs a connection on a socket after the handshake. Whatever the peer sends, it can end only this connection. */
 export function runConnection(socket: Socket, reader: FrameReader, options: ConnectionOptions): Connection {
@@ -72,12 +76,13 @@ export function runConnection(socket: Socket, reader: FrameReader, options: Conn
   let timer = setInterval(onQuarter, quarterOf(tickTimeMs))
   socket.on('drain', letNextSend)
 
-  function end(error: RollcallError): void {
+  function end(error: RollcallError, lingers = false): void {
     if (closing.signal.aborted) return
     clearInterval(timer)
     // Data that was sent in the same turn still goes out.
     socket.uncork()
-    socket.destroy()
+    if (lingers) linger(socket)
+    else socket.destroy()
     closing.abort(error)
     const listeners = [...endings]
     endings.clear()
@@ -144,8 +149,10 @@ export function runConnection(socket: Socket, reader: FrameReader, options: Conn
   async function read(): Promise<void> {
     for (;;) {
       const frame = await reader.next(4, maxFrameBytes)
-      if (closing.signal.aborted) return
       if (frame === undefined) return end(lost(peer))
+      if (closing.signal.aborted && socket.destroyed) return
+      // A lingering socket is read to its end.
+      if (closing.signal.aborted) continue
       if (frame.length === 0) {
         onTick()
         continue
@@ -187,12 +194,13 @@ export function runConnection(socket: Socket, reader: FrameReader, options: Conn
       clearInterval(timer)
       timer = setInterval(onQuarter, quarterOf(tickTimeMs))
     },
-    close() {
+    close({ lingers = false } = {}) {
       end(
         new RollcallError(
           'connection_closed',
           `[beam] expected a connection to ${peer}, got one that this node has closed`,
         ),
+        lingers,
       )
     },
   }
@@ -201,6 +209,12 @@ export function runConnection(socket: Socket, reader: FrameReader, options: Conn
     end(error.code === 'etf' ? violated(peer, 'a term', `other bytes (${factOf(error.message)})`, error) : error)
   })
   return connection
+}
+
+function linger(socket: Socket): void {
+  const timer = setTimeout(() => socket.destroy(), LINGER_MS)
+  socket.once('close', () => clearTimeout(timer))
+  socket.end()
 }
 
 function quarterOf(tickTimeMs: number): number {

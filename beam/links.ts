@@ -218,7 +218,8 @@ export function createLinks(options: LinksOptions): Links {
         `[beam] expected ${self.name} in its mesh, got a node that has left it`,
       )
       for (const { end } of dials.values()) end(reason)
-      for (const connection of up.values()) connection.close()
+      // The last message is the leave notice.
+      for (const connection of up.values()) connection.close({ lingers: true })
     },
 
     stay() {
