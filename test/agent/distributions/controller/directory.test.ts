@@ -17,7 +17,7 @@ function open() {
     directory,
     list,
     members: () => list().members.map(({ node, status, address }) => `${node} ${status} at ${address.host}`),
-    set(host, ...nodes) {
+    set: (host, ...nodes) => {
       const defaults = { port: 1, creation: 1, state: 'running', seenAt: 0, hasCookie: true }
       directory.set(host, { ...NO_SCAN, nodes: nodes.map((node) => ({ ...defaults, ...node })) })
     },

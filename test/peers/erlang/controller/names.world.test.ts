@@ -56,7 +56,7 @@ async function openLab(t: TestContext, count: number) {
     named,
     folder: folder.path,
     on,
-    whole: mesh.whole,
+    whole: (peers: readonly Peer[]) => mesh.whole(peers),
     control: (given?: Parameters<typeof configOf>[0]) => mesh.control(configOf(given)),
     run: (args: string[], given?: Parameters<typeof configOf>[0]) => mesh.run(args, configOf(given)),
     /** Starts a node on a host. A name without `@` gets the host's address. */
@@ -89,8 +89,9 @@ test(
     await seen(old)
     const fresh: Peer[] = []
     for (const number of [1, 2, 3]) {
-      const { node, kill } = old.shift()
-      await kill()
+      const replaced = old.shift()
+      const { node } = replaced
+      await replaced.kill()
       fresh.push(await lab.start(number, 'shop-new'))
       await controller.emits('member_leaving', (event) => event.node === node)
       await Promise.all([lab.whole(fresh), lab.whole(old)])
