@@ -77,6 +77,8 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
 
     noteAccepted(node, own) {
       accepted.set(node, own)
+      // The file may have changed during the handshake.
+      if (!current.includes(own) && !previous.includes(own)) previous = [own, ...previous]
       if (current.includes(own) && !isInUse(current[0])) current = [own, ...current.filter((each) => each !== own)]
       dropUnused()
     },

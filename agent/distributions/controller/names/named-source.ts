@@ -1,5 +1,6 @@
 // Addresses from the source, names from the nodes. A source without a plain basename runs as usual, but only the hosts of its members are used. This
 // wrapper scans them, and gives ordinary observations with the names, ports and incarnations that it finds. No source knows of it.
+import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf, type SourceConfig } from '../../../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../../../core/config/controller.ts'
 import { matches } from '../../../../core/common/glob.ts'
@@ -83,7 +84,7 @@ async function openNamedSource(
   const source = await openSource({ ...config, options: { ...config.options, basename: PLACEHOLDER } }, opening)
   const directory = createDirectory({ isSplit, requiresCookie: isSplit && cookies !== undefined, isConnected, now })
   const schedule = createScanSchedule({ intervalMs, now })
-  const scanning = new Map<string, Promise<void>>()
+  const scanning = new Map<string, Promise<boolean>>()
   let addresses: readonly ListedAddress[] = []
   /** The members that are not asked: those that the source has named itself, and those outside `hosts`, which the plan reports. */
   let others: readonly Member[] = []
@@ -109,17 +110,25 @@ async function openNamedSource(
     }
   }
 
-  function scan(host: string, signal: AbortSignal): Promise<void> {
-    async function run(): Promise<void> {
-      const own = { ...options, needsProof: directory.needsProof, now, signal }
-      const result = await scanHost(host, directory.scans.get(host) ?? NO_SCAN, own)
+  /** Resolves with whether anything at the address has changed. */
+  function scan(host: string, signal: AbortSignal): Promise<boolean> {
+    async function run(): Promise<boolean> {
+      const before = directory.scans.get(host)
+      const result = await scanHost(host, before ?? NO_SCAN, {
+        ...options,
+        needsProof: directory.needsProof,
+        now,
+        signal,
+      })
       scanning.delete(host)
-      if (signal.aborted) return
+      if (signal.aborted) return false
       directory.set(host, result)
       schedule.noteScan(host)
+      return !isDeepStrictEqual(before, result)
     }
-    if (!scanning.has(host)) scanning.set(host, run())
-    return scanning.get(host) ?? Promise.resolve()
+    const running = scanning.get(host) ?? run()
+    scanning.set(host, running)
+    return running
   }
 
   /** An observation of the source with the names of now. It is dated `at`, because the plan ignores one that is not newer than the last. */
@@ -165,13 +174,13 @@ async function openNamedSource(
       return observe(latest, listing, isRepeat ? now() : latest.at)
     }, signal)
 
+    const scanAndWake = async (host: string) => void ((await scan(host, signal)) && wake())
+
     async function follow(): Promise<void> {
       for await (const observation of source.watch(signal)) {
         latest = undefined
         take(observation)
-        const scans = addresses
-          .filter(({ host }) => !schedule.wasScanned(host))
-          .map(({ host }) => scan(host, signal).then(wake))
+        const scans = addresses.filter(({ host }) => !schedule.wasScanned(host)).map(({ host }) => scanAndWake(host))
         // The first observation must have all nodes that answer. Otherwise a node could be taken for the first of its cluster.
         const limit = { ms: sent === undefined ? Infinity : NEW_ADDRESS_MS, signal, clock }
         await withTimeout(limit, (own) => Promise.race([Promise.all(scans), clock.sleep(Infinity, own)]))
@@ -189,7 +198,7 @@ async function openNamedSource(
           const connected = directory.scans.get(host)?.nodes.filter(isConnected).length ?? 0
           return { host, connected, isLeaving: status === 'leaving' }
         })
-        for (const host of schedule.due(counts)) if (!scanning.has(host)) void scan(host, signal).then(wake)
+        for (const host of schedule.due(counts)) if (!scanning.has(host)) void scanAndWake(host)
       }
     }
 
