@@ -1,5 +1,4 @@
 import { type Config, isController } from '../core/config/config.ts'
-import { controlPathOf } from '../core/config/control-path.ts'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import type { Observation } from '../core/model/member.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -14,6 +13,7 @@ import { withDeadline } from '../runtime/with-timeout.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { exposureOf } from './config/security-warnings.ts'
 import { discover, type Discovery } from './run/discover.ts'
+import { openControlSocket, openHealthServer } from './run/servers.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createBootRules } from './loop/boot-rules.ts'
@@ -269,18 +269,19 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
 
   async function begin(): Promise<void> {
     try {
-      await openControl()
+      // The control socket comes first: a second agent must stop before it touches the node.
+      const serving = { view, signal, log, emit: events.emit }
+      const control = await openControlSocket(config, {
+        ...serving,
+        controls: { leave, discover: discoverNow, pause, resume },
+      })
+      if (control !== undefined) tasks.push(control.closed)
       const { distribution, sources, survey } = await open()
       if (bootRules !== undefined) await distribution.answerBootCalls?.(bootRules)
       const causes = exposureOf(config, distribution.self)
       if (causes.length > 0) events.emit({ type: 'exposed', message: causes.join('; ') })
-      if (config.agent.listen !== undefined) {
-        const { serveHealth } = await import('./server/http.ts')
-        const { listen, token } = config.agent
-        const { url, closed } = await serveHealth(listen, { view, signal, token })
-        log.info({ url }, 'answers /healthz, /readyz, /metrics and the paths below /v1, and shows a status page')
-        tasks.push(closed)
-      }
+      const health = await openHealthServer(config, serving)
+      if (health !== undefined) tasks.push(health.closed)
       if (seams.exportMetrics !== undefined) tasks.push(seams.exportMetrics({ view, signal, log }))
       if (config.agent.listen !== undefined || seams.exportMetrics !== undefined) tasks.push(survey.run())
       isDaemon = true
@@ -288,26 +289,6 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     } catch (error) {
       await stop()
       throw error
-    }
-  }
-
-  /** Opens the control socket first: a second agent must stop before it touches the node. */
-  async function openControl(): Promise<void> {
-    const path = controlPathOf(config.agent)
-    if (path === undefined) return
-    const [{ serveControl }, { reportsOf }] = await Promise.all([
-      import('./server/control-socket.ts'),
-      import('./server/reports.ts'),
-    ])
-    const controls = { leave, discover: discoverNow, pause, resume }
-    try {
-      tasks.push((await serveControl(path, { controls, reports: reportsOf(view), signal })).closed)
-      log.info({ control: path }, 'takes orders')
-    } catch (error) {
-      const { code, message } = describeError(error)
-      // Without a socket of its own choice an agent can still do its work.
-      if (code !== 'control_failed' || config.agent.control !== undefined) throw error
-      events.emit({ type: 'control_failed', code, message })
     }
   }
 

@@ -1,0 +1,51 @@
+// The two servers of an agent that keeps running. Each is loaded only if the config has it.
+import type { Config } from '../../core/config/config.ts'
+import { controlPathOf } from '../../core/config/control-path.ts'
+import { describeError } from '../../core/common/error.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Events } from '../loop/events.ts'
+import type { serveControl } from '../server/control-socket.ts'
+import type { HealthView } from '../status/metrics.ts'
+
+/** What the servers show, and until when. */
+export interface AgentServerOptions {
+  readonly view: HealthView
+  readonly signal: AbortSignal
+  readonly log: Log
+  readonly emit: Events['emit']
+}
+
+/** Opens the control socket. Undefined if there is none, or if the default one cannot be opened: the agent can do its work without it. */
+export async function openControlSocket(
+  { agent }: Config,
+  { view, signal, log, emit, controls }: AgentServerOptions & Pick<Parameters<typeof serveControl>[1], 'controls'>,
+): Promise<{ closed: Promise<void> } | undefined> {
+  const path = controlPathOf(agent)
+  if (path === undefined) return undefined
+  const [socket, { reportsOf }] = await Promise.all([
+    import('../server/control-socket.ts'),
+    import('../server/reports.ts'),
+  ])
+  try {
+    const server = await socket.serveControl(path, { controls, reports: reportsOf(view), signal })
+    log.info({ control: path }, 'takes orders')
+    return server
+  } catch (error) {
+    const { code, message } = describeError(error)
+    if (code !== 'control_failed' || agent.control !== undefined) throw error
+    emit({ type: 'control_failed', code, message })
+    return undefined
+  }
+}
+
+/** Opens the HTTP server. Undefined without `agent.listen`. */
+export async function openHealthServer(
+  { agent: { listen, token } }: Config,
+  { view, signal, log }: AgentServerOptions,
+): Promise<{ closed: Promise<void> } | undefined> {
+  if (listen === undefined) return undefined
+  const { serveHealth } = await import('../server/http.ts')
+  const server = await serveHealth(listen, { view, signal, token })
+  log.info({ url: server.url }, 'answers /healthz, /readyz, /metrics and the paths below /v1, and shows a status page')
+  return server
+}
