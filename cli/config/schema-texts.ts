@@ -279,7 +279,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
 
 /** The options of text that anybody may read. A new one belongs here, or its name says that it is a secret (core/schema/redact.ts). */
 export const SHOWN =
-  `$schema allow any basename bind boot ca caFile cert channel cluster clusterDomain confirm connect control cors datacenters dialTimeout
+  `$schema allow any basename bind boot ca caFile cert channel cluster clusterDomain confirm connect control cookieFile cors datacenters dialTimeout
   disconnect drain endpoint file filter from grace group halfLife heartbeat host hosts hostsFile id interface interval items key last list
   listen match maxWait name namespace node nodes port query region selector server service sha256 sources stack stale state table tags timeout
   to tokenFile topologies topology ttl until url`.split(/\s+/)
