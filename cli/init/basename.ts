@@ -17,8 +17,6 @@ export function demandedBasename(node: string | undefined, clusterings: readonly
 /** Says why a source has the pattern of {@link demandedBasename}. */
 export function patternNotes(basename: unknown): string[] {
   return basename === '*'
-    ? [
-        'The basename in RELEASE_NODE varies, so basename "*" makes one cluster of all listed nodes that have the cookie.',
-      ]
+    ? ['The basename in RELEASE_NODE varies, so basename "*" makes one cluster of all nodes at the listed addresses.']
     : []
 }

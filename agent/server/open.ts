@@ -4,7 +4,7 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Events } from '../loop/events.ts'
-import type { serveControl } from '../server/control-socket.ts'
+import type { serveControl } from './control-socket.ts'
 import type { HealthView } from '../status/metrics.ts'
 
 /** What the servers show, and until when. */
@@ -22,10 +22,7 @@ export async function openControlSocket(
 ): Promise<{ closed: Promise<void> } | undefined> {
   const path = controlPathOf(agent)
   if (path === undefined) return undefined
-  const [socket, { reportsOf }] = await Promise.all([
-    import('../server/control-socket.ts'),
-    import('../server/reports.ts'),
-  ])
+  const [socket, { reportsOf }] = await Promise.all([import('./control-socket.ts'), import('./reports.ts')])
   try {
     const server = await socket.serveControl(path, { controls, reports: reportsOf(view), signal })
     log.info({ control: path }, 'takes orders')
@@ -44,7 +41,7 @@ export async function openHealthServer(
   { view, signal, log }: AgentServerOptions,
 ): Promise<{ closed: Promise<void> } | undefined> {
   if (listen === undefined) return undefined
-  const { serveHealth } = await import('../server/http.ts')
+  const { serveHealth } = await import('./http.ts')
   const server = await serveHealth(listen, { view, signal, token })
   log.info({ url: server.url }, 'answers /healthz, /readyz, /metrics and the paths below /v1, and shows a status page')
   return server
