@@ -130,8 +130,9 @@ function tookTheKind({ code, path }: z.core.$ZodIssue): boolean {
 
 /** Returns the keys that an object's schema has; none for a schema of another type. */
 export function knownKeys(schema: unknown): string[] {
-  const shape = (schema as z.core.$ZodObject | undefined)?._zod.def.shape
-  return Object.keys(shape ?? {}).filter((key) => key !== '$schema')
+  const def = (schema as z.core.$ZodType | undefined)?._zod.def as { shape?: object; out?: unknown } | undefined
+  // A schema that first converts deprecated options is a pipe.
+  return def?.out ? knownKeys(def.out) : Object.keys(def?.shape ?? {}).filter((key) => key !== '$schema')
 }
 
 function formatPath(path: ConfigPath): string {

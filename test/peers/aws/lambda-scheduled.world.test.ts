@@ -3,6 +3,10 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Discovery } from '../../../agent/run/discover.ts'
 import { bundle } from '../../../infra/aws/bundle.ts'
+import { ec2Page, serveAws } from '../../support/aws-server.ts'
+import { startConsulAgent } from '../../support/consul-agent.ts'
+import { serveLoopback } from '../../support/loopback.ts'
+import { metadataService } from '../../support/rancher-metadata.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { type LambdaHost, missingLambda, startHandler } from './lambda.ts'
@@ -35,7 +39,12 @@ describe('the controller in the runtime client of Lambda', {
       distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
       topologies: { web: { sources: [source] } },
     }
-    return startHandler(folder.path, { ROLLCALL_CONFIG: JSON.stringify(config), RELEASE_COOKIE: COOKIE })
+    return startHandler(folder.path, {
+      ROLLCALL_CONFIG: JSON.stringify(config),
+      RELEASE_COOKIE: COOKIE,
+      AWS_ACCESS_KEY_ID: 'test',
+      AWS_SECRET_ACCESS_KEY: 'test',
+    })
   }
   const call = (host = lambda) => host.invoke({ source: 'aws.events' }) as Promise<Discovery & { cost: object }>
   const answers = async (code: string) =>
@@ -83,6 +92,46 @@ describe('the controller in the runtime client of Lambda', {
     t.after(other.close)
     await call(other)
     assert.equal(await answers('length(nodes())'), '4')
+  })
+
+  it('asks the addresses of each kind of source for their nodes, and connects those that match a pattern', async (t) => {
+    const ip = '127.0.0.1'
+    const instances = JSON.stringify({ Instances: [{ InstanceId: 'task-1', Attributes: { AWS_INSTANCE_IPV4: ip } }] })
+    const stacks = [{ name: 'shop', services: [{ name: 'web', containers: [{ state: 'running', ips: [ip] }] }] }]
+    const [aws, consul, rancher, api] = await Promise.all([
+      serveAws(t, ({ operation }) => ({
+        body: operation === 'DescribeInstances' ? ec2Page([{ id: 'i-1', ip }]) : instances,
+      })),
+      startConsulAgent(t, { datacenters: { dc1: [ip] } }),
+      serveLoopback(t, metadataService({ stacks })),
+      serveLoopback(t, (_request, response) => void response.end(JSON.stringify([{ ip }]))),
+    ])
+    const region = { region: 'eu-west-1', endpoint: aws.url }
+    for (const [kind, options] of Object.entries({
+      ec2: { ...region, tags: { cluster: 'web' } },
+      cloudmap: { ...region, namespace: 'prod', service: 'web' },
+      consul: { url: consul.url, service: 'web' },
+      rancher: { url: rancher.url, stack: 'shop', service: 'web' },
+      http: { url: api.url, host: '{ip}' },
+    })) {
+      const names = [`${kind}-old@${ip}`, `${kind}-new@${ip}`]
+      const builds = await Promise.all(names.map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
+      t.after(() => Promise.all(builds.map((peer) => peer.kill())))
+      for (const [basename, peersOfOld] of [
+        [undefined, '[]'],
+        [`${kind}-*`, `['${names[1]}']`],
+      ]) {
+        const host = await startWith({ [kind]: { ...options, basename } })
+        t.after(host.close)
+        const { connected } = await call(host)
+        assert.deepEqual(
+          names.filter((name) => !connected.includes(name)),
+          [],
+        )
+        assert.equal(await builds[0].evaluate('nodes()'), peersOfOld)
+      }
+      await Promise.all(builds.map((peer) => peer.kill()))
+    }
   })
 
   it('fails with the cause if a node that runs stays outside', async (t) => {
