@@ -12,7 +12,7 @@ import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { withDeadline } from '../runtime/with-timeout.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { exposureOf } from './config/security-warnings.ts'
-import { discover, type Discovery } from './run/discover.ts'
+import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
@@ -61,7 +61,6 @@ export interface Agent {
   stop(): Promise<void>
 }
 
-const DISCOVER_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 5_000
 // At most 50 plans a second: the many changes of a mesh that forms or falls apart then need only a few plans.
 const ROUND_SPACING_MS = 20

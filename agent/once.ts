@@ -3,11 +3,16 @@ import { type Config, isController } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import type { NodeName } from '../core/model/node-name.ts'
+import { backoffMs, systemClock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
 import { createAgent } from './agent.ts'
 import type { AgentPlan } from './loop/dialler.ts'
-import type { Discovery } from './run/discover.ts'
+import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import { peersOf } from './status/peer-states.ts'
+
+const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
+// With less time, an attempt could end before it knows whether the name is still in use.
+const MIN_ATTEMPT_MS = 5_000
 
 /**
  * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node is not in its mesh then,
@@ -15,17 +20,34 @@ import { peersOf } from './status/peer-states.ts'
  */
 export async function runRound(
   config: Config,
-  { log, ...limit }: { log: Log; timeoutMs?: number },
+  { log, timeoutMs = DISCOVER_TIMEOUT_MS }: { log: Log; timeoutMs?: number },
 ): Promise<Discovery> {
-  const agent = createAgent(config, { log })
-  try {
-    const discovery = await agent.discover(limit)
-    const isForAll = isController(config)
-    const inUse = discovery.errors.find(({ code }) => code === 'name_in_use')
-    if (inUse !== undefined) {
+  const endsAt = Date.now() + timeoutMs
+  for (let attempts = 0, leftMs = timeoutMs; ; attempts++) {
+    const discovery = await attemptRound(config, { log, timeoutMs: leftMs })
+    const inUse = nameInUse(discovery)
+    if (inUse === undefined) return discovery
+    // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round waits without any connection.
+    const delayMs = backoffMs(attempts, BACKOFF)
+    leftMs = Math.floor(endsAt - Date.now() - delayMs)
+    if (leftMs < MIN_ATTEMPT_MS) {
       log.warn({ code: inUse.code }, `${inUse.message} This round leaves its nodes to that agent.`)
       return discovery
     }
+    await systemClock.sleep(delayMs, new AbortController().signal)
+  }
+}
+
+function nameInUse({ errors }: Discovery): AgentFailure | undefined {
+  return errors.find(({ code }) => code === 'name_in_use')
+}
+
+async function attemptRound(config: Config, { log, timeoutMs }: { log: Log; timeoutMs: number }): Promise<Discovery> {
+  const agent = createAgent(config, { log })
+  try {
+    const discovery = await agent.discover({ timeoutMs })
+    if (nameInUse(discovery) !== undefined) return discovery
+    const isForAll = isController(config)
     const missing = agent.missing()
     if (missing.length === 0 && isForAll) missing.push(...whoIsOutside(agent.plan(), discovery.connected))
     if (missing.length === 0) return discovery

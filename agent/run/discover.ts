@@ -23,6 +23,9 @@ export interface Discovery {
   errors: AgentFailure[]
 }
 
+/** The default time limit of a round. */
+export const DISCOVER_TIMEOUT_MS = 30_000
+
 /** What a round needs from the agent. */
 export interface DiscoverOptions {
   /** The longest time for the round. */
@@ -64,16 +67,15 @@ export async function discover(
   }
 
   function isDialling(plan: Plan | undefined): boolean {
-    if (plan === undefined || mesh.trouble()?.code === 'name_in_use') return true
     // Another round with the same name ends soon, and a dead connection of an earlier one too.
-    const isNameInUse = (node: NodeName) => dialler.failures().get(node)?.code === 'name_in_use'
+    if (plan === undefined || mesh.trouble()?.code === 'name_in_use') return true
     const held = plan.hold.filter(({ node, reason }) => {
       // A peer whose connection was lost waits a little before its first dial. The round waits for that dial too.
       const isUntried = reason === 'backoff' && plan.state.peers[node]?.attempt === 0
-      return isUntried || isNameInUse(node) || reason === 'dialling' || reason === 'round_full'
+      return isUntried || reason === 'dialling' || reason === 'round_full'
     })
     // Count a peer as done after its first failure: with several dead peers, one of them is almost always being dialled again.
-    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.at ?? 0) >= startedAt && !isNameInUse(node)
+    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.at ?? 0) >= startedAt
     return [...plan.connect, ...held].some(({ node }) => !hasFailed(node))
   }
 

@@ -12,6 +12,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
+import { retryAfterCollision } from './collisions.ts'
 import { type Cookies, withEachCookie } from './cookies.ts'
 import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
 
@@ -74,25 +75,27 @@ export function createConnector(
     }
   }
 
+  async function watch(...[node, { address, ...options }]: Parameters<Connector['watch']>): Promise<WatchedNode> {
+    const { host = hostOf(node), port = config.port } = address ?? {}
+    const connection = await dial(node, { host, port, signal: options.signal }).catch((error: unknown) => {
+      const { code, message } = describeError(error)
+      if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)
+      if (code === 'name_in_use') taken.add(node)
+      throw error
+    })
+    givenUp.delete(node)
+    taken.delete(node)
+    connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
+    const isRegistered = async () =>
+      (asksNames ? config.port : port) === undefined &&
+      (await lookUpPort(basenameOf(node), { ...epmd, host, timeoutMs: EPMD_TIMEOUT_MS }).then(Boolean, () => false))
+    const watched = await watchNode(connection, { ...options, clock, isRegistered })
+    if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
+    return watched
+  }
+
   return {
-    async watch(node, { address, ...options }) {
-      const { host = hostOf(node), port = config.port } = address ?? {}
-      const connection = await dial(node, { host, port, signal: options.signal }).catch((error: unknown) => {
-        const { code, message } = describeError(error)
-        if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)
-        if (code === 'name_in_use') taken.add(node)
-        throw error
-      })
-      givenUp.delete(node)
-      taken.delete(node)
-      connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
-      const isRegistered = async () =>
-        (asksNames ? config.port : port) === undefined &&
-        (await lookUpPort(basenameOf(node), { ...epmd, host, timeoutMs: EPMD_TIMEOUT_MS }).then(Boolean, () => false))
-      const watched = await watchNode(connection, { ...options, clock, isRegistered })
-      if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
-      return watched
-    },
+    watch: (node, options) => retryAfterCollision(() => watch(node, options), { clock, signal: options.signal }),
 
     forget(node) {
       givenUp.delete(node)

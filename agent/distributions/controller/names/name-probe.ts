@@ -6,6 +6,8 @@ import type { NodeName } from '../../../../core/model/node-name.ts'
 import { type Endpoint, identifyAt } from '../../../../beam/dial.ts'
 import type { Introduction } from '../../../../beam/handshake-message.ts'
 import { createNode } from '../../../../beam/node.ts'
+import { systemClock } from '../../../../runtime/clock.ts'
+import { retryAfterCollision } from '../collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
 
 /** What a node said about itself. `hasCookie` is absent if it was not tested. */
@@ -36,22 +38,22 @@ export function createNameProbe(
     let refusal: unknown
     for (const self of askers) {
       let heard: ProbedNode | undefined
+      const askWith = (cookie: string) =>
+        identifyAt(endpoint, {
+          self,
+          tls,
+          signal,
+          challenges: cookies?.challenges,
+          stepTimeoutMs: PROBE_TIMEOUT_MS,
+          cookieFor(introduction, { isConnected }) {
+            heard = cookies !== undefined && needsProof(introduction) ? { ...introduction, hasCookie: true } : undefined
+            // A proof under the controller's own name would replace its connection, which is proof enough.
+            return heard === undefined || isConnected ? undefined : cookie
+          },
+        })
       try {
-        const peer = await withEachCookie(cookies?.all() ?? [], (cookie) =>
-          identifyAt(endpoint, {
-            self,
-            tls,
-            signal,
-            challenges: cookies?.challenges,
-            stepTimeoutMs: PROBE_TIMEOUT_MS,
-            cookieFor(introduction, { isConnected }) {
-              heard =
-                cookies !== undefined && needsProof(introduction) ? { ...introduction, hasCookie: true } : undefined
-              // A proof under the controller's own name would replace its connection, which is proof enough.
-              return heard === undefined || isConnected ? undefined : cookie
-            },
-          }),
-        )
+        const ask = () => withEachCookie(cookies?.all() ?? [], askWith)
+        const peer = await retryAfterCollision(ask, { clock: systemClock, signal })
         return heard ?? peer
       } catch (error) {
         const { code } = describeError(error)

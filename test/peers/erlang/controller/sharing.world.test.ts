@@ -1,14 +1,26 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { suite, test, type TestContext } from 'node:test'
 import { runRound } from '../../../../agent/once.ts'
+import { dial } from '../../../../beam/dial.ts'
+import { createNode } from '../../../../beam/node.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
+import { hostOf } from '../../../../core/model/node-name.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
-import { openControlledMesh, seen } from './controller-mesh.ts'
+import { startCollidingProxy } from './colliding-proxy.ts'
+import { COOKIE, type ControlledMesh, openControlledMesh, seen } from './controller-mesh.ts'
 
+const asController = ({ epmd }: ControlledMesh) => ({
+  self: createNode('rollcall@127.0.0.1'),
+  cookie: COOKIE,
+  epmd: { port: epmd.port },
+})
 const watchersOf = (peers: readonly Peer[]) =>
   Promise.all(peers.map(({ evaluate }) => evaluate('whereis(rollcall_controller)')))
 
@@ -61,6 +73,47 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     await mesh.whole(peers)
     assert.deepEqual(await seen(peers), Array(3).fill('{2,0,0}'))
   })
+
+  test('a round that has only some of the groups gives them up while it waits for the others', async (t) => {
+    const { mesh, peers } = await setUp(t)
+    const [held, free] = peers
+    const otherRound = await dial(held.node, asController(mesh))
+    t.after(() => otherRound.close())
+    await free.evaluate(`spawn(fun() ->
+      net_kernel:monitor_nodes(true, [{node_type, hidden}]),
+      receive {nodedown, 'rollcall@127.0.0.1', _} -> persistent_term:put(given_up, true) end
+    end)`)
+    // The source lists addresses, and each node has a basename of its own, so each is a group.
+    const body = JSON.stringify(peers.map(({ node }) => ({ ip: hostOf(node) })))
+    const server = createServer((_request, response) => response.end(body)).listen(0, '127.0.0.1')
+    t.after(() => server.close())
+    await once(server, 'listening')
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const round = mesh.run(['once'], { topology: { sources: [{ http: { url, host: '{ip}' } }] } })
+    const isGivenUp = async () => (await free.evaluate('persistent_term:get(given_up, false)')) === 'true'
+    await until('the round to give up a node', isGivenUp, { timeoutMs: 40_000 })
+    otherRound.close()
+    const { code, stderr } = await round
+    assert.deepEqual([code, /leaves its nodes/.test(stderr)], [0, false], stderr)
+    assert.equal(await held.evaluate('persistent_term:get(rollcall_joined, false)'), 'true')
+  })
+
+  // A node keeps the earlier of two handshakes if its own name sorts after the dialling one, and otherwise the later.
+  for (const [basename, outcome] of [
+    ['app', 'ends'],
+    ['web', 'refuses'],
+  ]) {
+    test(`a round connects a node that ${outcome} its handshake because of another one with the same name`, async (t) => {
+      const { mesh, peers, names } = await setUp(t)
+      const added = await mesh.start(`${basename}@127.0.0.5`)
+      const proxy = await startCollidingProxy(added, { ...asController(mesh), isRivalFirst: outcome === 'refuses' })
+      t.after(() => proxy.close())
+      await mesh.list([...names, { node: added.node, address: { host: '127.0.0.1', port: proxy.port } }])
+      const { code, stderr } = await mesh.run(['once'])
+      assert.deepEqual([code, /dial_failed/.test(stderr)], [0, false], stderr)
+      await mesh.whole([...peers, added])
+    })
+  }
 
   test('a round takes the place of a controller with its name that is dead', async (t) => {
     const { mesh, peers } = await setUp(t)
