@@ -6,7 +6,7 @@ import type { State } from './plan/state.ts'
 
 export { type Config, parseConfig } from './config/config.ts'
 export { AnyCodeError as RollcallError, describeError, type ErrorCode } from './common/error.ts'
-export { type Member, type Observation, up } from './model/member.ts'
+export { type Member, type MemberUpdate, type Observation, up } from './model/member.ts'
 export type { MeshShape } from './model/mesh-shape.ts'
 export { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from './model/node-name.ts'
 export type { Plan, PlanEvent } from './plan/types.ts'

@@ -54,9 +54,9 @@ export function withoutDials(state: State): State {
   return { ...state, peers: dictionary(peers) }
 }
 
-/** After a clock that was ahead, `plan` would take the first response of this run for one that it has counted, or for an older one. */
+/** After a clock that was ahead, `plan` would take the first response of this run for an older one. */
 function undated(source: SourceState): SourceState {
-  return update({ ...source }, { at: undefined, statedAt: undefined })
+  return update({ ...source }, { statedAt: undefined })
 }
 
 function ageSource(source: SourceState, ms: number, self: NodeName): SourceState {
@@ -64,7 +64,8 @@ function ageSource(source: SourceState, ms: number, self: NodeName): SourceState
     return [node, { ...each, namedClock: each.namedClock - ms }] as const
   })
   // Remove the error: if the source still fails, this run should report that in its own log.
-  const { error: _reported, answeredClock, ...rest } = source
+  // Remove `at`: a function may repeat the response of the last run with new registrations in it. `statedAt` keeps it from counting twice.
+  const { error: _reported, at: _counted, answeredClock, ...rest } = source
   // This node has restarted, so do not keep the entry that it leaves. If it still leaves, the next answer of the source reports it.
   const { [self]: _lastLife, ...leavingClocks } = source.leavingClocks
   return {

@@ -29,15 +29,19 @@ export function withDialable<Given extends Observation>(
   rules: Dialable,
   { self, isController = false }: { readonly self: NodeName; readonly isController?: boolean | undefined },
 ): Given {
-  const { members } = observation
-  if (!members || !(rules.hosts ?? rules.allow ?? isController)) return observation
+  const { members, updates } = observation
+  if (!(rules.hosts ?? rules.allow ?? isController)) return observation
   const check = (member: Member): Member => {
     const isSelf = member?.node === self
     if (!isNodeName(member?.node) || (isSelf && !isController)) return member
     const why = isSelf ? 'the name of this controller' : whyNotDialable(member, rules)
     return why === undefined ? member : { ...member, node: `${member.node} (${why})` }
   }
-  return { ...observation, members: members.map(check) }
+  return {
+    ...observation,
+    ...(members && { members: members.map(check) }),
+    ...(updates && { updates: updates.map(({ at, member }) => ({ at, member: check(member) })) }),
+  }
 }
 
 /** Whether `entry` can be in `hosts`: an address, a CIDR block, or a host name whose last label has a letter at its start. */

@@ -15,6 +15,12 @@ export interface Member {
   ends?: number
 }
 
+/** A node that registered, restarted or left at `at`, in ms since the Unix epoch. It says nothing about other nodes. */
+export interface MemberUpdate {
+  readonly at: number
+  readonly member: Member
+}
+
 /**
  * The result of one query of one source. If a `complete` answer lists no node, `reason` is how the source said so, and `code` is the same
  * for programs.
@@ -30,6 +36,8 @@ export type Observation = {
   holdsMs?: number
   /** The most members that such an answer can list: 8 for DNS, as in answers of Route 53 and Cloud Map. Absent: no such limit. */
   most?: number
+  /** The members that were written since `at`, if a cache adds them to a response that it repeats. Each node has at most one entry. */
+  updates?: readonly MemberUpdate[]
 } & (
   | { outcome: 'complete'; members: Member[]; reason?: string; code?: string }
   /** `listens`: the source listens for nodes on a network, so its silence about a node means nothing. */

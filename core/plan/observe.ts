@@ -1,6 +1,6 @@
 import { diffAnswer } from './diff.ts'
 import { excerpt } from '../common/excerpt.ts'
-import type { Member, Observation } from '../model/member.ts'
+import type { Member, MemberUpdate, Observation } from '../model/member.ts'
 import { isMeant, type MeshShape } from '../model/mesh-shape.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 import type { PlanContext, Emit } from './types.ts'
@@ -151,11 +151,30 @@ function learn(source: SourceState, members: readonly Member[], how: string, con
   }
 }
 
+/**
+ * Applies the updates that the last counted response may lack, even if their observation was counted before or is an older one from another
+ * instance of a function. They add nodes and change details. They omit no node, so they never count toward a removal.
+ */
+export function applyUpdates(source: SourceState, updates: readonly MemberUpdate[], context: FoldContext): void {
+  const newer = updates.filter(({ at, member }) => at >= (source.answeredAt ?? -Infinity) && isNodeName(member?.node))
+  if (newer.length === 0) return
+  const listed = new Set(source.listed)
+  source.details = { ...source.details }
+  for (const { member } of newer) {
+    const isListed = listed.has(member.node)
+    if (!isListed && listed.size >= context.policy.maxMembers) continue
+    adoptDetails(source, member, context)
+    if (!isListed) noteListed(source, member.node, context)
+    listed.add(member.node)
+  }
+  if (listed.size > source.listed.length) source.listed = [...listed].sort()
+}
+
 /** `isCopy`: a cache repeats a statement that was counted before. */
 type AnswerContext = FoldContext & { isCopy?: boolean; complete?: boolean }
 
 function readAnswer(source: SourceState, answer: readonly Member[], context: AnswerContext): void {
-  const { clock, linked, fresh, renewed, emit, mesh } = context
+  const { clock, linked, emit, mesh } = context
   const nobodyLeaves = Object.keys(source.leavingClocks).length === 0
   const repeats = (each: Member) => nobodyLeaves && each?.status === 'up' && saysNoMore(each, source.details, mesh)
   // Most answers repeat the last one, and need no copy of the details.
@@ -167,19 +186,21 @@ function readAnswer(source: SourceState, answer: readonly Member[], context: Ans
   }
   update(source, { skipped: skipped.length || undefined, listed, details: { ...source.details } })
   for (const member of members) if (!repeats(member) && isNodeName(member?.node)) adoptDetails(source, member, context)
-  for (const node of added) {
-    const missing = source.missing[node]
-    // A node with another id is another node: the source was right to omit the old one.
-    if (missing?.linked && !renewed.has(node)) noteReturn(source, node, clock)
-    delete source.missing[node]
-    fresh.add(node)
-    emit('member_listed', missing ? 'listed again' : 'listed', node)
-  }
+  for (const node of added) noteListed(source, node, context)
   for (const node of dropped) {
     const missing: Missing = { namedClock: source.answeredClock ?? clock, ...NO_MISSES }
     // Only a complete answer can omit a node.
     source.missing[node] = context.complete && linked.has(node) ? { ...missing, linked: true } : missing
   }
+}
+
+function noteListed(source: SourceState, node: NodeName, { clock, fresh, renewed, emit }: FoldContext): void {
+  const missing = source.missing[node]
+  // A node with another id is another node: the source was right to omit the old one.
+  if (missing?.linked && !renewed.has(node)) noteReturn(source, node, clock)
+  delete source.missing[node]
+  fresh.add(node)
+  emit('member_listed', missing ? 'listed again' : 'listed', node)
 }
 
 function adoptDetails(source: SourceState, member: Member, context: AnswerContext): void {

@@ -1,7 +1,7 @@
 import { withDialable } from '../model/allowlist.ts'
 import { checkPlan } from './invariants.ts'
 import { nextPeers, planDials, reviewUnlinked, type Unlinked } from './connect.ts'
-import { countAnew, fold } from './observe.ts'
+import { applyUpdates, countAnew, fold } from './observe.ts'
 import { surplusOf } from './partial-mesh.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { confirmOf, withFloors } from '../model/policy.ts'
@@ -119,7 +119,9 @@ function observe(topology: string, asked: PlanTopology, before: State, context: 
     const foldContext = { ...context, clock, intervalMs, policy, mesh, emit: emitFor({ topology, source: id }) }
     const news = observations.filter((observation) => observation.source === id)
     for (const observation of news.toSorted((a, b) => a.at - b.at)) {
-      fold(source, withDialable(observation, asked, input), foldContext)
+      const dialable = withDialable(observation, asked, input)
+      fold(source, dialable, foldContext)
+      if (dialable.updates !== undefined) applyUpdates(source, dialable.updates, foldContext)
     }
     isFirstAnswer ||= source.answeredAt !== undefined && ownEntry(known.sources, id)?.answeredAt === undefined
   }

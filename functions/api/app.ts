@@ -259,7 +259,8 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
       ...(snapshot && { ...agesOf(snapshot, time), 'Rollcall-Revision': snapshot.revision }),
     }
     if (!isTextFor(c)) return ok(JSON.stringify(made), headers)
-    return ok(planText(made, { now: time, intervalMs: config.intervalMs }), { ...headers, ...PLAIN })
+    const isPolledRegistry = options.longPoll === undefined && registration.leasesOf(cache) !== undefined
+    return ok(planText(made, { now: time, intervalMs: config.intervalMs, isPolledRegistry }), { ...headers, ...PLAIN })
   }
 
   function refuse(c: Call): Reply {

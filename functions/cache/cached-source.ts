@@ -1,6 +1,13 @@
 import type { SourceConfig, TopologyConfig } from '../../core/config/config.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
-import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
+import {
+  type Member,
+  type MemberUpdate,
+  memberNamed,
+  mergeMembers,
+  type Observation,
+  withMember,
+} from '../../core/model/member.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
@@ -33,6 +40,8 @@ export interface CachedSource {
   due(waitUntil?: (ask: Promise<void>) => void): Promise<void> | undefined
   /** Puts a member that was just written into the last answer. To query the source for each would cost as much as all members. */
   put(written: Written): void
+  /** The members that were put since the query for the last answer began. The answer keeps its date, so a plan needs to be told. */
+  updates(): MemberUpdate[]
   /** Lets the next call of `due` start a query, also while another one runs. */
   expire(): void
   /** The last observation; undefined before the first one. */
@@ -89,8 +98,8 @@ export function createCachedSource(
   let flight: Promise<void> | undefined
   let last: Observation | undefined
   let answer: Answer | undefined
-  // What was written while a query ran, with the number of that query: its answer may lack it.
-  let unseen: { turn: number; written: Written }[] = []
+  // The last write of each node, in order, with the number of the latest query by then. Only the answer to a later query is sure to have it.
+  const writes = new Map<string, { turn: number; at: number; written: Written }>()
   const appeared = new Map<string, number>()
 
   async function look(): Promise<Observation> {
@@ -117,8 +126,10 @@ export function createCachedSource(
     if (turn < noted) return
     noted = turn
     note(observation)
-    unseen = unseen.filter((each) => each.turn >= turn)
-    for (const { written } of unseen) include(written)
+    for (const [node, write] of writes) {
+      if (write.turn >= turn) include(write.written)
+      else if (observation.outcome !== 'failed') writes.delete(node)
+    }
     changed()
   }
 
@@ -167,9 +178,11 @@ export function createCachedSource(
     listedSince: (node) => (memberNamed(answer?.members ?? [], node) ? (appeared.get(node) ?? -Infinity) : Infinity),
     retryAfterMs: () => Math.max(0, askedAt + waitMs - now()),
     put(written) {
-      if (flight !== undefined) unseen.push({ turn: turns, written })
+      writes.delete(written.member.node)
+      writes.set(written.member.node, { turn: turns, at: now(), written })
       include(written)
     },
+    updates: () => Array.from(writes.values(), ({ at, written }) => ({ at, member: written.member })),
     expire() {
       askedAt = -Infinity
     },

@@ -100,13 +100,7 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
       return built
     },
 
-    observations: () =>
-      sources.flatMap((source) => {
-        const last = source.last()
-        if (last?.outcome !== 'failed') return last ?? []
-        const members = source.answer()?.members
-        return members === undefined ? last : { ...last, members: [...members] }
-      }),
+    observations: () => sources.flatMap((source) => observationOf(source) ?? []),
 
     retryAfterMs: () => Math.min(...sources.map((source) => source.retryAfterMs())),
     put(id, written) {
@@ -117,6 +111,14 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     },
     onAnswer: (listener) => void listeners.push(listener),
   }
+}
+
+function observationOf(source: CachedSource): Observation | undefined {
+  const last = source.last()
+  if (last === undefined) return undefined
+  const stale = last.outcome === 'failed' ? source.answer()?.members : undefined
+  const updates = source.updates()
+  return { ...last, ...(stale && { members: [...stale] }), ...(updates.length > 0 && { updates }) }
 }
 
 function merge(lists: readonly (readonly Member[])[]): MergedMembers {

@@ -29,8 +29,16 @@ export function memberLine({ node, status, id }: Member): string {
   return lineOf('member', node, status, id)
 }
 
+/** What decides when a caller should ask for its next plan. */
+export interface PlanTiming {
+  readonly now: number
+  readonly intervalMs: number
+  /** The topology has a registry, and callers cannot wait here for its changes. @default false */
+  readonly isPolledRegistry?: boolean
+}
+
 /** Writes the plan of one topology as text. The state is the last line: without its line break, the answer was cut off. */
-export function planText(plan: Plan, { now, intervalMs }: { now: number; intervalMs: number }): string {
+export function planText(plan: Plan, timing: PlanTiming): string {
   const lines = [
     ...Object.values(plan.topologies).flatMap(({ formed, sources }) => [
       lineOf('formed', formed ? 'yes' : 'no'),
@@ -42,7 +50,7 @@ export function planText(plan: Plan, { now, intervalMs }: { now: number; interva
     ...plan.connect.map(({ node, reason, address }) => lineOf('connect', node, reason, address && textOf(address))),
     ...plan.disconnect.map(({ node, reason }) => lineOf('disconnect', node, reason)),
     plan.leave ? lineOf('leave') : '',
-    lineOf('recheck', String(recheckMs(plan, now, intervalMs))),
+    lineOf('recheck', String(recheckMs(plan, timing))),
   ]
   return `${lines.join('')}state ${JSON.stringify(plan.state)}\n`
 }
@@ -51,9 +59,13 @@ export function planText(plan: Plan, { now, intervalMs }: { now: number; interva
  * How long until it helps to ask again if nothing else happens, in ms. While a node is missing or not connected, only further answers of
  * the sources can change the plan, and each counts for at most one interval.
  */
-function recheckMs({ connect, disconnect, hold, leave, state, recheckAt }: Plan, now: number, intervalMs: number) {
+function recheckMs(plan: Plan, { now, intervalMs, isPolledRegistry = false }: PlanTiming): number {
+  const { connect, disconnect, hold, leave, state, recheckAt } = plan
+  // Nodes that start together may all plan before the others have registered, or at other instances. Nothing else would tell them.
+  const isStarting = isPolledRegistry && Object.values(state.topologies).some(({ clock }) => clock < 2 * intervalMs)
   const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
   const isPending =
+    isStarting ||
     leave ||
     connect.length + disconnect.length > 0 ||
     hold.some(({ reason }) => reason !== 'not_chosen') ||

@@ -244,3 +244,23 @@ test('after a clock that was ahead, the first answer counts even if it is cached
   const { state } = planAt(BEGAN + HOUR_MS, undefined, 'leaving', [])
   assert.deepEqual(planAt(BEGAN, state, 'up', [B]).disconnect, [])
 })
+
+test('a run that gets the response of the last run again connects the nodes that have registered since, and counts no second miss', () => {
+  const policy = { ...defaultPolicy }
+  const added = 'new@10.0.0.9'
+  function runAt(now: number, state: State | undefined, at: number, nodes: NodeName[]) {
+    const observations = [{ ...complete('s', at, [SELF, 'kept@10.0.0.8', ...nodes]), holdsMs: MINUTE_MS }]
+    const topologies = { web: { sources: ['s'], intervalMs: MINUTE_MS, policy, observations } }
+    const links = [B, 'kept@10.0.0.8']
+    return plan(state && ageState(state, { now, topologies }), { self: SELF, now, links, topologies })
+  }
+  const queriedAt = BEGAN + MINUTE_MS
+  const first = runAt(queriedAt, runAt(BEGAN, undefined, BEGAN, [B]).state, queriedAt, [])
+  // The date of a response is only known up to the time on the network.
+  const second = runAt(queriedAt + 30_000, first.state, queriedAt - 20, [added])
+  assert.deepEqual(
+    second.connect.map(({ node }) => node),
+    [added],
+  )
+  assert.equal(second.state.topologies.web.sources.s.missing[B].misses, 1)
+})

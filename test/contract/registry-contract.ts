@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as z from 'zod/mini'
-import { membersDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
+import { membersDocumentSchema, planDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
 import { type Host, NODE_TOKEN, READER_TOKEN, refusal, TOKEN } from './contract.ts'
 
 // Less than the registry's ttl, and longer than the tests take: a lease that ends changes the revision.
@@ -142,6 +142,27 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
       nodes.filter((node) => !listed.has(node)),
       [],
     )
+  })
+
+  it('plans with each registration, new id and departure at once, also for a caller that has its last response', async () => {
+    const node = 'planned@10.1.0.1'
+    let state: unknown
+    async function eventsOfPlan(): Promise<string[]> {
+      const body = JSON.stringify({ self: 'planner@10.1.0.1', connected: [], state })
+      const made = planDocumentSchema.parse(
+        await (await call('POST', '/v1/topologies/registered/plan', { body })).json(),
+      )
+      state = made.state
+      return made.events.flatMap((event) => (event.node === node ? event.type : []))
+    }
+    assert.deepEqual(await eventsOfPlan(), [])
+    await put(node, { id: '1' })
+    assert.deepEqual(await eventsOfPlan(), ['member_listed'])
+    await put(node, { id: '2' })
+    assert.deepEqual(await eventsOfPlan(), ['member_renewed'])
+    await remove(node, '2')
+    assert.deepEqual(await eventsOfPlan(), ['member_leaving'])
+    assert.deepEqual(await eventsOfPlan(), [])
   })
 
   it('answers a waiting caller when a node registers, or at once if it cannot wait', async () => {

@@ -1,7 +1,7 @@
 import { type FunctionOptions, functionOptionsSchema } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
-import type { Observation } from '../../../core/model/member.ts'
+import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Asked, type Client, createClient, type Listing } from '../../../clients/typescript/client.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
@@ -215,13 +215,22 @@ function createHurry(clock: Clock): (observation?: Observation) => boolean {
 /** Makes an observation of each listing, with the time at which its sources were queried. Without a new query it is the same observation. */
 function createReader(): (listing: Listing, source: string) => Observation {
   let last: Listing | undefined
+  // The members of the query before the last one. An older listing may still have those of them whose leases have ended.
+  let earlier: readonly Member[] = []
   let observation: Observation | undefined
   return (listing, source) => {
     const { asked, revision } = listing
     if (listing.stale || listing.outcome === 'failed') {
       // The failure is from now, even if the last answer is old.
       observation = { source, at: asked.latest + listing.ageMs, ...staleOutcome(listing) }
+    } else if (last !== undefined && observation !== undefined && isOlder(listing, last, observation)) {
+      // Another instance queried its sources earlier, but a node may have registered there since.
+      const known = [last.members, earlier]
+      const added = listing.members.filter(({ node }) => known.every((members) => !memberNamed(members, node)))
+      const updates = added.map((member) => ({ at: asked.latest + listing.ageMs, member }))
+      return { source, at: asked.earliest, ...outcomeOf(listing), updates }
     } else if (last === undefined || observation === undefined || !overlap(last.asked, asked)) {
+      earlier = last?.members ?? []
       observation = { source, at: asked.earliest, ...outcomeOf(listing) }
     } else if (revision !== last.revision || observation.outcome === 'failed') {
       // The function has queried another of its sources again, so this is a new observation. The age is that of the oldest source.
@@ -233,6 +242,13 @@ function createReader(): (listing: Listing, source: string) => Observation {
     last = listing
     return observation
   }
+}
+
+/** Whether the sources behind a listing were queried before those of the last one. Not so if this clock was set back. */
+function isOlder({ asked, ageMs }: Listing, last: Listing, observation: Observation): boolean {
+  return (
+    observation.outcome !== 'failed' && asked.latest < last.asked.earliest && observation.at <= asked.latest + ageMs
+  )
 }
 
 function overlap(a: Asked, b: Asked): boolean {

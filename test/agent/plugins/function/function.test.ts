@@ -152,6 +152,17 @@ test('an older answer of another instance keeps its older time', async (t) => {
   assert.ok((await look()).at < first.at)
 })
 
+test('an older answer of another instance adds the nodes that registered there, and none whose lease has ended', async (t) => {
+  const [kept, ended, added] = [B, 'c@10.0.0.3', 'd@10.0.0.4'].map((node) => ({ node, status: 'up' as const }))
+  const { look, answer, clock } = await setUp(t, answering({ members: [kept, ended] }))
+  await look()
+  clock.now += 5_000
+  answer(answering({ revision: 'r2', members: [kept] }))
+  await look()
+  answer(answering({ revision: 'r3', members: [kept, ended, added], ageMs: 3_000 }))
+  assert.deepEqual((await look()).updates, [{ at: clock.now, member: added }])
+})
+
 test('the time that a cache on the way adds to Age counts', async (t) => {
   const { look } = await setUp(t, answering({ ageMs: 500 }, { Age: '7' }))
   const { at } = await look()

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
+import { temporaryFolder } from '../../../support/cli-process.ts'
+import { defaultRelease } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { createMemoryLog } from '../../../support/scripted.ts'
+import { isFull } from '../../../support/suites.ts'
+import { startEpmd, startErl } from '../erlang.ts'
+import { compileClient, meshOf, startClient } from './erlang-client.ts'
+
+const STARTS = isFull ? 20 : 3
+
+test('three nodes that start together with a new function connect without a second query of its registry', {
+  skip: missingPrograms('erl'),
+  timeout: 600_000,
+}, async (t) => {
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+  const { flags, remove } = await compileClient(defaultRelease)
+  t.after(remove)
+  const config = parseConfig(
+    { topologies: { web: { interval: '1h', sources: [{ registry: {} }] } } },
+    { file: 'test', env: {} },
+  )
+
+  async function coldStart(round: number): Promise<number> {
+    const folder = await temporaryFolder({})
+    const { url, close } = await serve({ config, log: createMemoryLog(), port: 0, folder: folder.path })
+    const names = ['a', 'b', 'c'].map((name) => `${name}${round}@127.0.0.1`)
+    const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'cold', epmdPort: epmd.port, flags })))
+    try {
+      const startedAt = performance.now()
+      await Promise.all(peers.map((peer) => startClient(peer, `url => "${url}", topology => web, register => true`)))
+      await meshOf(peers)
+      const ms = performance.now() - startedAt
+      for (const { evaluate } of peers) assert.equal(await evaluate('length(nodes())'), '2')
+      return ms
+    } finally {
+      await Promise.all(peers.map((peer) => peer.kill()))
+      await close()
+      await folder.remove()
+    }
+  }
+
+  const times: number[] = []
+  for (let round = 0; round < STARTS; round++) times.push(Math.round(await coldStart(round)))
+  t.diagnostic(`from the start of the clients to a full mesh, in ms: ${times.toSorted((a, b) => a - b).join(', ')}`)
+})
