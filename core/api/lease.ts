@@ -68,7 +68,7 @@ export function startClock(now: number): RegistryClock {
 }
 
 /**
- * Registers a node or renews its lease. There is nothing to write while more than two thirds of the lease are left and nothing else has
+ * Registers a node or renews its lease. There is nothing to write while more than three quarters of the lease are left and nothing else has
  * changed. Throws `left` for the id of a node that has left.
  */
 export function claim(given: Claim, current: Lease | undefined, at: RegistryInstant): LeaseChange {
@@ -81,7 +81,8 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const member = memberOf(given)
   const isSame =
     alive !== undefined && alive.left === undefined && JSON.stringify(alive.member) === JSON.stringify(member)
-  if (isSame && alive.ttlMs === ttlMs && leftMs(alive, at) > (ttlMs * 2) / 3) return { ttlMs }
+  // A skipped renewal at most doubles the time between two writes, which must stay below half a lease: see `isIdle`.
+  if (isSame && alive.ttlMs === ttlMs && leftMs(alive, at) > (ttlMs * 3) / 4) return { ttlMs }
   const clock = advance(at)
   const since = alive?.member.id === id ? alive.since : at.now
   const lease = { member, since, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs, ...(by && { by }) }

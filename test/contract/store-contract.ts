@@ -109,7 +109,7 @@ export function describeStore(options: StoreContractOptions): void {
       assert.equal((await other.release({ node: 'unknown@h', id: 'x' }, now + 3)).isNews, false)
     })
 
-    it('are not written while more than two thirds of them are left', async () => {
+    it('are not written while more than three quarters of them are left', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: '1' }, now)
       assert.equal((await other.claim({ node: 'a@h', id: '1' }, now + 1_000)).isNews, false)

@@ -45,7 +45,7 @@ export interface LeaseKeeperOptions {
 const TTL_MS = 30_000
 // If an answer grants less, renewals would follow each other without a pause.
 const MIN_TTL_MS = 1_000
-// When to renew, in parts of the lease since the start of the last call. An earlier renewal has no effect, because the registry writes
+// When to renew, in parts of the lease since the start of the last call. An earlier renewal has no effect on an older registry, which writes
 // nothing while more than two thirds are left. Nodes often start together, so their first renewals are spread over a longer time.
 const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
 // The first retry after a failure comes within half of the usual time: within 5 s with a lease of 30 s. After an outage all nodes retry.

@@ -62,10 +62,10 @@ describe('A lease', () => {
     assert.deepEqual(registry.names(), ['a@h up'])
   })
 
-  test('is not written while more than two thirds are left, unless something changed', () => {
+  test('is not written while more than three quarters are left, unless something changed', () => {
     const registry = store()
     registry.put('a@h', '1')
-    registry.pass(TTL / 3 - 1)
+    registry.pass(TTL / 4 - 1)
     registry.put('a@h', '1')
     assert.equal(registry.writes(), 1)
     registry.put('a@h', '1', { meta: { zone: 'x' } })
@@ -75,6 +75,17 @@ describe('A lease', () => {
     registry.pass(TTL / 3)
     registry.put('a@h', '1', { meta: { zone: 'x' }, status: 'leaving' })
     assert.equal(registry.writes(), 4)
+  })
+
+  test('keeps the registry complete at any period below half a lease, as a cron job has it', () => {
+    for (let periodMs = 1_000; periodMs < TTL / 2; periodMs += 499) {
+      const registry = store()
+      for (let passed = 0; passed < 3 * TTL; passed += periodMs) {
+        registry.put('a@h', '1')
+        registry.pass(periodMs)
+        if (passed >= TTL) assert.equal(registry.list().outcome, 'complete', `every ${periodMs} ms`)
+      }
+    }
   })
 
   test('lasts as long as requested, at least a second and at most what the registry grants', () => {
@@ -282,8 +293,8 @@ test('no complete answer omits a node that renewed within its lease, or lists on
         const { outcome, members } = registry.list()
         const names = new Set(members.map((member) => member.node))
         for (const [known, at] of renewedAt) {
-          // A renewal is not written while more than two thirds of the lease are left. A lease runs from its last write.
-          if (now - at < (TTL * 2) / 3 && outcome === 'complete') assert.ok(names.has(known), `${known} left out`)
+          // A renewal is not written while more than three quarters of the lease are left. A lease runs from its last write.
+          if (now - at < (TTL * 3) / 4 && outcome === 'complete') assert.ok(names.has(known), `${known} left out`)
           if (now - at >= 3 * TTL) assert.ok(!names.has(known) || outcome === 'partial', `${known} kept`)
         }
       }
