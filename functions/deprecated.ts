@@ -1,4 +1,5 @@
 import type { Hono } from 'hono'
+import { dnsTransports, hasSystemDns } from '../sources/dns/system-transports.ts'
 import { type AppOptions, createApp, createReadOnlyApp, type Route, type RouteCaller } from './api/app.ts'
 import type { Bindings } from './api/context.ts'
 import type { CachedSource } from './cache/cached-source.ts'
@@ -6,7 +7,8 @@ import type { RegistryAppOptions } from './api/registry-app.ts'
 import type { MembersSnapshot } from './cache/snapshot.ts'
 import { createTopologyCache, type TopologyCache, type TopologyCacheOptions } from './cache/topology-cache.ts'
 
-// The exports of `rollcall/functions` that also know the names of the first release. Hosts import the files above, so a Worker has none of this.
+// The exports of `rollcall/functions` that also know the names of the first release. Hosts import the files above, so a Worker has none of this,
+// nor the default transports for DNS.
 
 /** The sources of one topology with their last answers, shared by all callers. */
 export interface ReleasedCache extends TopologyCache {
@@ -68,7 +70,7 @@ function renamed({ routes = {}, ...options }: ReleasedAppOptions): AppOptions {
   return {
     ...options,
     guard: options.guard ?? options.admit,
-    transports: options.transports ?? options.reach,
+    transports: options.transports ?? options.reach ?? (hasSystemDns() ? dnsTransports : undefined),
     longPoll: options.longPoll ?? options.waits,
     ownerOf: options.ownerOf ?? options.elsewhere,
     freshWaitMs: options.freshWaitMs ?? options.patienceMs,

@@ -3,6 +3,8 @@ import { gzipSync } from 'node:zlib'
 import { handle, type LambdaEvent } from 'hono/aws-lambda'
 import { awsSources } from '../core/sources/aws-sources.ts'
 import { servedSources } from '../core/config/served.ts'
+import type { AppOptions } from './api/app.ts'
+import { parseBasePath } from './api/base-path.ts'
 import { createEdgeApp, type Env } from './hosts/edge-app.ts'
 import { description, pageRoutes } from './routes/host-routes.ts'
 import { portableSources } from '../sources/portable.ts'
@@ -11,11 +13,15 @@ import { openDynamodbStore } from './stores/dynamodb.ts'
 
 /**
  * Makes the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
- * default the environment of the process. Await it when the module loads, not during a call.
+ * default the environment of the process. Await it when the module loads, not during a call. `basePath` is the path of an API mapping.
  * A response waits for all queries that it started, because Lambda stops the process between two calls.
  */
-export async function createHandler(env: Env = process.env): Promise<ReturnType<typeof handle>> {
+export async function createHandler(
+  env: Env = process.env,
+  { basePath }: Pick<AppOptions, 'basePath'> = {},
+): Promise<ReturnType<typeof handle>> {
   const app = createEdgeApp(env, {
+    basePath,
     loaders: portableSources,
     // Lambda runs many instances. A lease in the memory of one instance would be invisible to callers of the others.
     stores: { dynamodb: openDynamodbStore },
@@ -28,7 +34,7 @@ export async function createHandler(env: Env = process.env): Promise<ReturnType<
   // Node and Hono load some modules only for the first request. This request loads them during the start, when Lambda gives a whole CPU.
   // During a call Lambda gives less: a whole CPU only with 1,769 MB of memory.
   // https://serverlessland.com/content/service/lambda/guides/effectively-running-java-on-serverless/init-heavy-lifting
-  await app.request('/healthz')
+  await app.request(`${parseBasePath(basePath)}/healthz`)
   const answer = handle(app)
   return (event, context) => answer(withoutStage(event), context)
 }

@@ -197,6 +197,8 @@ export function createClient(options: ClientOptions): Client {
   // A browser's fetch fails if it is called as a method of another object.
   const own: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
   let known: Known | undefined
+  // Only then is the token also sent in a second header: many access logs hide no header but Authorization.
+  let isAuthorizationReplaced = false
 
   async function call(
     request: ApiRequest,
@@ -216,25 +218,31 @@ export function createClient(options: ClientOptions): Client {
   }
 
   async function attempt(
-    { path, query = '', waitMs = 0, headers, ...request }: ApiRequest,
+    given: ApiRequest,
     signal: AbortSignal,
   ): Promise<{ answer: HttpAnswer } | { error: RollcallError; passes: boolean }> {
+    const { path, query = '', waitMs = 0, headers, ...request } = given
     try {
       const token = readToken ? await readToken() : options.token
       const authorization = token !== undefined && { Authorization: `Bearer ${token}` }
+      const second = token !== undefined && isAuthorizationReplaced && { 'Rollcall-Token': token }
       const answer = await send(
         {
           ...request,
           part: 'function',
           target: `${path}${query}`,
           shown: path,
-          headers: { ...authorization, ...headers },
+          headers: { ...authorization, ...second, ...headers },
           timeoutMs: timeoutMs + waitMs,
           maxBytes: MAX_BYTES,
           clock,
         },
         { fetch: own, signal, now: clock.now },
       )
+      if (authorization && !second && answer.status === 401 && answer.headers.has('rollcall-token')) {
+        isAuthorizationReplaced = true
+        return await attempt(given, signal)
+      }
       const isAnswer = answer.status === 200 || (answer.status === 304 && headers?.['If-None-Match'] !== undefined)
       return isAnswer ? { answer } : { error: refused(answer), passes: PASSING_STATUS.has(answer.status) }
     } catch (error) {

@@ -3,10 +3,12 @@ import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { VERSION } from '../../runtime/version.ts'
+import { parseBasePath, redirectToPage } from './base-path.ts'
 import { createAnswering, isTextFor } from './respond.ts'
 import { type Figures, figuresOf, type RequestCounts } from './stats.ts'
 import { selectionOf } from './member-filter.ts'
 import { authorize, createAuthenticate, maySee, type Permission } from '../http/auth.ts'
+import { credentialsOf } from '../http/credentials.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import { createTopologyCache, type TopologyCache } from '../cache/topology-cache.ts'
 import { readPlanRequest } from './plan-request.ts'
@@ -33,6 +35,8 @@ export interface AppOptions extends RegistryAppOptions {
   topologies: Config['topologies']
   /** The tokens that may call, or `none` to admit every caller. Without it, every call under /v1 gets `auth_not_configured`. */
   auth?: Config['auth'] | undefined
+  /** The path below which the host serves this app, such as `/rollcall`. @default the root */
+  basePath?: string | undefined
   /** The origins of the pages that may call from a browser. @default none */
   cors?: Config['cors'] | undefined
   /** Logs the metrics, at most once a minute, for a host whose instances nobody can scrape. @default false */
@@ -43,7 +47,7 @@ export interface AppOptions extends RegistryAppOptions {
   log: Log
   /** The clock, in ms since the Unix epoch. @default Date.now */
   now?: (() => number) | undefined
-  /** The network functions that sources use. @default `fetch` alone, because every host has it */
+  /** The network functions that sources use. @default `fetch`, and for `rollcall/functions` also the host's own DNS, if it has one */
   transports?: Partial<Pick<SourceContext, 'fetch' | 'fetchTrusting' | 'exchange' | 'resolvConf'>> | undefined
   /** How long a caller waits for fresh answers, in ms: see `TopologyCacheOptions`. @default 1000 */
   freshWaitMs?: number | undefined
@@ -60,7 +64,7 @@ export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => R
 
 /** The caller of a {@link Route}. */
 export interface RouteCaller {
-  /** The header `Authorization`. */
+  /** The header `Authorization`, or what it would be with the token of `Rollcall-Token`. */
   readonly authorization: string | undefined
   /** Calls this app by GET, with the header of the caller. */
   readonly get: (path: string) => Promise<Response>
@@ -103,6 +107,7 @@ const NO_REGISTRY: RegistryApp = {
 
 function build(options: AppOptions, createRegistration: typeof createRegistryApp): Hono<{ Bindings: Bindings }> {
   const { log, now = Date.now, compress, logsFigures, routes = {} } = options
+  const base = parseBasePath(options.basePath)
   const context = {
     now,
     log,
@@ -140,7 +145,7 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
 
   /** Checks the token, and notes its name for the log. */
   function identify(c: Call): AuthEntry | Promise<AuthEntry> {
-    return authenticate(c.req.header('authorization'), (name) => (c.token = name))
+    return authenticate(credentialsOf(c.req), (name) => (c.token = name))
   }
 
   async function visibleTo(c: Call): Promise<TopologyCache[]> {
@@ -168,9 +173,9 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
   }
 
   function callerOf(c: Call): RouteCaller {
-    const authorization = c.req.header('authorization')
+    const authorization = credentialsOf(c.req)
     const headers = authorization === undefined ? {} : { authorization }
-    const get = async (path: string) => await app.request(path, { headers }, c.env)
+    const get = async (path: string) => await app.request(base + path, { headers }, c.env)
     return { authorization, get, request: c.req.raw, visible: () => visibleTo(c), figures }
   }
 
@@ -267,33 +272,39 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     // Hono answers HEAD with the route for GET.
     const routeOf = (method: string) => app.router.match(method === 'HEAD' ? 'GET' : method, c.req.path)[0]
     const allowed = METHODS.filter((method) => routeOf(method).length > 0)
-    if (allowed.length === 0) throw problem('not_found', 'a path of /openapi.json, got another')
+    if (allowed.length === 0) throw problem('not_found', `a path of ${base}/openapi.json, got another`)
     const sentence = `the method ${allowed.join(' or ')}, got another`
     const reply = problemReply(problem('method_not_allowed', sentence), isTextFor(c))
     return { ...reply, headers: { ...reply.headers, Allow: allowed.join(', ') } }
   }
 
-  registration.addRoutes(app, {
+  const api = app.basePath(base)
+  registration.addRoutes(api, {
     inTopology,
     current: async (c, cache) => {
       await refreshed(c, cache)
       return current(cache)
     },
   })
-  app.get('/v1/topologies', answering(listTopologies))
-  app.get('/v1/topologies/:topology/members', inTopology('read', listMembers))
-  app.get(ONE_MEMBER, inTopology('read', showMember))
-  app.post('/v1/topologies/:topology/plan', inTopology('plan', makePlan))
-  app.get(
+  api.get('/v1/topologies', answering(listTopologies))
+  api.get('/v1/topologies/:topology/members', inTopology('read', listMembers))
+  api.get(ONE_MEMBER, inTopology('read', showMember))
+  api.post('/v1/topologies/:topology/plan', inTopology('plan', makePlan))
+  api.get(
     '/healthz',
     answering(() => ok(JSON.stringify({ status: 'ok', version: VERSION }), UNCACHED)),
   )
   for (const [path, route] of Object.entries(routes)) {
     app.get(
-      path,
+      base + path,
       answering((c) => route([...caches.values()], callerOf(c))),
     )
   }
+  if (base !== '' && '/' in routes)
+    app.get(
+      base,
+      answering(() => redirectToPage(base)),
+    )
   app.notFound(answering(refuse))
   return app
 }

@@ -26,7 +26,7 @@ export function openapiDocument(): object {
         'Lists the nodes of a mesh, and plans which nodes to connect to and to disconnect from. Where Accept prefers text/plain, members, plans, leases and errors are text: one fact on each line, with a single space between words. Skip a line whose first word you do not know.',
     },
     servers: [{ url: '/' }],
-    security: [{}, { token: [] }],
+    security: [{}, { token: [] }, { tokenHeader: [] }],
     paths: {
       '/v1/topologies': {
         get: {
@@ -212,7 +212,15 @@ export function openapiDocument(): object {
         Registered: schema(registeredDocumentSchema),
         Problem: schema(problemSchema),
       },
-      securitySchemes: { token: { type: 'http', scheme: 'bearer', description: 'A token of `rollcall token`.' } },
+      securitySchemes: {
+        token: { type: 'http', scheme: 'bearer', description: 'A token of `rollcall token`.' },
+        tokenHeader: {
+          type: 'apiKey',
+          in: 'header',
+          name: 'Rollcall-Token',
+          description: 'The same token, for a proxy that replaces the header Authorization.',
+        },
+      },
     },
   }
 }

@@ -38,6 +38,9 @@ interface RouteParts extends Omit<RegistryParts, 'registries'> {
 // Most proxies and load balancers close a request without a response after one minute.
 const MAX_WAIT_MS = 30_000
 
+const IN_MEMORY =
+  'The registry has no store, so it uses memory: another instance lists none of its nodes. Set store: postgres, or store: memory for one instance.'
+
 /** The options for registries, owners and long polling. */
 export interface RegistryAppOptions {
   /** The stores for leases on this host. Without any, a topology with a registry is a `config` error. @default none */
@@ -69,6 +72,9 @@ export function createRegistryApp(
       const owner = ownerOf?.(topology, config)
       if (owner !== undefined) owners.set(topology, owner)
       if (registry === undefined) return {}
+      if (config.sources.some(({ kind, options }) => kind === 'registry' && options.store === undefined)) {
+        context.log.warn({ type: 'store_in_memory', topology }, IN_MEMORY)
+      }
       registries.set(topology, registry)
       return { registry: async () => registry.source }
     },

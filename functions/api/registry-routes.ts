@@ -61,7 +61,7 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
       return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
     }
     // The ETag is that of the members, which are elsewhere: RFC 9110, section 8.7. Clients of the first release ask with it for changes.
-    const location = `/v1/topologies/${encodeURIComponent(cache.topology)}/members`
+    const location = new URL('.', c.req.url).pathname.slice(0, -1)
     const representation = { 'Content-Location': location, 'Preference-Applied': 'return=representation' }
     return {
       status: 200,

@@ -3,6 +3,7 @@ import type { RollcallError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Call } from './context.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
+import { noticeOfMissingToken } from '../http/credentials.ts'
 import { problemReply, type Reply } from '../http/problem.ts'
 import type { Compress } from '../cache/snapshot.ts'
 import { prefersText } from '../http/plain-text.ts'
@@ -44,7 +45,11 @@ export function createAnswering({ log, now, cors, compress, guard, answered }: A
       log[level]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
       const route = routePath(c)
       answered(route ? `${method} ${route}` : 'other', status)
-      return new Response(body, { status, headers: { ...headers, ...shared, Vary: vary, 'X-Request-Id': id } })
+      const notice = status === 401 && noticeOfMissingToken(c.req)
+      return new Response(body, {
+        status,
+        headers: { ...headers, ...shared, ...notice, Vary: vary, 'X-Request-Id': id },
+      })
     }
 
     function fail(error: unknown): Response {

@@ -13,7 +13,7 @@ export type Env = Record<string, unknown>
 export interface EdgeOptions
   extends Pick<
     AppOptions,
-    'loaders' | 'stores' | 'transports' | 'freshWaitMs' | 'longPoll' | 'ownerOf' | 'routes' | 'compress'
+    'loaders' | 'stores' | 'transports' | 'freshWaitMs' | 'longPoll' | 'ownerOf' | 'routes' | 'compress' | 'basePath'
   > {
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseServedConfig>[2]

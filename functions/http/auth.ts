@@ -1,6 +1,7 @@
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { endOf } from '../../core/config/token-expiry.ts'
 import { matches } from '../../core/common/glob.ts'
+import { describeNonToken, TOKEN_HEADER, tokenOf } from './credentials.ts'
 import { problem } from './problem.ts'
 
 /** The permissions that a call needs. {@link authorize} does not check an absent part. */
@@ -27,9 +28,6 @@ const ANYONE: AuthEntry = {
   nodes: '*',
 }
 
-// RFC 6750, section 2.1. A token of 32 random bytes has 43 characters. The limit of 512 keeps hashing cheap.
-const BEARER = /^Bearer +([A-Za-z0-9._~+/-]{1,512}=*)$/i
-
 /** Makes the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every caller. */
 export function createAuthenticate(auth: Config['auth'], now: () => number = Date.now): Authenticate {
   if (auth === 'none') return () => ANYONE
@@ -37,14 +35,12 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
   const known = new Map(auth.map((entry) => [entry.sha256, entry]))
 
   return async (authorization = '', named) => {
-    const token = BEARER.exec(authorization)?.[1]
-    if (token === undefined)
-      throw problem('unauthenticated', 'the header Authorization: Bearer <token>, got none', 'auth')
+    const token = tokenOf(authorization)
+    if (token === undefined) throw refusal(authorization)
     const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
     // The time of this lookup may reveal a digest. That is harmless: nobody can compute 32 random bytes from their digest.
     const entry = known.get(Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0')).join(''))
-    if (entry === undefined)
-      throw problem('unauthenticated', 'a token that auth in the config lists, got another', 'auth')
+    if (entry === undefined) throw refusal(authorization)
     const { name, until } = entry
     named?.(name)
     if (until === undefined || now() < endOf(until)) return entry
@@ -70,6 +66,13 @@ export function authorize(caller: AuthEntry, { verb, topology, node }: Permissio
 /** Whether the caller's token is for this topology. */
 export function maySee(caller: AuthEntry, topology: string): boolean {
   return caller.topologies === '*' || caller.topologies.includes(topology)
+}
+
+function refusal(authorization: string): Error {
+  const got = describeNonToken(authorization)
+  const headers = `the header Authorization: Bearer <token> or ${TOKEN_HEADER}: <token>`
+  const sentence = got ? `${headers}, got ${got}` : 'a token that auth in the config lists, got another'
+  return problem('unauthenticated', sentence, 'auth')
 }
 
 function refuseAll(): never {

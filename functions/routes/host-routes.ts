@@ -7,9 +7,12 @@ const JSON_TYPE = { 'Content-Type': 'application/json' }
 const READY = { status: 200, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store' }, body: '{"status":"ready"}' }
 
 /** The route /openapi.json. Workers do not need it, because they serve the files in `functions/public/`. */
-export const description: Route = async () => {
+export const description: Route = async (_caches, caller) => {
   const { default: openapi } = await import('../public/openapi.json', { with: { type: 'json' } })
-  return { status: 200, headers: JSON_TYPE, body: JSON.stringify(openapi) }
+  // A relative URL begins at the document, so it is right whatever prefix a proxy has removed.
+  const hasBasePath = caller?.request !== undefined && new URL('.', caller.request.url).pathname !== '/'
+  const document = hasBasePath ? { ...openapi, servers: [{ url: '.' }] } : openapi
+  return { status: 200, headers: JSON_TYPE, body: JSON.stringify(document) }
 }
 
 /** The route /readyz: 200 once every source has answered, 503 before. For a host that keeps running between requests. */

@@ -10,7 +10,8 @@ const MAX_MEMBERS = 100
 
 /** The route /: a page with the topologies that the caller may see, their sources and their members. It asks for a token if the config has one. */
 export const statusPage: Route = async (caches, { request, authorization, get }) => {
-  const { origin, searchParams } = new URL(request.url)
+  const { searchParams } = new URL(request.url)
+  const origin = new URL('.', request.url).href.slice(0, -1)
   const search = searchParams.get('q') ?? ''
   const response = await get('/v1/topologies')
   const document = (await response.json()) as { topologies: { topology: string }[]; detail: string }

@@ -1,6 +1,4 @@
-import { createSocket } from 'node:dgram'
-import { readFile } from 'node:fs/promises'
-import { createConnection, isIPv6 } from 'node:net'
+// The modules of Node.js are not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
 import { visible } from '../../core/model/parse-name.ts'
 import { decodeText } from '../decode.ts'
@@ -34,7 +32,7 @@ export async function resolvConf(): Promise<SystemResolver> {
 
 async function readResolvConf(): Promise<string> {
   try {
-    return visible(decodeText(await readFile('/etc/resolv.conf')))
+    return visible(decodeText(await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')))
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
     throw new RollcallError(
@@ -62,7 +60,7 @@ function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
   // Each packet gets a new socket, and with it another random port. A connected socket receives only from this server, and reports ICMP
   // errors.
-  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
+  const socket = process.getBuiltinModule('node:dgram').createSocket(host.includes(':') ? 'udp6' : 'udp4')
   const abort = () => reject(signal.reason)
   signal.addEventListener('abort', abort)
   socket.on('error', (error) => reject(unreachable(server, error)))
@@ -79,7 +77,7 @@ function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery
 
 function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
-  const socket = createConnection(target)
+  const socket = process.getBuiltinModule('node:net').createConnection(target)
   const abort = () => reject(signal.reason)
   signal.addEventListener('abort', abort)
   // The first two bytes are the length of the message, so an answer has at most 64 KiB (RFC 1035, section 4.2.2).

@@ -1,4 +1,3 @@
-import { isIP } from 'node:net'
 import { isDnsName } from '../../core/sources/dns.ts'
 
 /** The settings in resolv.conf(5) that rollcall uses. */
@@ -48,7 +47,8 @@ export function parseResolvConf(text: string): ResolvConf {
   for (const line of text.split('\n')) {
     const [keyword = '', ...values] = line.trimEnd().split(/\s+/)
     const [value] = values
-    if (keyword === 'nameserver' && value !== undefined && isIP(value) !== 0) nameservers.push(value)
+    if (keyword === 'nameserver' && value !== undefined && process.getBuiltinModule('node:net').isIP(value) !== 0)
+      nameservers.push(value)
     if (keyword === 'search') search = values
     if (keyword === 'domain' && value !== undefined) search = [value]
     if (keyword !== 'options') continue

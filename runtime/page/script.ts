@@ -5,6 +5,7 @@ const TIMEOUT_MS = 15000
 const [live, pause] = ['live', 'pause'].map((id) => document.getElementById(id))
 // Only this variable has the token, so it is gone when the page is.
 let token
+let tokenHeader = 'Authorization'
 let timer
 let seenAt = new Date()
 let search = new URLSearchParams(location.search).get('q') ?? ''
@@ -19,11 +20,16 @@ async function renew() {
   const request = ++requests
   let mayRepeat = true
   try {
-    const headers = token === undefined ? {} : { Authorization: 'Bearer ' + token }
+    const headers = token === undefined ? {} : { [tokenHeader]: 'Bearer ' + token }
     const query = new URLSearchParams({ q: search, have: last.version })
     const response = await fetch('?' + query, { headers, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) })
     const text = await response.text()
     if (request !== requests) return
+    // A proxy has replaced the header.
+    if (headers.Authorization && response.headers.has('Rollcall-Token')) {
+      tokenHeader = 'Rollcall-Token'
+      return void renew()
+    }
     // A wrong token must not be sent again and again.
     mayRepeat = response.status !== 401 && response.status !== 403
     const parts = text.startsWith('[') ? JSON.parse(text) : [text]

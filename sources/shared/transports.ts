@@ -1,3 +1,4 @@
+import { dnsTransports } from '../dns/system-transports.ts'
 import type { SourceContext } from '../source.ts'
 
 const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
@@ -11,8 +12,7 @@ export const transports: Required<Pick<SourceContext, 'fetch' | 'exchange' | 're
     const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
     return isPlain ? await fetch(input, init) : await proxied(input, init)
   },
-  exchange: async (...given) => await (await import('../../runtime/dns/exchange.ts')).exchange(...given),
-  resolvConf: async () => await (await import('../../runtime/dns/exchange.ts')).resolvConf(),
+  ...dnsTransports,
   fetchTrusting: trusting,
 }
 

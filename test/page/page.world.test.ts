@@ -10,6 +10,9 @@ import type { Browser, Page } from 'puppeteer-core'
 import type { HealthView } from '../../agent/status/metrics.ts'
 import { serveHealth } from '../../agent/server/http.ts'
 import { parseConfig } from '../../core/config/config.ts'
+import { getRequestListener } from '@hono/node-server'
+import { createApp, pageRoutes, portableSources } from '../../functions/index.ts'
+import { serveLoopback, serveSigningProxy } from '../support/loopback.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { missingPrograms } from '../support/programs.ts'
@@ -250,4 +253,30 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
       assert.doesNotMatch(await text(page), /shop@/)
     })
   }
+
+  it('of a function works below a base path, and behind a proxy that replaces Authorization', async (t) => {
+    const sha256 = createHash('sha256').update(TOKEN).digest('hex')
+    const raw = {
+      topologies: { web: { sources: [{ static: { nodes: ['shop@10.0.0.10'] } }] } },
+      auth: [{ name: 'reader', sha256 }],
+    }
+    const { topologies, auth } = parseConfig(raw, { file: 'test', env: {} })
+    const app = createApp({
+      topologies,
+      auth,
+      basePath: '/rollcall',
+      loaders: portableSources,
+      routes: pageRoutes,
+      log: createFakeLog(),
+    })
+    const untilTheEnd = { after: (stop) => servers.push(stop) }
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+    const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
+    const page = await open(t, `${(await serveSigningProxy(untilTheEnd, url)).url}/rollcall`, {
+      expected: /status of 401/,
+    })
+    await page.type('#secret', TOKEN)
+    await page.keyboard.press('Enter')
+    await page.waitForFunction('document.querySelector("main").innerText.includes("shop@10.0.0.10")')
+  })
 })

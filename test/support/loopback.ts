@@ -1,4 +1,4 @@
-import { createServer, type RequestListener } from 'node:http'
+import { createServer, request as forward, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { TestContext } from 'node:test'
 import { freePort } from './free-ports.ts'
@@ -25,6 +25,20 @@ export async function serveLoopback(t: TestContext, handle: RequestListener): Pr
     server.close()
   })
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, asked }
+}
+
+/** Starts a proxy that replaces the header Authorization, as CloudFront does for a Lambda URL. `tokens` has the Rollcall-Token of each request. */
+export async function serveSigningProxy(t: TestContext, target: string): Promise<Loopback & { tokens: unknown[] }> {
+  const tokens: unknown[] = []
+  const proxy = await serveLoopback(t, (request, response) => {
+    tokens.push(request.headers['rollcall-token'])
+    const headers = { ...request.headers, authorization: 'AWS4-HMAC-SHA256 Credential=AKID/20260101, Signature=5d67' }
+    const onward = forward(`${target}${request.url}`, { method: request.method, headers }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers))
+    })
+    request.pipe(onward.on('error', () => response.destroy()))
+  })
+  return { ...proxy, tokens }
 }
 
 const SPACES = Buffer.alloc(1024 * 1024, ' ')

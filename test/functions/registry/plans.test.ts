@@ -10,11 +10,15 @@ const [SELF, B, C] = ['a@10.0.0.1', 'b@10.0.0.2', 'c@10.0.0.3']
 /** Two instances of a function with one store, and a node that keeps the state of its plans. */
 function setUp({ topology = {}, ...options } = {}) {
   const clock = createClock()
-  const store = { isReadable: true, opened: undefined }
+  const store = { isReadable: true }
+  let opened: ReturnType<typeof openMemoryStore> | undefined
   async function memory(given) {
-    store.opened ??= openMemoryStore(given)
-    const { read, change } = await store.opened
-    return { change, read: (signal) => (store.isReadable ? read(signal) : Promise.reject(new Error('down'))) }
+    opened ??= openMemoryStore(given)
+    const opening = await opened
+    return {
+      ...opening,
+      read: (signal) => (store.isReadable ? opening.read(signal) : Promise.reject(new Error('down'))),
+    }
   }
   const topologies = topologiesOf({ web: { sources: [{ registry: { store: 'memory' } }], ...topology } })
   const shared = { topologies, auth: 'none', loaders: {}, stores: { memory }, now: clock.now, log: createMemoryLog() }

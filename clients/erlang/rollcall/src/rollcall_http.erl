@@ -74,13 +74,30 @@ call(Http, {deregister, Id}) ->
 member() ->
     ["/members/", uri_string:quote(atom_to_list(node()))].
 
-request(Http, Method, Path, Headers, Body) ->
+%% The token goes into a second header only once a proxy is known to replace the first: many access logs hide no other.
+request(#{base := Base, headers := Common} = Http, Method, Path, Headers, Body) ->
+    Key = {?MODULE, authorization_replaced, Base},
+    IsReplaced = persistent_term:get(Key, false),
+    Second = [{"rollcall-token", Token} || {"authorization", "Bearer " ++ Token} <- Common],
+    Answer = request_with_retry(Http, Method, Path, [Header || IsReplaced, Header <- Second] ++ Headers, Body),
+    case not IsReplaced andalso Second =/= [] andalso is_token_missing(Answer) of
+        true ->
+            persistent_term:put(Key, true),
+            request(Http, Method, Path, Headers, Body);
+        false ->
+            answer(Answer)
+    end.
+
+is_token_missing({ok, {{_, 401, _}, Headers, _}}) -> proplists:is_defined("rollcall-token", Headers);
+is_token_missing(_) -> false.
+
+request_with_retry(Http, Method, Path, Headers, Body) ->
     case request_once(Http, Method, Path, Headers, Body) of
         %% The server closed a connection that was idle. Every call may be made twice.
         {error, Why} when Why =:= socket_closed_remotely; Why =:= session_remotly_closed; Why =:= closed ->
-            answer(request_once(Http, Method, Path, Headers, Body));
+            request_once(Http, Method, Path, Headers, Body);
         Answer ->
-            answer(Answer)
+            Answer
     end.
 
 request_once(#{base := Base, headers := Common, ca := Ca, options := Options}, Method, Path, Headers, Body) ->

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { request, type ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
@@ -9,7 +10,7 @@ import { dirname } from 'node:path'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryFolder } from '../../../support/cli-process.ts'
-import { serveLoopback } from '../../../support/loopback.ts'
+import { serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
 import { startUpstream, type Upstream } from '../../../support/upstream.ts'
 import { blocks } from '../../../support/documents.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
@@ -107,6 +108,37 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       assert.equal(await stranger.evaluate('nodes()'), '[]')
     })
   }
+
+  it('sends its token in the second header once a proxy has replaced the first', async (t) => {
+    const auth = [
+      {
+        name: 'nodes',
+        sha256: createHash('sha256').update('of-the-nodes').digest('hex'),
+        verbs: ['read', 'plan', 'register'],
+      },
+    ]
+    const config = parseConfig(
+      { topologies: { web: { sources: [{ registry: { store: 'memory' } }] } }, auth },
+      { file: 'test', env: {} },
+    )
+    const served = await serve({ config, log: createMemoryLog(), port: 0 })
+    t.after(served.close)
+    const { url, tokens } = await serveSigningProxy(t, served.url)
+    const epmd = await startEpmd()
+    t.after(() => epmd.stop())
+    const peers = await Promise.all(
+      ['a', 'b'].map((name) =>
+        startErl({ name: `${name}@127.0.0.1`, cookie: COOKIE, epmdPort: epmd.port, flags: client.flags }),
+      ),
+    )
+    t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+    for (const peer of peers)
+      await startClient(peer, `url => "${url}", topology => web, register => true, token => "of-the-nodes"`)
+    await meshOf(peers)
+    // The first registration and the first plan of a node are sent together.
+    const without = tokens.filter((token) => token === undefined).length
+    assert.ok(without >= 2 && without <= 4, `${without} requests without it`)
+  })
 
   it('cuts no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
     upstream.say(QUERY, ALL)

@@ -1,0 +1,36 @@
+// Where a request has its token. A proxy that signs requests, such as CloudFront before a Lambda URL, replaces the header Authorization.
+import type { HonoRequest } from 'hono'
+
+/** The second header for the token. */
+export const TOKEN_HEADER = 'Rollcall-Token'
+
+// RFC 6750, section 2.1. A token of 32 random bytes has 43 characters. The limit of 512 keeps hashing cheap.
+const BEARER = /^Bearer +([A-Za-z0-9._~+/-]{1,512}=*)$/i
+const JWT = /^Bearer +eyJ[\w-]+\.[\w-]+\./i
+// Only known names are repeated in a response: any other word could be a secret.
+const SCHEME = /^(Basic|Digest|Negotiate|AWS4-[A-Z0-9-]{1,20}) /i
+
+/** The credentials of a request, as the value of an `Authorization` header. `Rollcall-Token` comes first. */
+export function credentialsOf(request: HonoRequest): string | undefined {
+  const token = request.header('rollcall-token')
+  return token ? `Bearer ${token.replace(/^Bearer +/i, '')}` : request.header('authorization')
+}
+
+/** The bearer token in credentials. */
+export function tokenOf(credentials = ''): string | undefined {
+  return BEARER.exec(credentials)?.[1]
+}
+
+/** Says what came instead of a token, without its value. Undefined if the credentials have the form of a token. */
+export function describeNonToken(credentials = ''): string | undefined {
+  if (credentials === '') return 'neither'
+  if (JWT.test(credentials)) return 'a JSON Web Token'
+  if (BEARER.test(credentials)) return undefined
+  if (/^Bearer\b/i.test(credentials)) return 'a token that is empty, too long or has invalid characters'
+  return `Authorization with ${SCHEME.exec(credentials)?.[1] ?? (credentials.includes(' ') ? 'another scheme' : 'no scheme')}`
+}
+
+/** The header of a 401 response to a request without a token. A client that did send one learns that a proxy has replaced it. */
+export function noticeOfMissingToken(request: HonoRequest): Record<string, string> {
+  return describeNonToken(credentialsOf(request)) === undefined ? {} : { [TOKEN_HEADER]: 'missing' }
+}

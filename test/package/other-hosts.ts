@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { createClient } from '../../clients/typescript/client.ts'
+import { hosts } from '../lab/runtimes/hosts.ts'
+import { type Postgres, startPostgres } from '../peers/postgres/postgres.ts'
+import { blocks, PLACEHOLDER } from '../support/documents.ts'
+import { freePort } from '../support/free-ports.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { until } from '../support/until.ts'
+import { serveNames } from './command.ts'
+import { type Installed, run } from './installed.ts'
+
+const MODULES = join(import.meta.dirname, '../../node_modules')
+const TOKEN = 'the-token-of-this-test'
+const NODE = process.execPath
+const deno = hosts().find(({ name }) => name === 'Deno')
+
+/** Serves the handler that a module exports, as Vercel and Netlify do. */
+function adapterFor(file: string, handler: string): string[] {
+  const program = `import { serve } from '@hono/node-server'
+    import exported from './${file}'
+    serve({ fetch: (request) => ${handler}(request), port: Number(process.env.PORT), overrideGlobalObjects: false })`
+  return [NODE, '--input-type=module', '--eval', program]
+}
+
+/** Runs the programs of docs/hosts.md. */
+export function describeOtherHosts({ folder, root, missing }: Installed): void {
+  describe('docs/hosts.md', { skip: missing || missingPrograms('postgres') }, () => {
+    let [page, cwd] = ['', '']
+    let postgres: Postgres
+
+    before(async () => {
+      page = await readFile(join(root, 'docs/hosts.md'), 'utf8')
+      cwd = await mkdtemp(join(folder, 'hosts-'))
+      // Node resolves rollcall's own imports from its real path, and other tests need the package without pg.
+      await run(['cp', '-r', join(folder, 'node_modules'), join(folder, 'package.json'), cwd], {
+        cwd,
+        bin: dirname(NODE),
+      })
+      await symlink(join(MODULES, 'pg'), join(cwd, 'node_modules/pg'))
+      for (const program of blocks(page, 'js')) {
+        const file = join(cwd, /^\/\/ (.*)/.exec(program)[1])
+        await mkdir(dirname(file), { recursive: true })
+        await writeFile(file, program)
+      }
+      postgres = await startPostgres()
+    })
+    after(() => postgres?.remove())
+
+    /** Starts two instances. A node registers at the first, and the second must list it beside the node that DNS has. */
+    async function check(t: TestContext, topology: string, [program, ...args]: string[], path: string) {
+      const config = JSON.parse(
+        blocks(page, 'json')[0].replace(PLACEHOLDER, createHash('sha256').update(TOKEN).digest('hex')),
+      )
+      const dns = { query: 'web.test.', types: ['A'], basename: 'app', server: await serveNames(t, '10.0.0.2') }
+      config.topologies = { [topology]: { sources: [...config.topologies.web.sources, { dns }] } }
+
+      async function start() {
+        const port = await freePort()
+        const own = { PORT: String(port), DENO_SERVE_ADDRESS: `tcp:127.0.0.1:${port}`, HOME: cwd }
+        const env = { ...own, DATABASE_URL: postgres.url, ROLLCALL_CONFIG: JSON.stringify(config) }
+        const child = spawn(program, args, { cwd, env })
+        let output = ''
+        for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
+        const exited = once(child, 'exit')
+        t.after(() => child.kill('SIGKILL'))
+        const url = `http://127.0.0.1:${port}${path}`
+        await until('the host to answer', async () => (await fetch(`${url}/healthz`)).ok, {
+          timeoutMs: 60_000,
+          hint: () => output,
+        })
+        return { url, child, exited, client: createClient({ url, topology, token: TOKEN, timeoutMs: 60_000 }) }
+      }
+
+      const [one, other] = await Promise.all([start(), start()])
+      await one.client.register({ node: 'app@10.0.0.1', id: '1' })
+      await until(
+        'the other instance to list both nodes',
+        async () => {
+          const { members, sources } = await other.client.members()
+          assert.deepEqual(
+            members.map(({ node }) => node),
+            ['app@10.0.0.1', 'app@10.0.0.2'],
+            JSON.stringify(sources),
+          )
+          return true
+        },
+        { timeoutMs: 60_000 },
+      )
+      for (const file of ['/openapi.json', '/status.css']) assert.equal((await fetch(one.url + file)).status, 200, file)
+      return one
+    }
+
+    it('has a server for Cloud Run, which ends at SIGTERM', async (t) => {
+      const { child, exited } = await check(t, 'cloud-run', [NODE, 'server.js'], '')
+      child.kill('SIGTERM')
+      assert.deepEqual(await exited, [0, null])
+    })
+
+    it('has a function for Vercel', async (t) => {
+      await check(t, 'vercel', adapterFor('api/rollcall.js', 'exported.fetch'), '/rollcall')
+    })
+
+    it('has a function for Netlify', async (t) => {
+      await check(t, 'netlify', adapterFor('netlify/functions/rollcall.js', 'exported'), '/rollcall')
+    })
+
+    it('has a bundle for Supabase, which runs on Deno', { skip: deno.missing }, async (t) => {
+      const commands = blocks(page, 'sh').find((text) => text.includes('supabase functions deploy'))
+      const local = commands.replace(/^npx supabase .*/m, '').replace('npx esbuild', join(MODULES, '.bin/esbuild'))
+      await run(['sh', '-ec', local], { cwd, bin: dirname(NODE) })
+      const directory = 'supabase/functions/rollcall'
+      // Deno takes pg from node_modules, and downloads nothing.
+      const flags = ['--allow-all', '--node-modules-dir=manual', '--no-config', `--import-map=${directory}/deno.json`]
+      await check(t, 'supabase', [deno.program, 'run', ...flags, `${directory}/index.ts`], '/rollcall')
+    })
+  })
+}
