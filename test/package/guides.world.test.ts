@@ -10,10 +10,13 @@ import { startNamed } from '../peers/dns/named.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../support/namespaces.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
+import { itFollowsCronGuide } from './cron-guide.ts'
 import { installPackage, run } from './installed.ts'
+import { describeOtherHosts } from './other-hosts.ts'
 
 const bin = dirname(process.execPath)
-const { folder, root, missing, remove } = await installPackage(bin)
+const installed = await installPackage(bin)
+const { folder, root, missing, remove } = installed
 after(remove)
 const PATH = [join(folder, 'node_modules/.bin'), bin, process.env['PATH']].join(':')
 const COOKIE = 'RELEASE_COOKIE=of-the-guides'
@@ -127,3 +130,6 @@ describe('releases of Elixir are connected by a user who follows', {
     await ask(own, lineOf(page, /^npx (rollcall doctor)/m))
   })
 })
+
+itFollowsCronGuide(installed)
+describeOtherHosts(installed)

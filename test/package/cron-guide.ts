@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import { meshOf } from '../peers/erlang/client/erlang-client.ts'
+import { COUNT_NODEDOWN, NODEDOWNS, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { blocks, PLACEHOLDER } from '../support/documents.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { until } from '../support/until.ts'
+import { type Installed, run } from './installed.ts'
+
+// wrangler reads these variables when it is loaded. They keep the tests off the network.
+Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
+const { createTestHarness } = await import('wrangler')
+
+const bin = dirname(process.execPath)
+const EXAMPLE_URL = 'https://rollcall.example.workers.dev'
+
+// The test moves the clocks of the agents and of the Worker, so that ten minutes take seconds.
+const WORKER_WITH_CLOCK = `import worker from './worker.js'
+export { RegistryObject } from './worker.js'
+const now = Date.now
+let offsetMs = 0
+Date.now = () => now() + offsetMs
+export default {
+  fetch(request, ...rest) {
+    if (!request.headers.has('offset')) return worker.fetch(request, ...rest)
+    offsetMs = Number(request.headers.get('offset'))
+    return new Response()
+  },
+}`
+
+/** Writes a `node` into a directory, whose clock is ahead by `offsetMs`. */
+async function writeNode(directory: string, offsetMs: number): Promise<void> {
+  const preload = `data:text/javascript,const now = Date.now; Date.now = () => now() + ${offsetMs}`
+  await writeFile(join(directory, 'node'), `#!/bin/sh\nexec '${process.execPath}' --import '${preload}' "$@"\n`, {
+    mode: 0o755,
+  })
+}
+
+/** Follows the steps of docs/cron.md. */
+export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
+  const rollcall = join(folder, 'node_modules/.bin/rollcall')
+
+  /** Steps 1 to 3, with workerd in place of Cloudflare. */
+  async function deployFunction(t: TestContext, page: string) {
+    const cwd = await mkdtemp(join(folder, 'project-'))
+    const [, token, sha256] = /^token +(\S+)\nsha256 +(\S+)/.exec(await run([rollcall, 'token'], { cwd, bin }))
+    await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
+    const commands = blocks(page, 'sh').find((text) => text.includes('init worker'))
+    const local = commands.replace(/^npx wrangler .*/gm, '').replace('npx rollcall', rollcall)
+    await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
+    // wrangler runs the check in the current directory.
+    const before = process.cwd()
+    process.chdir(join(cwd, 'rollcall-worker'))
+    await writeFile('clock.js', WORKER_WITH_CLOCK)
+    await writeFile(
+      'wrangler.toml',
+      (await readFile('wrangler.toml', 'utf8')).replace('main = "worker.js"', 'main = "clock.js"'),
+    )
+    const harness = createTestHarness({ root: process.cwd(), workers: [{ configPath: 'wrangler.toml' }] })
+    t.after(async () => {
+      await harness.close()
+      process.chdir(before)
+    })
+    const { url } = await harness.listen()
+    return { url: url.origin, token, stop: () => harness.close() }
+  }
+
+  it('docs/cron.md connects four nodes, and then removes the one whose job has ended', {
+    skip: missing || missingPrograms('erl', 'curl'),
+    timeout: 900_000,
+  }, async (t) => {
+    const page = await readFile(join(root, 'docs/cron.md'), 'utf8')
+    const programs = await mkdtemp(join(folder, 'programs-'))
+    const { url, token, stop } = await deployFunction(t, page)
+    const epmd = await startEpmd()
+    t.after(() => epmd.stop())
+
+    /** Steps 5 and 6, with a directory as the machine. */
+    async function setUpMachine(name: string) {
+      const crontab = blocks(page, 'crontab')[0].replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
+      const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))
+      const peer = await startErl({ name, cookie: variables.RELEASE_COOKIE, epmdPort: epmd.port })
+      t.after(() => peer.kill())
+      const home = await mkdtemp(join(folder, 'machine-'))
+      await mkdir(join(home, 'etc/rollcall'), { recursive: true })
+      await writeFile(join(home, 'etc/rollcall/rollcall.yaml'), blocks(page, 'yaml')[1].replace(EXAMPLE_URL, url))
+      const PATH = variables.PATH.replace('/usr/local/bin', `${programs}:${dirname(rollcall)}`)
+      // What cron sets itself, and the epmd of this test.
+      const env = { HOME: home, LOGNAME: 'app', SHELL: '/bin/sh', ERL_EPMD_PORT: String(epmd.port), ...variables, PATH }
+      const job = /^(?:\* ){5}(.*)$/m.exec(crontab)[1].replace('/etc/', `${home}/etc/`)
+      return { peer, runJob: () => promisify(execFile)('/bin/sh', ['-c', job], { cwd: home, env }) }
+    }
+
+    async function runMinute(minute: number, some: typeof machines): Promise<void> {
+      const offsetMs = Math.max(0, startedAt + minute * 60_000 - Date.now())
+      await writeNode(programs, offsetMs)
+      await fetch(url, { headers: { offset: String(offsetMs) } })
+      const outputs = await Promise.all(some.map(({ runJob }) => runJob()))
+      for (const { stdout, stderr } of outputs) assert.equal(stdout + stderr, '', `in minute ${minute}`)
+    }
+
+    const machines = await Promise.all(['a', 'b', 'c', 'd'].map((name) => setUpMachine(`${name}@127.0.0.1`)))
+    const peers = machines.map(({ peer }) => peer)
+    const [staying, fourth] = [machines.slice(0, 3), peers[3]]
+    const startedAt = Date.now()
+    for (const minute of [0, 1]) await runMinute(minute, machines)
+    await meshOf(peers)
+    const check = blocks(page, 'sh')
+      .find((text) => text.startsWith('curl'))
+      .replace(EXAMPLE_URL, url)
+    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, 'sh', '-c', check], { cwd: folder, bin })
+    assert.equal(listed.match(/^member /gm).length, 4)
+
+    for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
+    for (let minute = 2; minute <= 6; minute++) await runMinute(minute, staying)
+    assert.equal(await fourth.evaluate('length(nodes())'), '3', '5 minutes after its last run')
+    for (const minute of [7, 8, 9]) await runMinute(minute, staying)
+    await until('the fourth node to be alone', async () => (await fourth.evaluate('nodes()')) === '[]', {
+      timeoutMs: 30_000,
+    })
+
+    await stop()
+    await writeNode(programs, startedAt + 10 * 60_000 - Date.now())
+    await Promise.allSettled(staying.map(({ runJob }) => runJob()))
+    await meshOf(peers.slice(0, 3))
+    for (const { peer } of staying) assert.equal(await peer.evaluate(NODEDOWNS), '1')
+  })
+}
