@@ -12,7 +12,7 @@ import type { Log } from '../runtime/log.ts'
 import { createAcceptor, type Incoming } from './acceptor.ts'
 import { register } from './epmd/registration.ts'
 import { authenticate } from './handshake.ts'
-import { flagsOf, type Introduction, isVisible } from './handshake-message.ts'
+import { introductionOf, type Introduction, isVisible } from './handshake-message.ts'
 import { createNode } from './node.ts'
 import { causeOf, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
@@ -52,7 +52,7 @@ export interface BootListenerOptions extends BootCallOptions {
 /** Returns the function that answers the call on an accepted socket. */
 export function answerBootCalls(options: BootCallOptions): (socket: Socket) => void {
   const { name, cookies, tls, challenges, hold, onFailure, signal } = options
-  const self = { name, flags: flagsOf({ hidden: true }), creation: createNode(name).creation }
+  const self = introductionOf(createNode(name))
   const held = new Set<Socket>()
 
   async function handshake(incoming: Incoming): Promise<void> {

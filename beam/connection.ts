@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { factOf } from '../core/common/excerpt.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -64,7 +64,7 @@ const FULL_BYTES = 1024 * 1024
 const LINGER_MS = 1_000
 
 /** Runs a connection on a socket after the handshake. Whatever the peer sends, it can end only this connection. */
-export function runConnection(socket: Socket, reader: FrameReader, options: ConnectionOptions): Connection {
+export function runConnection(socket: Duplex, reader: FrameReader, options: ConnectionOptions): Connection {
   const { self, peer, creation, replaced, tickTimeMs = 60_000, maxFrameBytes = 64 * 1024 * 1024 } = options
   const closing = new AbortController()
   const endings = new Set<(error: RollcallError) => void>()
@@ -211,7 +211,7 @@ export function runConnection(socket: Socket, reader: FrameReader, options: Conn
   return connection
 }
 
-function linger(socket: Socket): void {
+function linger(socket: Duplex): void {
   const timer = setTimeout(() => socket.destroy(), LINGER_MS)
   socket.once('close', () => clearTimeout(timer))
   socket.end()

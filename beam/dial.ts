@@ -1,16 +1,17 @@
-import { connect as connectTcp, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { lookUpPort } from './epmd/client.ts'
-import { type IdentifyOptions, identify, initiate } from './handshake.ts'
-import { flagsOf, type Introduction } from './handshake-message.ts'
+import { type HandshakeOptions, type IdentifyOptions, identify, initiate } from './handshake.ts'
+import { type Introduction, introductionOf } from './handshake-message.ts'
+import { type Endpoint, openTcp, type SocketSeam } from './open-socket.ts'
 import { causeOf, createFrameReader, established, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 import { certificateRefused } from './tls-refusal.ts'
 
 /** How to reach a peer, and what this node presents to it. */
-export interface DialOptions extends Pick<ConnectionOptions, 'self' | 'tickTimeMs' | 'maxFrameBytes'> {
+export interface DialOptions extends Pick<ConnectionOptions, 'self' | 'tickTimeMs' | 'maxFrameBytes'>, SocketSeam {
   readonly cookie: string
   /**
    * The epmd that knows the peer's port.
@@ -40,9 +41,9 @@ export interface DialOptions extends Pick<ConnectionOptions, 'self' | 'tickTimeM
    */
   readonly replaces?: boolean | undefined
   /** Ends the dial with the signal's reason. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Called just before this node sends its name to the peer, over this socket. */
-  readonly onHandshake?: (socket: Socket) => void
+  readonly onHandshake?: (socket: Duplex) => void
   /**
    * Time limit in ms for the epmd query, for the connection and for each step of the handshake.
    * @default 7000, as `net_setuptime`
@@ -50,45 +51,33 @@ export interface DialOptions extends Pick<ConnectionOptions, 'self' | 'tickTimeM
   readonly stepTimeoutMs?: number
 }
 
+type TransportOptions = Pick<DialOptions, 'tls' | 'signal' | 'stepTimeoutMs' | 'openSocket'>
+
 /**
  * Connects to `peer`: queries its epmd unless the port is given, opens TCP or TLS, and does the handshake. Rejects with the
  * signal's reason, an error of `lookUpPort` or `initiate`, `port_unreachable`, `tls_failed` or `tls_file`. No socket stays open then.
  */
 export async function dial(peer: NodeName, options: DialOptions): Promise<Connection> {
-  const { self, cookie, signal, stepTimeoutMs = STEP_TIMEOUT_MS, tls, host = hostOf(peer) } = options
-  const wait = { ...(signal && { signal }), timeoutMs: stepTimeoutMs }
+  const { signal, stepTimeoutMs = STEP_TIMEOUT_MS, epmd, openSocket, host = hostOf(peer) } = options
   const port =
     options.port ??
     (await lookUpPort(basenameOf(peer), {
-      host: options.epmd?.host ?? host,
-      ...(options.epmd?.port !== undefined && { port: options.epmd.port }),
-      ...wait,
+      host: epmd?.host ?? host,
+      port: epmd?.port,
+      signal,
+      timeoutMs: stepTimeoutMs,
+      openSocket,
     }))
-  const socket = await openSocket({ host, port }, { peer, tls, certifiedHost: hostOf(peer), wait })
+  const socket = await connectTo({ host, port }, { peer, certifiedHost: hostOf(peer) }, options)
   const reader = createFrameReader(socket)
   try {
     options.onHandshake?.(socket)
-    const { peer: remote, replaced } = await initiate(socket, reader, {
-      self: { flags: flagsOf(self), creation: self.creation, name: self.name },
-      peer,
-      cookie,
-      headerBytes: tls === undefined ? 2 : 4,
-      stepTimeoutMs,
-      challenges: options.challenges,
-      replaces: options.replaces,
-      ...(signal && { signal }),
-    })
+    const { peer: remote, replaced } = await initiate(socket, reader, handshakeWith(peer, options))
     return runConnection(socket, reader, { ...options, peer, creation: remote.creation, replaced })
   } catch (error) {
     socket.destroy()
     throw error
   }
-}
-
-/** Where a node listens. */
-export interface Endpoint {
-  readonly host: string
-  readonly port: number
 }
 
 /**
@@ -97,48 +86,40 @@ export interface Endpoint {
  */
 export async function identifyAt(
   endpoint: Endpoint,
-  options: Pick<DialOptions, 'self' | 'tls'> & Omit<IdentifyOptions, 'self' | 'headerBytes'>,
+  options: Pick<DialOptions, 'self' | 'tls' | 'openSocket'> & Omit<IdentifyOptions, 'self' | 'headerBytes'>,
 ): Promise<Introduction> {
-  const { self, tls, signal, stepTimeoutMs = STEP_TIMEOUT_MS } = options
   const peer = `the node at ${endpoint.host}`
-  const socket = await openSocket(endpoint, {
-    peer,
-    tls,
-    wait: { ...(signal && { signal }), timeoutMs: stepTimeoutMs },
-  })
+  const socket = await connectTo(endpoint, { peer }, options)
   try {
-    return await identify(socket, createFrameReader(socket), {
-      ...options,
-      self: { flags: flagsOf(self), creation: self.creation, name: self.name },
-      peer,
-      headerBytes: tls === undefined ? 2 : 4,
-    })
+    return await identify(socket, createFrameReader(socket), handshakeWith(peer, options))
   } finally {
     socket.destroy()
   }
 }
 
-interface SocketOptions {
-  readonly peer: string
-  readonly tls: TlsFiles | undefined
-  /** The host that the peer's certificate must contain. */
-  readonly certifiedHost?: string
-  readonly wait: { readonly signal?: AbortSignal; readonly timeoutMs: number }
+/** Completes the caller's options to those of a handshake. */
+function handshakeWith<Options extends Pick<DialOptions, 'self' | 'tls'>>(
+  peer: string,
+  options: Options,
+): Omit<Options, 'self'> & Pick<HandshakeOptions, 'self' | 'headerBytes'> & { peer: string } {
+  return { ...options, peer, self: introductionOf(options.self), headerBytes: options.tls === undefined ? 2 : 4 }
 }
 
-async function openSocket(
-  { host, port }: Endpoint,
-  { peer, tls, certifiedHost, wait }: SocketOptions,
-): Promise<Socket> {
+/** Opens TCP, and TLS over it if the options have `tls`. The peer's certificate must contain `certifiedHost`, if one is given. */
+async function connectTo(
+  endpoint: Endpoint,
+  { peer, certifiedHost }: { peer: string; certifiedHost?: string },
+  { tls, signal, stepTimeoutMs: timeoutMs = STEP_TIMEOUT_MS, openSocket = openTcp }: TransportOptions,
+): Promise<Duplex> {
+  const { port } = endpoint
   // Loading node:tls takes a tenth of an agent's start, so it is loaded only when needed. It must be loaded before the socket exists:
   // the socket has no error listener yet, and an error during the import would end the process.
   const secure = tls && { files: tls, start: (await import('./tls.ts')).startTls }
-  const tcp = connectTcp({ host, port, noDelay: true })
-  await established(tcp, 'connect', { ...wait, failure: (cause) => portUnreachable(peer, port, cause) })
+  const tcp = await openSocket(endpoint, { signal, timeoutMs, failure: (cause) => portUnreachable(peer, port, cause) })
   if (secure === undefined) return tcp
   const socket = await secure.start(tcp, certifiedHost, secure.files)
   const untrusted = (cause: unknown) => certificateRefused(peer, cause) ?? failure('tls_failed', peer, port, cause)
-  await established(socket, 'secureConnect', { ...wait, failure: untrusted })
+  await established(socket, 'secureConnect', { signal, timeoutMs, failure: untrusted })
   return socket
 }
 

@@ -46,6 +46,11 @@ export function flagsOf({ hidden }: { readonly hidden: boolean }): bigint {
   return hidden ? HIDDEN_FLAGS : HIDDEN_FLAGS | PUBLISHED
 }
 
+/** What a node in this process says about itself in a handshake. */
+export function introductionOf(self: Omit<Introduction, 'flags'> & { readonly hidden: boolean }): Introduction {
+  return { flags: flagsOf(self), creation: self.creation, name: self.name }
+}
+
 /** Whether a node with these flags is in `nodes()` of its peers. */
 export function isVisible(flags: bigint): boolean {
   return (flags & PUBLISHED) !== 0n

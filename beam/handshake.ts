@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
 import { isNodeName, type NodeName } from '../core/model/node-name.ts'
@@ -38,7 +38,7 @@ export interface HandshakeOptions {
    */
   readonly stepTimeoutMs?: number
   /** Ends the handshake, and closes the socket. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /**
    * The challenges of this node that no peer has answered yet. All handshakes of a node share the set: a peer without the cookie could
    * otherwise send a challenge back on another connection, and use this node's own answer.
@@ -64,7 +64,7 @@ export interface Handshake {
  * https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html
  */
 export async function initiate(
-  socket: Socket,
+  socket: Duplex,
   reader: FrameReader,
   {
     peer,
@@ -95,7 +95,7 @@ export interface IdentifyOptions extends Omit<HandshakeOptions, 'cookie'> {
  * {@link initiate} does.
  */
 export async function identify(
-  socket: Socket,
+  socket: Duplex,
   reader: FrameReader,
   options: IdentifyOptions & { readonly peer: string },
 ): Promise<Introduction> {
@@ -148,7 +148,7 @@ export interface AcceptOptions extends HandshakeOptions {
  * Does the same handshake as the node that accepts. Rejects with `handshake_refused` if `answer` or `admit` refuses the peer,
  * `digest_wrong`, `handshake_closed`, `handshake_timeout` or `handshake_garbled`.
  */
-export async function accept(socket: Socket, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
+export async function accept(socket: Duplex, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
   return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
     const { peer, status, challenge } = await requireProof(dialogue, { ...options, cookies: [options.cookie] })
     if (!options.admit(peer, status)) throw turnedAway(peer, status)
@@ -162,7 +162,7 @@ export async function accept(socket: Socket, reader: FrameReader, options: Accep
  * is not sent. Rejects as {@link accept} does.
  */
 export async function authenticate(
-  socket: Socket,
+  socket: Duplex,
   reader: FrameReader,
   options: Omit<HandshakeOptions, 'cookie'> & { readonly cookies: readonly string[] },
 ): Promise<Introduction> {
@@ -216,7 +216,7 @@ type HandshakeStep = 'name' | 'status' | 'challenge' | 'reply' | 'ack'
 
 /** Runs `talk` with functions that send and receive frames. Each frame of the peer must arrive within `stepTimeoutMs`. */
 async function converse<Result>(
-  socket: Socket,
+  socket: Duplex,
   reader: FrameReader,
   {
     peer,

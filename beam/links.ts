@@ -8,7 +8,7 @@ import { createAcceptor, type Incoming } from './acceptor.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { type DialOptions, dial } from './dial.ts'
 import { accept, type Status } from './handshake.ts'
-import { flagsOf, type Introduction } from './handshake-message.ts'
+import { introductionOf, type Introduction } from './handshake-message.ts'
 import type { LocalNode } from './channel.ts'
 import { STEP_TIMEOUT_MS } from './socket.ts'
 import { adoptTickTime } from './tick-time.ts'
@@ -181,7 +181,7 @@ export function createLinks(options: LinksOptions): Links {
   async function handshake({ socket, reader, ...limits }: Incoming): Promise<void> {
     const { peer, replaced } = await accept(socket, reader, {
       ...limits,
-      self: { flags: flagsOf(self), creation: self.creation, name: self.name },
+      self: introductionOf(self),
       cookie: options.cookie,
       stepTimeoutMs,
       challenges,

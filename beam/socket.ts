@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { withTimeout } from '../runtime/with-timeout.ts'
 
@@ -15,7 +15,7 @@ export interface FrameReader {
 }
 
 /** Creates the reader of a socket. Nothing else may read from this socket. */
-export function createFrameReader(socket: Socket): FrameReader {
+export function createFrameReader(socket: Duplex): FrameReader {
   const incoming: AsyncIterator<Buffer> = socket[Symbol.asyncIterator]()
   let chunks: Buffer[] = []
   let buffered = 0
@@ -61,18 +61,21 @@ export function createFrameReader(socket: Socket): FrameReader {
   }
 }
 
+/** How long to wait for a socket, and which error to report if it fails. */
+export interface SocketWait {
+  readonly signal?: AbortSignal | undefined
+  readonly timeoutMs: number
+  readonly failure: (cause: unknown) => RollcallError
+}
+
 /**
  * Waits until `socket` emits `event`. On an error or a timeout it destroys the socket and rejects with `failure(cause)`. If
  * `signal` aborts, it rejects with the signal's reason.
  */
 export async function established(
-  socket: Socket,
+  socket: Duplex,
   event: 'connect' | 'secureConnect',
-  {
-    signal,
-    timeoutMs,
-    failure,
-  }: { signal?: AbortSignal; timeoutMs: number; failure: (cause: unknown) => RollcallError },
+  { signal, timeoutMs, failure }: SocketWait,
 ): Promise<void> {
   // The reader of the socket sees later errors. Without this listener such an error would end the process.
   socket.on('error', () => {})

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { isIP, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from 'node:tls'
 import { RollcallError } from '../core/common/error.ts'
 import { decodePem } from '../runtime/decode.ts'
@@ -24,7 +25,7 @@ interface Pem {
  * Starts TLS as the client on a connected socket. The peer's certificate must contain `host`, if one is given. Rejects with `tls_file` if a file
  * cannot be read. A failed TLS handshake is emitted as an error of the returned socket.
  */
-export async function startTls(socket: Socket, host: string | undefined, files: TlsFiles): Promise<TLSSocket> {
+export async function startTls(socket: Duplex, host: string | undefined, files: TlsFiles): Promise<TLSSocket> {
   const pem = await readPems(socket, files)
   return connect({
     socket,
@@ -89,7 +90,7 @@ export function createTlsAcceptor(files: TlsFiles): (socket: Socket, timeoutMs: 
 }
 
 /** Reads the files. Destroys the waiting socket if one of them cannot be read. */
-async function readPems(socket: Socket, files: TlsFiles): Promise<Pem> {
+async function readPems(socket: Duplex, files: TlsFiles): Promise<Pem> {
   try {
     const [ca, cert, key] = await Promise.all([readPem(files.ca), readPem(files.cert), readPem(files.key)])
     return { ca, cert, key }

@@ -1,9 +1,9 @@
-import { connect, type Socket } from 'node:net'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, type Duplex } from 'node:stream'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, listNames } from '../../core/common/excerpt.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { causeOf, established, STEP_TIMEOUT_MS } from '../socket.ts'
+import { openTcp, type SocketSeam } from '../open-socket.ts'
+import { causeOf, STEP_TIMEOUT_MS } from '../socket.ts'
 
 /** The default port of epmd, registered with IANA. */
 export const EPMD_PORT = 4369
@@ -23,17 +23,17 @@ function requirePort(port: number): number {
 }
 
 /** Where an epmd listens, and how long to wait for it. */
-export interface EpmdOptions {
+export interface EpmdOptions extends SocketSeam {
   host: string
   /** @default 4369 */
-  port?: number
+  port?: number | undefined
   /**
    * Connects only to the host's addresses of this IP version.
    * @default both
    */
   family?: 4 | 6
   /** Ends the call with the signal's reason. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
   /**
    * Time limit in ms for the connection, and again for the reply.
    * @default 7000
@@ -116,7 +116,7 @@ export interface Announcement {
  * Registers a node. The registration lasts as long as the returned socket is open; the caller must not write to it. Rejects with
  * `name_taken`, `epmd_unreachable`, `epmd_closed` or `epmd_garbled`. No socket stays open then.
  */
-export async function announce({ basename, port, hidden }: Announcement, options: EpmdOptions): Promise<Socket> {
+export async function announce({ basename, port, hidden }: Announcement, options: EpmdOptions): Promise<Duplex> {
   const { signal, timeoutMs = STEP_TIMEOUT_MS } = options
   const name = Buffer.from(basename, 'latin1')
   const request = Buffer.alloc(15 + name.length)
@@ -185,12 +185,10 @@ async function ask(request: number, body: string, options: EpmdOptions, maxBytes
   return Buffer.concat(chunks)
 }
 
-async function open(options: EpmdOptions): Promise<Socket> {
-  const { host, port = EPMD_PORT, family, signal, timeoutMs = STEP_TIMEOUT_MS } = options
-  const socket = connect({ host, port: requirePort(port), ...(family !== undefined && { family }) })
+function open(options: EpmdOptions): Promise<Duplex> {
+  const { host, port = EPMD_PORT, family, signal, timeoutMs = STEP_TIMEOUT_MS, openSocket = openTcp } = options
   const failure = (cause: unknown) => unreachable(options, cause)
-  await established(socket, 'connect', { ...(signal && { signal }), timeoutMs, failure })
-  return socket
+  return openSocket({ host, port: requirePort(port), family }, { signal, timeoutMs, failure })
 }
 
 function at({ host, port = EPMD_PORT }: EpmdOptions): string {

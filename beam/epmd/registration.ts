@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { isLoopback } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -60,7 +60,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   let server: EpmdServer | undefined
   let loggedCode: string | undefined
 
-  async function enter(): Promise<Socket> {
+  async function enter(): Promise<Duplex> {
     const where = { host: epmd.host, port: epmd.port, signal, ...(options.family && { family: options.family }) }
     try {
       return await announce(options, where)
@@ -92,7 +92,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
     options.onServing?.(false)
   }
 
-  async function enterFirst(): Promise<Socket> {
+  async function enterFirst(): Promise<Duplex> {
     const until = clock.now() + PATIENCE_MS
     for (;;) {
       try {
@@ -106,7 +106,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   }
 
   /** Tries until the node is registered again. Resolves with undefined only if the signal has aborted. */
-  async function enterAgain(firstWaitMs: number): Promise<Socket | undefined> {
+  async function enterAgain(firstWaitMs: number): Promise<Duplex | undefined> {
     for (let waitMs = firstWaitMs; ; waitMs = jitter(RETRY_MS, clock)) {
       await clock.sleep(waitMs, signal)
       if (signal.aborted) return undefined
@@ -129,7 +129,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
     loggedCode = code
   }
 
-  async function renew(first: Socket | undefined): Promise<void> {
+  async function renew(first: Duplex | undefined): Promise<void> {
     let socket = first
     let cameBackAt = -Infinity
     for (;;) {
@@ -169,7 +169,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
 }
 
 /** Waits until the socket has closed. Destroys it when `signal` aborts. */
-async function closed(socket: Socket, signal: AbortSignal): Promise<void> {
+async function closed(socket: Duplex, signal: AbortSignal): Promise<void> {
   if (socket.closed) return
   const { promise, resolve } = Promise.withResolvers<void>()
   const end = () => void socket.destroy()

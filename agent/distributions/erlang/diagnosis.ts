@@ -1,4 +1,5 @@
-import { isIP, type Socket } from 'node:net'
+import { isIP } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { needsPerson } from '../../../core/model/dial-errors.ts'
 import type { BeamConfig } from '../../../core/config/config.ts'
@@ -35,7 +36,7 @@ const STEP_MS = 2_000
 const MAX_REMEMBERED = 1_000
 
 /** Finds out why a release of OTP refuses the peer's certificate, although this agent accepts it. */
-function certificateFault(socket: Socket, host: string): string | undefined {
+function certificateFault(socket: Duplex, host: string): string | undefined {
   if (isIP(host) === 0 || !('getPeerX509Certificate' in socket)) return undefined
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
   if (certificate?.checkIP(host) === undefined) return `no IP:${host} (OTP 27 and later need it)`
@@ -92,7 +93,7 @@ export function createDiagnosis(
 
   async function tryHandshake(peer: NodeName, port: number, signal: AbortSignal): Promise<RollcallError> {
     let fault: string | undefined
-    const onHandshake = (socket: Socket) => (fault = certificateFault(socket, hostOf(peer)))
+    const onHandshake = (socket: Duplex) => (fault = certificateFault(socket, hostOf(peer)))
     try {
       const connection = await identity.dial(peer, {
         cookie,

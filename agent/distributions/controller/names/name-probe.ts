@@ -3,9 +3,10 @@
 import type { BeamConfig } from '../../../../core/config/config.ts'
 import { describeError } from '../../../../core/common/error.ts'
 import type { NodeName } from '../../../../core/model/node-name.ts'
-import { type Endpoint, identifyAt } from '../../../../beam/dial.ts'
+import { identifyAt } from '../../../../beam/dial.ts'
 import type { Introduction } from '../../../../beam/handshake-message.ts'
 import { createNode } from '../../../../beam/node.ts'
+import type { Endpoint, SocketSeam } from '../../../../beam/open-socket.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { retryAfterCollision } from '../collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
@@ -28,7 +29,7 @@ export const PROBE_TIMEOUT_MS = 2_000
  */
 export function createNameProbe(
   names: readonly NodeName[],
-  { tls, cookies }: { tls: BeamConfig['tls']; cookies: Cookies | undefined },
+  { cookies, ...transport }: SocketSeam & { tls: BeamConfig['tls']; cookies: Cookies | undefined },
 ): NameProbe {
   const askers = names.map((name) => createNode(name))
   /** The last question to each port. A node turns down a second handshake under one name. */
@@ -40,8 +41,8 @@ export function createNameProbe(
       let heard: ProbedNode | undefined
       const askWith = (cookie: string) =>
         identifyAt(endpoint, {
+          ...transport,
           self,
-          tls,
           signal,
           challenges: cookies?.challenges,
           stepTimeoutMs: PROBE_TIMEOUT_MS,
