@@ -3,13 +3,11 @@ import { createConsoleLog } from '../runtime/console-log.ts'
 import { readConfigVariable } from './config/from-env.ts'
 import type { Discovery } from './run/discover.ts'
 import { parseScheduledConfig } from './config/scheduled.ts'
-import { runRound } from './once.ts'
+import { LONGEST_ROUND_MS, runRound } from './once.ts'
 
 /** Runs one round, whatever the event is. Gives the connected nodes, and the failures that did not keep the mesh from forming. */
 export type ScheduledHandler = (event?: unknown, context?: { getRemainingTimeInMillis(): number }) => Promise<Discovery>
 
-// A round ends before the next minute's begins: a node accepts only one connection for each name.
-const LONGEST_ROUND_MS = 45_000
 // The rest of the time is for closing the connections, and for saying who is missing. At its timeout, Lambda says nothing of that.
 const SHARE_OF_TIME = 0.8
 

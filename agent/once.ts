@@ -8,7 +8,11 @@ import type { Log } from '../runtime/log.ts'
 import { createAgent } from './agent.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
+import type { HostSeams } from './run/resources.ts'
 import { peersOf } from './status/peer-states.ts'
+
+/** The time limit of a round on a schedule. It ends before the next minute's begins: a node accepts only one connection for each name. */
+export const LONGEST_ROUND_MS = 45_000
 
 const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
 // With less time, an attempt could end before it knows whether the name is still in use.
@@ -20,18 +24,18 @@ const MIN_ATTEMPT_MS = 5_000
  */
 export async function runRound(
   config: Config,
-  { log, timeoutMs = DISCOVER_TIMEOUT_MS }: { log: Log; timeoutMs?: number },
+  { timeoutMs = DISCOVER_TIMEOUT_MS, ...seams }: HostSeams & { log: Log; timeoutMs?: number },
 ): Promise<Discovery> {
   const endsAt = Date.now() + timeoutMs
   for (let attempts = 0, leftMs = timeoutMs; ; attempts++) {
-    const discovery = await attemptRound(config, { log, timeoutMs: leftMs })
+    const discovery = await attemptRound(config, seams, leftMs)
     const inUse = nameInUse(discovery)
     if (inUse === undefined) return discovery
     // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round waits without any connection.
     const delayMs = backoffMs(attempts, BACKOFF)
     leftMs = Math.floor(endsAt - Date.now() - delayMs)
     if (leftMs < MIN_ATTEMPT_MS) {
-      log.warn({ code: inUse.code }, `${inUse.message} This round leaves its nodes to that agent.`)
+      seams.log.warn({ code: inUse.code }, `${inUse.message} This round leaves its nodes to that agent.`)
       return discovery
     }
     await systemClock.sleep(delayMs, new AbortController().signal)
@@ -42,8 +46,8 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
   return errors.find(({ code }) => code === 'name_in_use')
 }
 
-async function attemptRound(config: Config, { log, timeoutMs }: { log: Log; timeoutMs: number }): Promise<Discovery> {
-  const agent = createAgent(config, { log })
+async function attemptRound(config: Config, seams: HostSeams, timeoutMs: number): Promise<Discovery> {
+  const agent = createAgent(config, seams)
   try {
     const discovery = await agent.discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery

@@ -11,7 +11,11 @@ export function fullMeshes(topologies: Config['topologies']): string[] {
 /** Opens the distribution in the config, and loads only its code. Throws `config` if the config has none. */
 export async function openDistribution(
   { distribution, topologies, node, isDefaultName = node === undefined }: Config,
-  { self, log, ...controller }: Pick<ControllerSeams, 'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies'>,
+  {
+    self,
+    log,
+    ...controller
+  }: Pick<ControllerSeams, 'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies' | 'openSocket'>,
 ): Promise<Distribution> {
   if (distribution === undefined) {
     throw new RollcallError(

@@ -8,9 +8,10 @@ import { type ParsedAnswer, outcomeOf, together } from '../../core/sources/outco
 import { decodeText } from '../../runtime/decode.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
+import type { SocketSeam } from '../../beam/open-socket.ts'
 
 /** What the source takes from its process. A test may replace it. */
-export interface EpmdSeams {
+export interface EpmdSeams extends SocketSeam {
   /**
    * ERL_EPMD_PORT, HOME, ROOTDIR and ERL_ROOTDIR mean the same as for `erl`.
    * @default process.env
@@ -23,6 +24,8 @@ export interface EpmdSeams {
   directory?: string
 }
 
+type HostsFileSearch = Required<Pick<EpmdSeams, 'env' | 'directory'>>
+
 /**
  * Lists the nodes that are registered in the epmd of each host. A node that is not registered, such as an agent's hidden connection,
  * is not found. If a host does not answer, the answer of the others is `partial`. Throws the error of the first host, such as
@@ -31,6 +34,7 @@ export interface EpmdSeams {
 export function createEpmdSource({
   env = process.env,
   directory = process.cwd(),
+  ...sockets
 }: EpmdSeams = {}): Source<EpmdSourceOptions> {
   return {
     options: epmdOptionsSchema,
@@ -38,7 +42,7 @@ export function createEpmdSource({
       const at = context.now()
       const hosts = await hostsOf(options, { env, directory })
       const port = options.port ?? epmdPortIn(env)
-      const parts = await Promise.all(hosts.map((host) => ask(host, { ...options, port }, context)))
+      const parts = await Promise.all(hosts.map((host) => ask(host, { ...options, ...sockets, port }, context)))
       return { source: context.source, at, ...outcomeOf(together(parts)) }
     },
   }
@@ -46,7 +50,7 @@ export function createEpmdSource({
 
 async function ask(
   host: string,
-  { port, match, timeout }: EpmdSourceOptions & { port: number },
+  { port, match, timeout, openSocket }: EpmdSourceOptions & SocketSeam & { port: number },
   { self, source, signal }: SourceContext,
 ): Promise<ParsedAnswer | RollcallError> {
   // Other nodes cannot reach this machine as localhost. Its nodes have the same host in their names as this node.
@@ -56,7 +60,7 @@ async function ask(
     throw new RollcallError('config', message)
   }
   try {
-    const names = await registeredNames({ host, port, signal, timeoutMs: Math.ceil(timeout) })
+    const names = await registeredNames({ host, port, signal, openSocket, timeoutMs: Math.ceil(timeout) })
     const registered = names.map((each) => each.name)
     const wanted = [match].flat().join(' or ')
     const there = registered.length === 0 ? 'no node' : `${listNames(registered)}, and none matches ${wanted}`
@@ -69,7 +73,7 @@ async function ask(
 }
 
 /** The hosts to query, each once, in a form to connect to. */
-async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: Required<EpmdSeams>): Promise<string[]> {
+async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: HostsFileSearch): Promise<string[]> {
   const given = hosts ?? (hostsFile === undefined ? ['localhost'] : [])
   const read = hostsFile === undefined ? [] : await readHostsFile(hostsFile, seams)
   const all = [...new Set([...[given].flat(), ...read].map(canonicalHost))]
@@ -81,7 +85,7 @@ async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: Required<
 }
 
 /** Looks for a relative path in the same order as OTP. A file that exists but cannot be read is an error, and ends the search. */
-async function readHostsFile(file: string, { env, directory }: Required<EpmdSeams>): Promise<string[]> {
+async function readHostsFile(file: string, { env, directory }: HostsFileSearch): Promise<string[]> {
   const folders = [directory, env.HOME, env.ROOTDIR ?? env.ERL_ROOTDIR].filter((folder) => folder !== undefined)
   const places = [...new Set(folders.map((folder) => resolve(folder, file)))]
   for (const place of places) {

@@ -10,7 +10,8 @@ import { addressesIn } from '../loop/planned-members.ts'
 import type { openSource } from '../plugins/open.ts'
 
 /** What {@link openControllerParts} needs. */
-export interface ControllerPartOptions extends Required<Pick<NamingOptions, 'self' | 'creationOf' | 'isKnown'>> {
+export interface ControllerPartOptions
+  extends Required<Pick<NamingOptions, 'self' | 'creationOf' | 'isKnown' | 'openSocket'>> {
   readonly beam: BeamConfig
   readonly log: Log
   /** The state of an earlier run. */
@@ -35,6 +36,7 @@ export function openControllerParts(
   return {
     openSource: createSourceOpener(config, { ...naming, asker: 'names', cookies, stateOf }),
     seams: {
+      openSocket: naming.openSocket,
       cookies,
       known,
       addressOf: (node) => addresses.get(node),

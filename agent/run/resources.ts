@@ -3,6 +3,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { plan } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
+import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
@@ -37,6 +38,9 @@ export interface AgentSeams {
   exportMetrics?: (options: ExportOptions) => Promise<void>
 }
 
+/** What a host inside this package can replace too: how a controller opens its connections. It is not part of the public API. */
+export type HostSeams = AgentSeams & SocketSeam
+
 /** The parts of a running agent. */
 export interface AgentResources {
   /** The log of all parts. A line with the `type` of an event is also emitted as that event. */
@@ -70,10 +74,10 @@ export interface ResourceOptions {
 /** Opens the sources, the state file and the distribution. The distribution is last: if a step before it fails, nothing must be closed. */
 export async function openResources(
   config: Config,
-  seams: AgentSeams,
+  seams: HostSeams,
   options: ResourceOptions,
 ): Promise<AgentResources> {
-  const { clock = systemClock, loadSource: load } = seams
+  const { clock = systemClock, loadSource: load, openSocket } = seams
   const { signal, events, wake, isMember, plan } = options
   const log = events.logFor()
   const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
@@ -101,6 +105,7 @@ export async function openResources(
       state: left,
       creationOf,
       isKnown: isMember,
+      openSocket,
     })
   const open = controller?.openSource ?? openSource
   const topologies = Object.entries(config.topologies)

@@ -8,6 +8,7 @@ import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
+import type { SocketSeam } from '../../../beam/open-socket.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
@@ -31,7 +32,7 @@ export interface Connector {
 }
 
 /** What {@link createConnector} needs beside the config. */
-export interface ConnectorOptions {
+export interface ConnectorOptions extends SocketSeam {
   readonly identity: Identity
   readonly cookies: Cookies
   /** Whether the names and ports come from the nodes. A node that restarts then has another port, or another name. */
@@ -46,10 +47,10 @@ const EPMD_TIMEOUT_MS = 1_500
 /** Creates the connector of one controller. */
 export function createConnector(
   config: BeamConfig,
-  { identity, cookies, asksNames, log, clock, env }: ConnectorOptions,
+  { identity, cookies, asksNames, log, clock, env, openSocket }: ConnectorOptions,
 ): Connector {
-  const { tls } = config
   const epmd = { port: epmdOf(config, env).port }
+  const transport = { tls: config.tls, epmd, openSocket, challenges: cookies.challenges }
   /** The nodes that may not know yet that this controller has ended its last connection. */
   const givenUp = new Set<NodeName>()
   /** The nodes at which the controller's name is in use. */
@@ -61,7 +62,7 @@ export function createConnector(
   ): Promise<Connection> {
     try {
       return await withEachCookie(cookies.all(), async (cookie) => {
-        const options = { ...target, cookie, tls, epmd, challenges: cookies.challenges, replaces: givenUp.has(node) }
+        const options = { ...target, ...transport, cookie, replaces: givenUp.has(node) }
         const connection = await identity.dial(node, options)
         cookies.noteAccepted(node, cookie)
         return connection
@@ -88,7 +89,10 @@ export function createConnector(
     connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
     const isRegistered = async () =>
       (asksNames ? config.port : port) === undefined &&
-      (await lookUpPort(basenameOf(node), { ...epmd, host, timeoutMs: EPMD_TIMEOUT_MS }).then(Boolean, () => false))
+      (await lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS }).then(
+        Boolean,
+        () => false,
+      ))
     const watched = await watchNode(connection, { ...options, clock, isRegistered })
     if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
     return watched

@@ -8,6 +8,7 @@ import { isDown } from '../../../core/model/dial-errors.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import { isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
+import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { createStream } from '../../../runtime/stream.ts'
@@ -26,7 +27,7 @@ import type { WatchedNode } from './watched-node.ts'
 import { createWatchedNodes } from './watched-nodes.ts'
 
 /** What a program or a test gives to the controller beside its config. */
-export interface ControllerSeams {
+export interface ControllerSeams extends SocketSeam {
   /** The name of this agent. It is not a node of the mesh. */
   self: NodeName
   /** Whether the config has no name. The nodes then see `self` with a prefix that hash rings skip. @default false */
@@ -76,7 +77,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   const farewells = createFarewells(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) hearFarewells(local, farewells)
-  const connector = seams.connector ?? createConnector(config, { identity, cookies, asksNames, log, clock, env })
+  const connector = seams.connector ?? createConnector(config, { ...seams, identity, cookies, asksNames, clock, env })
   const nodes = createWatchedNodes({
     connector,
     clock,

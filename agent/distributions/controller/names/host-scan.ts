@@ -17,6 +17,7 @@ import {
 } from '../../../../core/model/node-name.ts'
 import { registeredNames } from '../../../../beam/epmd/client.ts'
 import { type Introduction, isVisible } from '../../../../beam/handshake-message.ts'
+import type { SocketSeam } from '../../../../beam/open-socket.ts'
 import { isRefusal } from '../connector.ts'
 import { type NameProbe, PROBE_TIMEOUT_MS } from './name-probe.ts'
 
@@ -56,7 +57,7 @@ export interface ProbeBackoff {
 }
 
 /** What {@link scanHost} needs. */
-export interface ScanOptions {
+export interface ScanOptions extends SocketSeam {
   /** The port of all nodes, or that of their epmd. */
   readonly ports: { readonly node: number } | { readonly epmd: number }
   readonly probe: NameProbe
@@ -154,11 +155,11 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
 
 async function listRegistered(
   host: string,
-  { ports, isWanted, signal }: ScanOptions,
+  { ports, isWanted, signal, openSocket }: ScanOptions,
 ): Promise<{ registered?: { name: string; port: number }[]; epmdError?: string }> {
   if ('node' in ports) return {}
   try {
-    const all = await registeredNames({ host, port: ports.epmd, signal, timeoutMs: PROBE_TIMEOUT_MS })
+    const all = await registeredNames({ host, port: ports.epmd, signal, openSocket, timeoutMs: PROBE_TIMEOUT_MS })
     const usable = all.filter(({ name, port }) => isWanted(name) && port > 0 && port <= 65_535)
     return { registered: usable.slice(0, MAX_NODES) }
   } catch (error) {

@@ -8,6 +8,7 @@ import { whyNotDialable } from '../../../../core/model/allowlist.ts'
 import { type Member, mergeMembers, type Observation } from '../../../../core/model/member.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../../../core/model/node-name.ts'
 import type { SourceState } from '../../../../core/plan/state.ts'
+import type { SocketSeam } from '../../../../beam/open-socket.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { createStream } from '../../../../runtime/stream.ts'
 import { withTimeout } from '../../../../runtime/with-timeout.ts'
@@ -21,7 +22,7 @@ import { createNameProbe } from './name-probe.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
 
 /** What the sources need to know about their controller. */
-export interface NamingOptions {
+export interface NamingOptions extends SocketSeam {
   readonly self: NodeName
   /** The prefix of the basename under which nodes are asked. Two processes on one host need two. */
   readonly asker: string
@@ -45,11 +46,11 @@ const MAX_WARNINGS = 5
 
 /** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with whole names, as it is. */
 export function createSourceOpener(config: Config, naming: NamingOptions): typeof openSource {
-  const { self, asker, cookies, creationOf } = naming
+  const { self, asker, cookies, creationOf, openSocket } = naming
   const beam = controllerOf(config)
   const ownNames = wireNames(self, { isDefault: config.isDefaultName ?? config.node === undefined })
   const askerName = withRingPrefix(nodeName(`${asker}-${basenameOf(self)}`, hostOf(self)))
-  const probe = createNameProbe([askerName, ...ownNames], { tls: beam?.tls, cookies })
+  const probe = createNameProbe([askerName, ...ownNames], { tls: beam?.tls, cookies, openSocket })
 
   return async (source, opening) => {
     const pattern = basenamePattern(source)
