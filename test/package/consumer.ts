@@ -79,6 +79,15 @@ export const answer = { connected, errors, formed: agent.plan()?.topologies['web
 await agent.stop()
 `,
 
+  'scheduled.ts': `import { scheduled } from 'rollcall/agent/worker'
+
+// The shape of a handler in the types that wrangler generates.
+interface Env {
+  readonly ROLLCALL_CONFIG: string
+}
+export default { scheduled } satisfies { scheduled(event: { cron: string }, env: Env, context: object): void | Promise<void> }
+`,
+
   'member.ts': `import { createAgent, distributionOf } from 'rollcall/agent'
 import { type MemberNode, startMember } from 'rollcall/beam'
 import { parseConfig } from 'rollcall/core'
