@@ -30,7 +30,7 @@ const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url
 const PROGRAMS = {
   'server.mjs': 'deno-bun',
   'index.mjs': 'lambda',
-  'controller.mjs': 'controller',
+  'controller.mjs': 'scheduled',
 }
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 
