@@ -66,10 +66,12 @@ describe('the scheduled handler of a controller on a Worker', () => {
     assert.deepEqual(namesOf({ node: 'rollcall@two' }), ['rollcall@two', false])
   })
 
-  it('ends before the next minute if no connection opens, and leaves the next call its own six', async (t) => {
+  it('ends before the next minute if nothing answers, and leaves the next call six connections of its own', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
     const hosts = Array.from({ length: 7 }, (_, index) => `host${index}.test`)
-    const env = envOf({ source: { epmd: { hosts } } })
+    t.mock.method(globalThis, 'fetch', () => new Promise(() => {}))
+    const sources = [{ epmd: { hosts } }, { function: { url, timeout: '2m' } }]
+    const env = envOf({ top: { topologies: { web: { sources } } } })
     for (const opened of [6, 12]) {
       const startedAt = Date.now()
       const round = { hasEnded: false }
