@@ -15,8 +15,6 @@ import { LONGEST_ROUND_MS, runRound } from './once.ts'
  * runs stays outside.
  *
  * @example
- * import { scheduled } from 'rollcall/agent/worker'
- *
  * export default { scheduled }
  */
 export async function scheduled(_event: unknown, env: object): Promise<void> {
