@@ -7,7 +7,7 @@ export type { AgentFailure, Discovery } from './run/discover.ts'
 export type { Distribution } from './distributions/distribution.ts'
 export { distributionOf } from './distributions/member.ts'
 export type { AgentEvent, AgentEventType, RecentEvent, Listener } from './loop/events.ts'
-export type { CustomSource } from './plugins/custom.ts'
+export type { CustomSource, PluginResult, SourcePlugin } from './plugins/plugin.ts'
 export type { AgentSeams } from './run/resources.ts'
 
 // The first release had these names here. They cost nothing, because an agent needs the protocol anyway.
@@ -35,4 +35,4 @@ export type {
   /** @deprecated Import it from `rollcall/beam`. */ Term,
   /** @deprecated Import it from `rollcall/beam`. */ TlsFiles,
 } from '../beam/index.ts'
-export type { /** @deprecated It is `CustomSource`. */ CustomSource as OwnSource } from './plugins/custom.ts'
+export type { /** @deprecated It is `CustomSource`. */ CustomSource as OwnSource } from './plugins/plugin.ts'

@@ -97,7 +97,7 @@ ${generalTable(general.filter(isCommon))}
 ## Options of sources
 
 Each entry of \`sources\` has one [kind of source](sources.md), and its options: \`- dns: { query: web.internal }\`. A path like
-\`./my-source.ts\` is [your own source](sources.md#your-own-source).
+\`./my-source.ts\`, or an npm package named \`@scope/…\` or \`rollcall-…\`, is a [plugin](plugins.md).
 
 ${sourceTable(ofSources.filter(isCommonInSource))}
 ## Appendix: for the curious

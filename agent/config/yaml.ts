@@ -36,6 +36,8 @@ const QUOTED: Partial<Record<ErrorCode, string>> = {
   TAG_RESOLVE_FAILED: 'an unknown tag (!): put text in quotes',
 }
 
+const UNQUOTED_AT = 'YAML reserves @ at the start of a key or value. Put it in quotes, as in "@acme/rollcall-nomad": {}'
+
 /** Parses a text of YAML or JSON. Throws `config` for a syntax error. The message never quotes the text, which may contain a cookie. */
 export function parseYaml(written: string, file: string): unknown {
   const text = repairPasted(written)
@@ -52,6 +54,7 @@ export function parseYaml(written: string, file: string): unknown {
   const document = parseDocument(text, { lineCounter, prettyErrors: false, logLevel: 'error', uniqueKeys: false })
   const [mistake] = [...document.errors, ...document.warnings]
   if (mistake === undefined) return withoutShared(valuesOf(document.contents, { placeAt, fail }))
+  if (mistake.code === 'BAD_SCALAR_START' && text[mistake.pos[0]] === '@') return fail(mistake.pos[0], UNQUOTED_AT)
   // In these messages the text of the file follows the colon. Cut it off.
   const what = QUOTED[mistake.code] ?? mistake.message.replace(/(stream|characters|documents)[:;] .*/s, '$1')
   const slip = slipNear(text, mistake.pos[0])

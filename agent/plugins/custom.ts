@@ -1,41 +1,26 @@
-import { access } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
+// Adapts a user's plugin to the `Source` interface of the built-in sources: it checks the plugin's options, its results and its errors.
+import { dirname } from 'node:path'
 import * as z from 'zod/mini'
 import type { SourceConfig } from '../../core/config/config.ts'
 import { configError, explainIssues, valueAt } from '../../core/schema/errors.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import { excerpt, hideCredentials } from '../../core/common/excerpt.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
-import type { Observation } from '../../core/model/member.ts'
+import { type Observation, up } from '../../core/model/member.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
+import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { requireObservation } from '../../sources/shared/poll.ts'
-
-/**
- * A source that a user writes. The file exports it, as default or as `source`, or exports a function that returns it. The function
- * is called once for each source in the config, so that each has its own memory.
- */
-export interface CustomSource<Options = Record<string, unknown>> {
-  /** Checks the options: `parse` returns them or throws. A zod schema fits. Without it the options are passed on unchecked. */
-  readonly options?: { parse(given: unknown): Options }
-  /**
-   * Queries the source once. It must throw if the query fails, because an empty list means that there is no node. The error's `code`
-   * is kept.
-   */
-  look?(options: Options, context: SourceContext): Promise<Observation>
-  /** Gives a stream of observations. The stream ends only with `context.signal`. */
-  watch?(options: Options, context: SourceContext): AsyncIterable<Observation>
-}
+import { importPlugin, reasonOf } from './import-plugin.ts'
+import type { SourcePlugin } from './plugin.ts'
 
 // Codes are for programs: `api_down` is one, and a code of the system (`ECONNREFUSED`) is not.
 const CODE = /^[a-z][a-z0-9_]*$/
-const KINDS = { look: 'a function that asks once', watch: 'a function that gives a stream' }
 
 /**
- * Loads a source from the user's file, whose path is relative to the config. Throws `config` if the file has no source or the source
- * refuses its options.
+ * Loads a plugin from a file or an npm package, both resolved from the config's directory. Throws `config` if the module is missing, has no
+ * plugin, or the plugin refuses its options.
  */
 export async function loadCustomSource(config: SourceConfig): Promise<Source<unknown>> {
   const { where = { file: 'rollcall.yaml', path: ['source', config.id] } } = config
@@ -51,82 +36,39 @@ async function openSource(
   where: NonNullable<SourceConfig['where']>,
 ): Promise<Source<unknown>> {
   const wrong = (sentence: string) => configError(where.file, where.path, sentence)
-  const own = requireSource(await importSource(resolve(dirname(where.file), kind), wrong), wrong)
-  const options = parseOptions(own, given, where)
+  const plugin = await importPlugin(kind, dirname(where.file), wrong)
+  const options = parseOptions(plugin, given, where)
+  const redacted = withParent(given)
   return {
     options: z.unknown(),
-    ...(own.look !== undefined && {
+    ...(plugin.look !== undefined && {
       async look(_given, context) {
+        // The list may be as old as the start of the lookup.
+        const at = context.now()
         try {
-          return checked(await own.look?.(options, context), context.source)
+          return checked(await plugin.look?.(options, context), { source: context.source, at, redacted })
         } catch (error) {
-          throw explained(error, context)
+          throw explained(error, context, redacted)
         }
       },
     }),
-    ...(own.watch !== undefined && {
+    ...(plugin.watch !== undefined && {
       async *watch(_given, context) {
         try {
-          for await (const given of own.watch?.(options, context) ?? []) yield checked(given, context.source)
+          for await (const result of plugin.watch?.(options, context) ?? []) {
+            yield checked(result, { source: context.source, at: context.now(), redacted })
+          }
         } catch (error) {
-          throw explained(error, context)
+          // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
+          if (!context.signal.aborted) throw explained(error, context, redacted)
         }
       },
     }),
   }
-}
-
-type Wrong = (sentence: string) => RollcallError
-
-async function importSource(file: string, wrong: Wrong): Promise<unknown> {
-  let loaded: Record<string, unknown>
-  try {
-    await access(file)
-  } catch (cause) {
-    throw wrong(`expected a file that can be read at ${file}, got ${(cause as NodeJS.ErrnoException).code}`)
-  }
-  try {
-    loaded = (await import(pathToFileURL(file).href)) as Record<string, unknown>
-  } catch (cause) {
-    if (
-      (cause as NodeJS.ErrnoException | undefined)?.code === 'ERR_UNKNOWN_FILE_EXTENSION' &&
-      !process.features.typescript
-    ) {
-      const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
-      throw wrong(`${need}. Update Node.js, or compile the plugin to JavaScript`)
-    }
-    throw wrong(`expected a module that loads, got ${reasonOf(cause)}`)
-  }
-  const exported = loaded.default ?? loaded.source
-  if (exported === undefined) {
-    throw wrong(`expected a default export or one named source, got ${Object.keys(loaded).join(', ') || 'no exports'}`)
-  }
-  if (typeof exported !== 'function') return exported
-  try {
-    return await (exported as () => unknown)()
-  } catch (cause) {
-    throw wrong(`expected its function to give a source, got ${reasonOf(cause)}`)
-  }
-}
-
-function requireSource(exported: unknown, wrong: Wrong): CustomSource<unknown> {
-  const source = exported as Partial<Record<keyof CustomSource, unknown>> | null
-  if (typeof source !== 'object' || source === null || (source.look ?? source.watch) === undefined) {
-    throw wrong(`expected a source with look or watch, got ${excerpt(exported)}`)
-  }
-  for (const key of ['look', 'watch'] as const) {
-    const method = source[key]
-    if (method !== undefined && typeof method !== 'function') {
-      throw wrong(`expected ${key} to be ${KINDS[key]}, got ${excerpt(method)}`)
-    }
-  }
-  const { parse } = (source.options ?? { parse: () => undefined }) as { parse?: unknown }
-  if (typeof parse !== 'function') throw wrong(`expected options with a function parse, got ${excerpt(source.options)}`)
-  return source as CustomSource<unknown>
 }
 
 function parseOptions(
-  { options: schema }: CustomSource<unknown>,
+  { options: schema }: SourcePlugin<unknown>,
   given: Record<string, unknown>,
   { file, path, raw }: NonNullable<SourceConfig['where']>,
 ): unknown {
@@ -142,7 +84,7 @@ function parseOptions(
   try {
     return schema.parse(given)
   } catch (cause) {
-    throw configError(file, path, `expected options that it takes, got ${reasonOf(cause)}`)
+    throw configError(file, path, `expected options that it takes, got ${redactedReason(cause, withParent(given))}`)
   }
 }
 
@@ -151,16 +93,19 @@ function isZod(schema: object): schema is z.ZodMiniType {
   return '_zod' in schema
 }
 
-/** Checks the members of an observation. An entry that is no member is left out, and the answer is then `partial`. */
-function checked(given: unknown, source: string): Observation {
-  const observation = requireObservation(given, source)
+/** Checks the members of a result. An entry that is no member is left out, and the answer is then `partial`. */
+function checked(
+  result: unknown,
+  { source, at, redacted }: { source: string; at: number; redacted: object },
+): Observation {
+  const observation = requireObservation(asObservation(result, source, at), source, redacted)
   const { members, warning } = readEntries(observation.members ?? [])
   if (observation.outcome === 'failed') {
     return observation.members === undefined ? observation : { ...observation, members }
   }
   if (warning === undefined) {
     const isNobody = observation.outcome === 'complete' && members.length === 0
-    return { ...(isNobody && { reason: 'the file lists no node' }), ...observation, members }
+    return { ...(isNobody && { reason: 'the plugin lists no node' }), ...observation, members }
   }
   if (members.length === 0) {
     throw new RollcallError('bad_observation', `[${source}] expected members, got others: ${warning}`)
@@ -168,18 +113,34 @@ function checked(given: unknown, source: string): Observation {
   return { source, at: observation.at, outcome: 'partial', members, reason: warning }
 }
 
+function asObservation(result: unknown, source: string, at: number): unknown {
+  if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
+  if (typeof result === 'object' && result !== null && 'outcome' in result) return result
+  const advice = 'Return an array of node names or members, or an observation. See docs/plugins.md.'
+  throw new RollcallError('bad_observation', `[${source}] The plugin returned ${excerpt(result)}. ${advice}`)
+}
+
+function asMember(entry: unknown): unknown {
+  if (typeof entry === 'string') return up(entry)
+  if (typeof entry !== 'object' || entry === null || !('node' in entry)) return entry
+  return { ...entry, status: (entry as { status?: unknown }).status ?? 'up' }
+}
+
 /** Makes a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
-function explained(error: unknown, { source, signal }: SourceContext): unknown {
+function explained(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
   if (error instanceof RollcallError || signal.aborted) return error
   const { code } = (error ?? {}) as { code?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
-  return new AnyCodeError(known, `[${source}] expected an answer, got ${reasonOf(error)}`, { cause: error })
+  const message = `[${source}] expected an answer, got ${redactedReason(error, options)}`
+  return new AnyCodeError(known, message, { cause: error })
 }
 
-/** The first line of an error's message, because a reason must fit in one sentence. */
-function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return excerpt(error)
-  // The message of fetch says only that it failed; the cause has the code.
-  const { code } = (error.cause ?? {}) as { code?: unknown }
-  return firstLine(`${error.message || error.name}${typeof code === 'string' ? ` (${code})` : ''}`)
+/** `secretsOf` recognises a secret only by a key that has a parent, as in `headers.authorization`. A plugin's `token` has none. */
+function withParent(options: object): object {
+  return { plugin: options }
+}
+
+/** A plugin's error may quote its options, and the message goes into the log and the state file. */
+function redactedReason(error: unknown, options: unknown): string {
+  return withoutSecrets(hideCredentials(reasonOf(error)), secretsOf(options))
 }

@@ -3,7 +3,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { isSourcePath } from '../../core/sources/custom.ts'
+import { isPlugin } from '../../core/sources/custom.ts'
 import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
@@ -64,7 +64,7 @@ export interface OpenSourceOptions {
   listenMs?: number | undefined
   /**
    * Loads the source.
-   * @default from {@link allSources}, or from the user's file
+   * @default from {@link allSources}, or from the plugin's file or package
    */
   load?: (source: SourceConfig) => Promise<Source<unknown>>
 }
@@ -144,7 +144,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
 
 async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
   const { id, kind } = config
-  if (isSourcePath(kind)) return await (await import('./custom.ts')).loadCustomSource(config)
+  if (isPlugin(kind)) return await (await import('./custom.ts')).loadCustomSource(config)
   const load = ownEntry(allSources, kind)
   if (load !== undefined) return await load()
   const kinds = Object.keys(allSources).join(', ')

@@ -2,9 +2,11 @@ import { stringify } from 'yaml'
 import { awsSources } from '../../core/sources/aws-sources.ts'
 import { type Config, configSchema, isController, parseConfig } from '../../core/config/config.ts'
 import { type ConfigPath, configError, isSecret } from '../../core/schema/errors.ts'
+import { hideCredentials } from '../../core/common/excerpt.ts'
 import { servedSources } from '../../core/config/served.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { nameOfServer } from '../../core/sources/dns.ts'
+import { isPlugin } from '../../core/sources/custom.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from './schema-rules.ts'
@@ -83,7 +85,12 @@ function withDefaults(value: unknown, schema: JsonSchema | boolean | undefined):
 
 function hideSecrets(value: unknown, path: ConfigPath): unknown {
   if (typeof value !== 'object' || value === null) {
+    const isOfPlugin = path[2] === 'sources' && isPlugin(String(path[4]))
+    // A plugin without options. Its name may have a word like `secret` in it.
+    if (isOfPlugin && path.length === 5) return value
     if (isSecretOption(path)) return HIDDEN
+    // Unlike most built-in sources, a plugin may take a URL with credentials or a token in it.
+    if (isOfPlugin && typeof value === 'string') return hideCredentials(value).replace(/(:\/\/[^?\s]*\?).+/, '$1…')
     // The query of this address may have a token.
     return path.at(-2) === 'dns' && path.at(-1) === 'server' ? nameOfServer(String(value)) : value
   }

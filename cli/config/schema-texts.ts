@@ -52,7 +52,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
 
   'topologies.interval':
     'How often each source is queried: a duration of at least 100ms, or never for queries on demand only. A new node is found within this time, plus any DNS TTL. With 5s, 100 sidecars make 20 queries a second. Unless it is set, a controller also queries DNS when the TTL ends, at most twice a second.',
-  'topologies.sources': 'The places that list the nodes, one kind of source in each entry.',
+  'topologies.sources':
+    'The places that list the nodes, one kind of source in each entry. A plugin is a path like ./my-source.mjs, or an npm package named @scope/name or rollcall-name.',
   'topologies.hosts':
     'The hosts that may be dialled, whatever the sources list: addresses, blocks like 10.0.0.0/8, and names like *.web.internal. Default: every host.',
   'topologies.mesh':

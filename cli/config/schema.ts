@@ -42,13 +42,13 @@ function durationText(ms: number): string {
 }
 
 /** The schema of one source entry as a single mapping. With `anyOf`, an editor could not say which option is wrong. */
-function oneEntry({ anyOf: [, entry = {}, file = {}] = [] }: JsonSchema): JsonSchema {
-  const path = (file.propertyNames as JsonSchema).pattern ?? ''
+function oneEntry({ anyOf: [, entry = {}, plugin = {}] = [] }: JsonSchema): JsonSchema {
+  const names = (plugin.propertyNames as JsonSchema).pattern ?? ''
   return {
     ...entry,
     type: ['object', 'string'],
     pattern: '^none$',
-    patternProperties: { [path]: file.additionalProperties as JsonSchema },
+    patternProperties: { [names]: plugin.additionalProperties as JsonSchema },
     minProperties: 1,
     maxProperties: 1,
   }

@@ -1,7 +1,7 @@
 import { awsSources } from '../../core/sources/aws-sources.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseServedConfig, type ServedConfig, servedSources } from '../../core/config/served.ts'
-import { isSourcePath } from '../../core/sources/custom.ts'
+import { isPlugin } from '../../core/sources/custom.ts'
 import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
@@ -82,7 +82,10 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
   if (tls !== undefined) throw refused(file, 'no tls', `it: ${advice}`)
   for (const { kind, options } of sourcesOf(raw)) {
     if (NOT_SCHEDULED.has(kind)) throw refused(file, 'a source that a controller can query from Lambda', kind)
-    if (isSourcePath(kind) || Object.keys(options).some((option) => option.endsWith('File'))) {
+    if (isPlugin(kind)) {
+      throw new RollcallError('config', `[config] ${file}: the plugin ${kind} cannot be deployed, because ${advice}`)
+    }
+    if (Object.keys(options).some((option) => option.endsWith('File'))) {
       throw refused(file, 'a source that reads no file', `${kind}: ${advice}`)
     }
   }

@@ -24,7 +24,7 @@ import { gossipOptionsSchema } from '../sources/gossip.ts'
 import { epmdOptionsSchema } from '../sources/epmd.ts'
 import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
 import { postgresOptionsSchema } from '../sources/postgres.ts'
-import { isSourcePath, customSourceSchema } from '../sources/custom.ts'
+import { customSourceSchema, isPlugin, isSourcePath } from '../sources/custom.ts'
 import { rancherOptionsSchema } from '../sources/rancher.ts'
 import { requireUsable } from './text/placeholders.ts'
 
@@ -244,7 +244,7 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
       const where = { file: origin.file, path: [...path, index, source.kind] }
       if (isController(rest)) requireControlled(source, { ...where, boot: bootNameOf(rest), sources })
       else refusePattern(source, where)
-      if (isSourcePath(source.kind)) source.where = { ...where, raw }
+      if (isPlugin(source.kind)) source.where = { ...where, raw }
     }
   }
   if (isController(rest)) {
@@ -304,9 +304,13 @@ function isEntryOf({ id, kind }: SourceConfig, entry: Record<string, unknown>): 
   return Object.hasOwn(entry, kind) && name === id
 }
 
-/** Writes the error for an unknown source. It also says how to configure a source that is a file. */
+/** Writes the error for an unknown source. It also says how to configure a plugin. */
 function unknownSource(word: string, name: string, known: readonly string[]): string {
   if (isSourcePath(name)) return 'expected one path, and under it its options: a mapping whose name is text'
-  if (!isSourcePath(`./${name}`)) return unknownName(word, name, known)
-  return `unknown source ${quoteName(name)}, did you mean ./${name}?`
+  if (isPlugin(name)) return 'a plugin needs a list entry of its own, with a map of options in which name is a string'
+  if (isSourcePath(`./${name}`)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
+  const unknown = unknownName(word, name, known)
+  // No built-in source has one of these characters, and most package names do.
+  if (unknown.endsWith('?') || !/^@|\w[/-]\w/.test(name)) return unknown
+  return `${unknown}. A plugin is a file like ./my-source.mjs, or an npm package named @scope/name or rollcall-name, without a version`
 }

@@ -47,7 +47,7 @@ export interface SourceConfig {
   /** Whether the kind has the option `basename`: the source lists addresses, and makes node names of them. */
   takesBasename?: boolean
   /**
-   * Where the config lists the source. Only set for a source that is a file of the user: its path is relative to the config, and it
+   * Where the config lists the source. Only set for a plugin: its file or package is resolved from the config's directory, and it
    * validates its own options. `raw` is the config as written, with `${NAME}`.
    */
   where?: { readonly file: string; readonly path: ConfigPath; readonly raw?: unknown }

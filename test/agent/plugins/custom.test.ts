@@ -85,6 +85,14 @@ describe('a custom source', () => {
     }
   })
 
+  it('shows no secret of its options in the reason of an observation', async () => {
+    const path = await write(
+      TALKS.replace('{ outcome }', '{ outcome, token }').replace(/'the API.*'/, '`refused ${token}`'),
+    )
+    const told = await (await open(path, { outcome: 'partial', token: 'hunter2' })).look(signal)
+    assert.equal(told.outcome === 'partial' && told.reason, 'refused ***')
+  })
+
   it('is a file beside the config, in TypeScript or JavaScript, and has its path or its name as id', async () => {
     for (const ending of ['ts', 'js', 'mjs']) {
       const path = await write(LISTS, ending)
@@ -181,6 +189,78 @@ describe('a custom source', () => {
   })
 })
 
+describe('a plugin that returns a plain array', () => {
+  const lookAt = async (result: string) =>
+    (await open(await write(`export default { look: () => ${result} }`))).look(signal)
+
+  it('lists node names and members, which are up by default', async () => {
+    const { outcome, members } = await lookAt(
+      `['${B}', { node: '${A}', id: '7', status: undefined }, { node: 'c@h', status: 'leaving' }]`,
+    )
+    assert.equal(outcome, 'complete')
+    assert.deepEqual(members, [{ ...up(A), id: '7' }, up(B), { node: 'c@h', status: 'leaving' }])
+  })
+
+  it('lists no node with an empty one', async () => {
+    const { at: _at, source: _source, ...rest } = await lookAt('[]')
+    assert.deepEqual(rest, { outcome: 'complete', members: [], reason: 'the plugin lists no node' })
+  })
+
+  it('gives a partial list if an entry is invalid, and fails if all are', async () => {
+    const { outcome, members } = await lookAt(`['${A}', '10.0.0.2', null]`)
+    assert.deepEqual([outcome, members], ['partial', [up(A)]])
+    assert.match(JSON.stringify(await lookAt("['10.0.0.2']")), /"bad_observation".*expected a node name/)
+  })
+
+  it('is told what to return if it returns something else', async () => {
+    for (const result of ['undefined', `'${A}'`, `({ members: ['${A}'] })`]) {
+      assert.match(JSON.stringify(await lookAt(result)), /"bad_observation".*Return an array of node names or members/)
+    }
+  })
+
+  it('has the list dated at the start of the lookup', async () => {
+    const path = await write('export default { look: (_options, { now }) => [`app@h${now()}`] }')
+    const source = await loadCustomSource(sourceIn(parse(path, null)))
+    let time = 0
+    const context = { source: path, signal, now: () => ++time, log: createFakeLog(), fetch }
+    const { at, members } = (await source.look?.({}, context)) ?? assert.fail()
+    assert.deepEqual([at, members], [1, [up('app@h2')]])
+  })
+
+  it('may yield such arrays from its watch', async () => {
+    const source = await open(await write(`export default { async *watch() { yield ['${A}']; yield [] } }`))
+    const lists = (await Array.fromAsync(source.watch(signal))).map(({ outcome, members }) => [outcome, members])
+    assert.deepEqual(lists, [
+      ['complete', [up(A)]],
+      ['complete', []],
+    ])
+  })
+})
+
+describe('the watch of a plugin', () => {
+  it('gives a single lookup its last list, although it throws when the listening ends', async () => {
+    const path = await write(`export default {
+      async *watch(_options, { signal }) {
+        yield ['${A}']
+        if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+        signal.throwIfAborted()
+      },
+    }`)
+    const options = { topology: 'web', intervalMs: 5_000, listenMs: 1, log: createFakeLog() }
+    const { members } = await (await openSource(sourceIn(parse(path, null)), options)).look(signal)
+    assert.deepEqual(members, [up(A)])
+  })
+
+  it('fails without showing a secret of its options', async () => {
+    const text = 'export default { async *watch({ token }) { throw new Error(`https://me:pw@h refused ${token}`) } }'
+    const source = await open(await write(text), { token: 'hunter2hunter2' })
+    await assert.rejects(Array.fromAsync(source.watch(signal)), {
+      code: 'source_threw',
+      message: /got https:\/\/…@h refused \*\*\*$/,
+    })
+  })
+})
+
 describe('a mistake with a custom source gives one sentence', () => {
   const mistakes: [what: string, text: string, expected: RegExp][] = [
     ['no export', 'export const mine = {}', /^expected a default export or one named source, got mine$/],
@@ -232,6 +312,11 @@ describe('a mistake with a custom source gives one sentence', () => {
     )
     const hidden = 'expected a number, got text that is not shown here'
     assert.equal(await mistake(path, { token: 'hunter2' }), `.token: ${hidden}`)
+  })
+
+  it('a secret that its own parser quotes is not shown', async () => {
+    const path = await write('export default { look() {}, options: { parse({ token }) { throw new Error(token) } } }')
+    assert.equal(await mistake(path, { token: 'hunter2' }), 'expected options that it takes, got ***')
   })
 
   it('a value of a variable is not shown, and has the type that its option wants', async () => {

@@ -40,6 +40,18 @@ test('the understood config of a controller has the rules that it uses', () => {
   assert.deepEqual(after, before)
 })
 
+test('the understood config hides the secrets of a plugin, also those in a URL', () => {
+  const options = { token: 'canary', url: 'https://me:canary@nomad.test/v1?key=canary', node: 'app@10.0.0.5' }
+  const plugins = [{ '@acme/nomad': options }, { './nomad.mjs': options }, { 'rollcall-secret-store': null }]
+  const shown = understoodConfig({ topologies: { web: { sources: plugins } } }, { file, env })
+  const hidden = { ...options, token: '(hidden)', url: 'https://…@nomad.test/v1?…' }
+  assert.deepEqual((shown as { topologies: { web: { sources: unknown } } }).topologies.web.sources, [
+    { '@acme/nomad': hidden },
+    { './nomad.mjs': hidden },
+    { 'rollcall-secret-store': null },
+  ])
+})
+
 test('a function gets its part of the config, with each variable as written', () => {
   const topologies = { web: { sources: [...sources, { registry: {} }] } }
   const auth = [{ name: 'agents', sha256: 'a1'.repeat(32) }]

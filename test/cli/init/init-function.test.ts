@@ -137,7 +137,8 @@ describe('the folder of a controller on Lambda', () => {
       [given(STATIC, CONTROLLER.replace('COOKIE', 'COOKIE:-hunter2')), /written out/],
       [given(STATIC, CONTROLLER.replace('mode', 'tls: { ca: ca.pem }, mode')), /expected no tls/],
       [given('exec: { command: [ls] }', CONTROLLER), /from Lambda, got exec/],
-      [given('./mine.ts: {}', CONTROLLER), /reads no file/],
+      [given('./mine.ts: {}', CONTROLLER), /the plugin \.\/mine\.ts cannot be deployed/],
+      [given('"@acme/nomad": {}', CONTROLLER), /the plugin @acme\/nomad cannot be deployed/],
       [given('function: { url: "https://h.test", caFile: ca.pem }', CONTROLLER), /reads no file/],
     ] as const) {
       assert.throws(() => lambdaFiles(config), { code: 'config', message })

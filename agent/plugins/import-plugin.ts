@@ -1,0 +1,103 @@
+import { access } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { RollcallError } from '../../core/common/error.ts'
+import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import { isSourcePath } from '../../core/sources/custom.ts'
+import type { SourcePlugin } from './plugin.ts'
+
+type Wrong = (sentence: string) => RollcallError
+type ModuleExports = Readonly<Record<string, unknown>>
+
+const KINDS = { look: 'a function that asks once', watch: 'a function that gives a stream' }
+
+/**
+ * Imports the file or npm package that `kind` names, resolved from `directory`, and returns its plugin. Throws the error that `wrong` makes if
+ * there is none.
+ */
+export async function importPlugin(kind: string, directory: string, wrong: Wrong): Promise<SourcePlugin<unknown>> {
+  const loaded = isSourcePath(kind)
+    ? await importFile(resolve(directory, kind), wrong)
+    : await importPackage(kind, resolve(directory), wrong)
+  const exported = exportOf(loaded)
+  if (exported === undefined) {
+    throw wrong(`expected a default export or one named source, got ${Object.keys(loaded).join(', ') || 'no exports'}`)
+  }
+  return requirePlugin(
+    typeof exported === 'function' ? await create(exported as () => unknown, wrong) : exported,
+    wrong,
+  )
+}
+
+async function importFile(file: string, wrong: Wrong): Promise<ModuleExports> {
+  try {
+    await access(file)
+  } catch (cause) {
+    throw wrong(`expected a file that can be read at ${file}, got ${(cause as NodeJS.ErrnoException).code}`)
+  }
+  try {
+    return await import(pathToFileURL(file).href)
+  } catch (cause) {
+    if (
+      (cause as NodeJS.ErrnoException | undefined)?.code === 'ERR_UNKNOWN_FILE_EXTENSION' &&
+      !process.features.typescript
+    ) {
+      const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
+      throw wrong(`${need}. Update Node.js, or compile the plugin to JavaScript`)
+    }
+    throw wrong(`expected a module that loads, got ${reasonOf(cause)}`)
+  }
+}
+
+async function importPackage(specifier: string, directory: string, wrong: Wrong): Promise<ModuleExports> {
+  const { resolvePackage } = await import('./resolve-package.ts')
+  const entry = resolvePackage(specifier, directory)
+  if ('problem' in entry) throw wrong(entry.problem)
+  try {
+    return await import(pathToFileURL(entry.file).href)
+  } catch (cause) {
+    // No version of Node.js strips the types of a file under node_modules.
+    const isTypeScript = /[/\\]node_modules[/\\].*\.[cm]?ts$/.test(entry.file)
+    const reason = isTypeScript ? 'its entry point is TypeScript. Publish it compiled to JavaScript' : reasonOf(cause)
+    throw wrong(`the package is installed, but importing it failed: ${reason}`)
+  }
+}
+
+function exportOf(loaded: ModuleExports): unknown {
+  const exported = (loaded['default'] ?? loaded['source']) as ModuleExports | undefined
+  if (typeof exported !== 'object' || (exported?.['look'] ?? exported?.['watch']) !== undefined) return exported
+  // The default export of CommonJS is its whole `exports` object. TypeScript and Babel put the module's own exports inside that.
+  return exported?.['default'] ?? exported?.['source'] ?? exported
+}
+
+async function create(factory: () => unknown, wrong: Wrong): Promise<unknown> {
+  try {
+    return await factory()
+  } catch (cause) {
+    throw wrong(`expected its function to give a source, got ${reasonOf(cause)}`)
+  }
+}
+
+function requirePlugin(exported: unknown, wrong: Wrong): SourcePlugin<unknown> {
+  const source = exported as Partial<Record<keyof SourcePlugin, unknown>> | null
+  if (typeof source !== 'object' || source === null || (source.look ?? source.watch) === undefined) {
+    throw wrong(`expected a source with look or watch, got ${excerpt(exported)}`)
+  }
+  for (const key of ['look', 'watch'] as const) {
+    const method = source[key]
+    if (method !== undefined && typeof method !== 'function') {
+      throw wrong(`expected ${key} to be ${KINDS[key]}, got ${excerpt(method)}`)
+    }
+  }
+  const { parse } = (source.options ?? { parse: () => undefined }) as { parse?: unknown }
+  if (typeof parse !== 'function') throw wrong(`expected options with a function parse, got ${excerpt(source.options)}`)
+  return source as SourcePlugin<unknown>
+}
+
+/** The first line of what a plugin threw, because a reason must fit in one sentence. */
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return excerpt(error)
+  // The message of fetch says only that it failed; the cause has the code.
+  const { code } = (error.cause ?? {}) as { code?: unknown }
+  return firstLine(`${error.message || error.name}${typeof code === 'string' ? ` (${code})` : ''}`)
+}
