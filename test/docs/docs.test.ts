@@ -12,13 +12,12 @@ import { startMember } from '../../beam/member.ts'
 import { configJsonSchema } from '../../cli/config/schema.ts'
 import { createEvents } from '../../agent/loop/events.ts'
 import { metricsOf } from '../../agent/status/metrics.ts'
-import { openSource, allSources } from '../../agent/plugins/open.ts'
+import { allSources } from '../../agent/plugins/open.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { createClient } from '../../clients/typescript/client.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeLog, createFakeView } from '../support/fakes.ts'
 import { runCli } from '../support/cli-process.ts'
-import { serveLoopback } from '../support/loopback.ts'
 import { freePort } from '../support/free-ports.ts'
 import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
 import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
@@ -112,7 +111,10 @@ describe('the documents', () => {
     const { path, raw } = configsIn(page)[0] ?? assert.fail('expected an example')
     const { web } = parseConfig(raw, { file: path, env }).topologies
     const kinds = web?.sources.map(({ kind }) => kind) ?? []
-    assert.deepEqual(kinds.toSorted(), [...Object.keys(allSources), './my-source.ts'].toSorted())
+    assert.deepEqual(
+      kinds.toSorted(),
+      [...Object.keys(allSources), './my-source.ts', '@acme/rollcall-inventory'].toSorted(),
+    )
   })
 
   test('no hash in a document opens a function: what stands for one is refused, with how to make one', async () => {
@@ -140,37 +142,6 @@ describe('the documents', () => {
       assert.deepEqual(placesOf(text), [true, false], text)
     for (const text of ['`http` | `token.url`', 'policy.halfLife`'])
       assert.deepEqual(placesOf(text), [false, true], text)
-  })
-
-  test('the source of one’s own in docs/sources.md lists who is in its inventory, and refuses what it does not know', async (t) => {
-    const examples = blocks(await readFile(new URL('docs/sources.md', ROOT), 'utf8'), 'ts')
-    const example = examples.find((text) => text.startsWith('// my-source.ts')) ?? assert.fail('expected the example')
-    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
-    t.after(() => rm(folder, { recursive: true }))
-    await writeFile(join(folder, 'my-source.ts'), example)
-    let status = 200
-    const { url } = await serveLoopback(t, (_request, response) => {
-      response.writeHead(status).end(JSON.stringify(['10.0.0.5', '10.0.0.6']))
-    })
-    const open = async (options: object) => {
-      const raw = { topologies: { web: { sources: [{ './my-source.ts': options }] } } }
-      const { web } = parseConfig(raw, { file: join(folder, 'rollcall.yaml'), env: {} }).topologies
-      const [source = assert.fail('expected a source')] = web?.sources ?? []
-      const log = { debug() {}, info() {}, warn() {}, error() {} }
-      return await openSource(source, { topology: 'web', intervalMs: 5_000, log })
-    }
-    const { signal } = new AbortController()
-    const { look } = await open({ url })
-    const { outcome, members } = await look(signal)
-    assert.equal(outcome, 'complete')
-    assert.deepEqual(
-      members?.map(({ node }) => node),
-      ['app@10.0.0.5', 'app@10.0.0.6'],
-    )
-    status = 500
-    const failed = await look(signal)
-    assert.equal(failed.outcome === 'failed' && failed.error.code, 'inventory_down')
-    await assert.rejects(open({}), { code: 'config', message: /my-source\.ts"\]: .*expected url/ })
   })
 
   test('the sample rollcall.yaml is a config', async () => {

@@ -7,6 +7,7 @@ import { after, before, it, type TestContext } from 'node:test'
 import { decode, encode } from 'dns-packet'
 import manifest from '../../package.json' with { type: 'json' }
 import { type Ended, type Running, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { PLUGIN_SPECIFIERS, writePluginPackages, writeTree } from '../support/plugin-packages.ts'
 import { until } from '../support/until.ts'
 
 /** The command in one of the forms in which a user can have it. */
@@ -114,6 +115,18 @@ export function checkFirstSteps(command: Command): void {
     assert.deepEqual(found, { static: ['app@10.0.0.1'], dns: ['app@10.0.0.2'] })
   })
 
+  it('loads plugins from beside the config, in each form in which packages are published', async (t) => {
+    const top = await temporaryFolder()
+    t.after(() => top.remove())
+    const directory = await writePluginPackages(top.path)
+    const sources = PLUGIN_SPECIFIERS.map((name) => ({ [name]: { nodes: ['app@10.0.0.1'] } }))
+    await writeTree(directory, { 'rollcall.yaml': { topologies: { web: { sources } } } })
+    assert.deepEqual(
+      await lookWith(shell, join(directory, 'rollcall.yaml')),
+      Object.fromEntries(PLUGIN_SPECIFIERS.map((name) => [name, ['app@10.0.0.1']])),
+    )
+  })
+
   it('runs an agent that shows its health, its plan and its metrics', async (t) => {
     const config = await shell.write('agent.yaml', ALONE)
     const url = await statusUrl(shell.start(t, 'agent', '--config', config))
@@ -129,7 +142,10 @@ export async function lookAt(
   shell: Shell,
   sources: readonly (string | object)[],
 ): Promise<Readonly<Record<string, string[]>>> {
-  const config = await shell.write('look.yaml', { topologies: { web: { sources } } })
+  return await lookWith(shell, await shell.write('look.yaml', { topologies: { web: { sources } } }))
+}
+
+async function lookWith(shell: Shell, config: string): Promise<Readonly<Record<string, string[]>>> {
   const { observations } = JSON.parse(await shell.run('look', '--json', '--config', config)) as {
     observations: { source: string; members: { node: string }[] }[]
   }

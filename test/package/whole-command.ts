@@ -7,6 +7,7 @@ import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
 import { ALONE, checkFirstSteps, type Command, lookAt, openShell, planAt, statusUrl } from './command.ts'
 import { connectThreeNodes } from './first-cluster.ts'
+import { runPackedPlugin } from './plugins.ts'
 import { openEverySource } from './sources.ts'
 import { COOKIE, type Surroundings, TABLE } from './surroundings.ts'
 
@@ -39,6 +40,8 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings(), plugin })
     assert.deepEqual(Object.values(await lookAt(shell, sources)).flat(), nodes)
   })
+
+  it('finds nodes with a plugin that npm installed from a tarball', (t) => runPackedPlugin(t, command))
 
   it('serves a function that keeps leases in a file and in DynamoDB', async (t) => {
     const url = await serve(t)

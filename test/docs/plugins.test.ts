@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test, type TestContext } from 'node:test'
+import { parseYaml } from '../../agent/config/yaml.ts'
+import { openSource } from '../../agent/plugins/open.ts'
+import { parseConfig } from '../../core/config/config.ts'
+import { temporaryFolder } from '../support/cli-process.ts'
+import { exampleEnv as env } from '../support/documents.ts'
+import { createFakeLog } from '../support/fakes.ts'
+import { serveLoopback } from '../support/loopback.ts'
+import { readPluginGuide, serveInventory } from '../support/plugin-guide.ts'
+
+const { signal } = new AbortController()
+const up = (ip: string) => ({ node: `app@${ip}`, status: 'up' })
+const configOf = (source: object) => ({ topologies: { web: { sources: [source] } } })
+
+/** Opens the first source of a config that stands beside the files of the guide. */
+async function open(t: TestContext, raw: unknown) {
+  const folder = await temporaryFolder(await readPluginGuide())
+  t.after(() => folder.remove())
+  const { web } = parseConfig(raw, { file: join(folder.path, 'rollcall.yaml'), env }).topologies
+  return await openSource(web?.sources[0] ?? assert.fail(), {
+    topology: 'web',
+    intervalMs: 5_000,
+    log: createFakeLog(),
+  })
+}
+
+test('the smallest plugin of docs/plugins.md has five lines, and lists the hosts of its config', async (t) => {
+  const guide = await readPluginGuide()
+  assert.equal(guide['hosts.mjs'].trimEnd().split('\n').length, 5)
+  const { outcome, members } = await (await open(t, parseYaml(guide.fileConfig, 'rollcall.yaml'))).look(signal)
+  assert.deepEqual([outcome, members], ['complete', [up('10.0.0.5'), up('10.0.0.6')]])
+})
+
+test('the polling plugin of docs/plugins.md lists its inventory, fails with its code, and requires its option', async (t) => {
+  let status = 200
+  const hosts = [{ ip: '10.0.0.5' }, { ip: '10.0.0.6', draining: true }]
+  const { url } = await serveLoopback(t, (_request, response) => {
+    response.writeHead(status).end(JSON.stringify(hosts))
+  })
+  const { look } = await open(t, configOf({ './inventory.ts': { url } }))
+  assert.deepEqual((await look(signal)).members, [up('10.0.0.5'), { ...up('10.0.0.6'), status: 'leaving' }])
+  status = 500
+  const failed = await look(signal)
+  assert.equal(failed.outcome === 'failed' && failed.error.code, 'inventory_down')
+  await assert.rejects(open(t, configOf({ './inventory.ts': {} })), { code: 'config', message: /url is required/ })
+})
+
+test('the watching plugin of docs/plugins.md reports each change, and ends with its signal', async (t) => {
+  const inventory = await serveInventory(t, ['10.0.0.5'])
+  const source = await open(t, configOf({ './inventory-watch.mjs': { url: inventory.url } }))
+  const ending = new AbortController()
+  t.after(() => ending.abort())
+  const lists = source.watch(ending.signal)[Symbol.asyncIterator]()
+  assert.deepEqual((await lists.next()).value.members, [up('10.0.0.5')])
+  const changed = lists.next()
+  inventory.list(['10.0.0.6'])
+  assert.deepEqual((await changed).value.members, [up('10.0.0.6')])
+  const last = lists.next()
+  ending.abort()
+  assert.equal((await last).done, true)
+})
