@@ -8,13 +8,14 @@ import { missing, playStory, stayLive } from './story.ts'
 
 const HELP = `npm run demo [-- --for 20s]
 
-Starts five Erlang nodes, and one agent that connects them to each other. Kills a node and starts it again. After that, kill
-nodes yourself and watch. Without Erlang the nodes are JavaScript. Everything listens on loopback only, at free ports.
+Starts a discovery function, five Erlang nodes, and one agent that asks the function and connects the nodes. Kills a node and
+starts it again, then kills the function, and asks the nodes whether they are still connected. After that, kill processes
+yourself and watch. Without Erlang the nodes are JavaScript. Everything listens on loopback only, at free ports.
 
   --for <duration>  stop after this time
   --help            print this help
 
-Exit codes: 0 done, also by Ctrl-C; 1 the mesh did not form and heal; 2 wrong use.
+Exit codes: 0 done, also by Ctrl-C; 1 the cluster did not form or stay up; 2 wrong use.
 NO_COLOR turns colours off.
 `
 const NAMES = ['ada', 'bob', 'cyd', 'dee', 'eve']

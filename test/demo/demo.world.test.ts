@@ -1,29 +1,31 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { symlink } from 'node:fs/promises'
+import { readdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { temporaryFolder } from '../support/cli-process.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { soon } from '../support/until.ts'
 
 const DEMO = fileURLToPath(new URL('../../demo/demo.ts', import.meta.url))
+const INVITATION = 'kill -9 one of the pids'
+// At the end, each of five nodes has four connections.
+const STORY =
+  /connected after \d+ ms.*kills ada.*still connected to each other.*starts ada again.*whole again after \d+ ms.*kills the discovery function.*lookups now fail: [^\n]*127\.0\.0\.1.*the cluster stays up([^●○]*●){20}[^●○]*ended: /s
+// Only a limit for a demo that hangs.
+const PATIENCE_MS = 120_000
 
 describe('npm run demo', () => {
   const running = new Set<ChildProcess>()
-  after(() => running.forEach((child) => child.kill('SIGKILL')))
+  after(() => running.forEach((child) => child.kill('SIGTERM')))
 
   function start(args: readonly string[], env = process.env) {
     const child = spawn(process.execPath, [DEMO, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env })
     running.add(child)
     const said = { stdout: '', stderr: '' }
-    const { promise: isWhole, resolve } = Promise.withResolvers<void>()
     for (const stream of ['stdout', 'stderr'] as const) {
-      child[stream].setEncoding('utf8').on('data', (chunk: string) => {
-        said[stream] += chunk
-        if (said.stdout.includes('kill -9 one of the pids')) resolve()
-      })
+      child[stream].setEncoding('utf8').on('data', (chunk: string) => (said[stream] += chunk))
     }
     const ended = new Promise<typeof said & { code: number | null }>((resolve, reject) => {
       child.on('error', reject)
@@ -32,43 +34,57 @@ describe('npm run demo', () => {
         resolve({ code, ...said })
       })
     })
-    return { child, isWhole, ended }
+    /** Resolves when the demo has printed the text, or has ended. */
+    function says(text: string): Promise<unknown> {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      child.stdout.on('data', () => said.stdout.includes(text) && resolve())
+      return soon(`"${text}" from the demo`, Promise.race([promise, ended]), PATIENCE_MS)
+    }
+    return { child, says, ended }
   }
 
-  /** Plays the whole story. Then every process that the output names has ended, and the folder with the configs is gone. */
-  async function requireStory(env: NodeJS.ProcessEnv, { story, processes }: { story: RegExp; processes: number }) {
-    const { child, isWhole, ended } = start([], env)
-    await Promise.race([isWhole, ended])
+  /** Sends Ctrl-C once the demo has printed `last`. Then every process that the output names has ended, and no temporary file is left. */
+  async function playUntil(t: TestContext, last: string, env: NodeJS.ProcessEnv = {}) {
+    const folder = await temporaryFolder()
+    t.after(() => folder.remove())
+    const { child, says, ended } = start([], { ...process.env, TMPDIR: folder.path, ...env })
+    await says(last)
     child.kill('SIGINT')
-    const { code, stdout, stderr } = await ended
+    const { code, stdout, stderr } = await soon('the end of the demo', ended, PATIENCE_MS)
     assert.deepEqual([code, stderr], [0, ''], stdout)
-    assert.match(stdout, story)
     assert.ok(!stdout.includes('\x1b'))
     const pids = new Set([...stdout.matchAll(/pid (\d+)/g)].map(([, pid]) => Number(pid)))
-    assert.equal(pids.size, processes, stdout)
     for (const pid of pids) assert.throws(() => process.kill(pid, 0), { code: 'ESRCH' }, `${pid} still runs`)
-    return stdout
+    assert.ok(stdout.includes(`--config ${folder.path}`), stdout)
+    assert.deepEqual(await readdir(folder.path), [])
+    return { stdout, processes: pids.size }
   }
 
-  it('connects Erlang nodes with one agent, and one that was killed again', {
+  it('connects Erlang nodes with an agent that asks the function, and they outlive a node and the function', {
     skip: missingPrograms('erl'),
-  }, async () => {
-    const story =
-      /starts 5 Erlang nodes.*starts one agent for all of them: rollcall agent.*connected after \d+ ms.*kills ada.*still connected to each other.*starts ada again.*whole again after \d+ ms.*ended: /s
-    const stdout = await requireStory(process.env, { story, processes: 7 })
-    const [, file = ''] = /--config (\S+)/.exec(stdout) ?? []
-    assert.match(file, /agent\.yaml$/)
-    assert.equal(existsSync(file), false)
+  }, async (t) => {
+    const { stdout, processes } = await playUntil(t, INVITATION)
+    assert.match(stdout, /rollcall serve.*starts 5 Erlang nodes[^●]*starts one agent, .*: rollcall agent/s)
+    assert.match(stdout, STORY)
+    // The function twice, five nodes, one of them again, and the agent.
+    assert.equal(processes, 9, stdout)
   })
 
-  it('connects JavaScript nodes where there is no Erlang', async (t: TestContext) => {
+  it('does the same with JavaScript nodes where there is no Erlang', async (t) => {
     const folder = await temporaryFolder()
     t.after(() => folder.remove())
     await symlink(process.execPath, join(folder.path, 'node'))
-    const story =
-      /erl is not in the PATH.*starts 5 JavaScript nodes.*connected after \d+ ms.*kills ada.*whole again after \d+ ms.*ended: /s
-    await requireStory({ ...process.env, PATH: folder.path }, { story, processes: 6 })
+    const { stdout, processes } = await playUntil(t, INVITATION, { PATH: folder.path })
+    assert.match(stdout, /rollcall serve.*erl is not in the PATH.*starts 5 JavaScript nodes/s)
+    assert.match(stdout, STORY)
+    assert.equal(processes, 8, stdout)
   })
+
+  for (const step of ['starts the discovery function', 'starts 5']) {
+    it(`leaves nothing behind after Ctrl-C while it ${step}…`, async (t) => {
+      assert.match((await playUntil(t, step)).stdout, /ended: all that it started has stopped\n$/)
+    })
+  }
 
   it('says what was missing if the time was too short', async () => {
     const { code, stderr } = await start(['--for', '10ms']).ended
