@@ -26,7 +26,7 @@ export async function runPackedPlugin(t: TestContext, { program, env }: Command)
   const install = ['npm', 'install', '--offline', '--no-audit', '--no-fund', `../plugin/${tarball}`] as const
   await run(install, { cwd: join(top, 'etc'), bin })
 
-  const agent = startCli(['agent', '--config', 'etc/rollcall.yaml'], {
+  const agent = startCli(['agent', '--debug', '--config', 'etc/rollcall.yaml'], {
     cwd: top,
     program: program(),
     env: { ...env?.(), RELEASE_COOKIE: 'a-cookie', ERL_EPMD_PORT: String(await freePort()) },
