@@ -30,7 +30,8 @@ function createFakeCluster(look = (nodes: NodeView[], _killed: readonly string[]
   }
 }
 
-function stageOf(cluster: Cluster, signal = new AbortController().signal) {
+// The default signal only ends a story that would wait forever.
+function stageOf(cluster: Cluster, signal = AbortSignal.timeout(60_000)) {
   const told: string[] = []
   const screen = { readingMs: 0, show: () => {}, tell: (sentence: string) => void told.push(sentence) }
   return { cluster, names: NAMES, screen, signal, told: () => told.join('\n') }
