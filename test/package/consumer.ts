@@ -29,6 +29,26 @@ export const client: Client = createClient({ url: 'http://127.0.0.1', topology: 
 export const member: Member = up('app@10.0.0.1')
 `,
 
+  'plugin.ts': `import type { CustomSource, SourcePlugin } from 'rollcall/agent'
+
+export const names = { look: () => ['app@10.0.0.1'] } satisfies SourcePlugin
+export const members: SourcePlugin<{ ip: string }> = {
+  look: async ({ ip }) => [{ node: \`app@\${ip}\` }, { node: 'app@10.0.0.2', status: 'leaving' }],
+  async *watch() {
+    yield ['app@10.0.0.1']
+  },
+}
+// @ts-expect-error A member has a node name.
+export const wrong: SourcePlugin = { look: () => [{ status: 'up' }] }
+
+// The caller of a CustomSource gets observations, never an array.
+export async function outcomeOf(source: CustomSource, ...given: Parameters<Required<CustomSource>['look']>): Promise<unknown> {
+  for await (const { outcome } of source.watch?.(...given) ?? []) return outcome
+  return (await source.look?.(...given))?.outcome
+}
+export const widened = (source: CustomSource): SourcePlugin => source
+`,
+
   'functions.ts': `import { parseConfig } from 'rollcall/core'
 import { createApp, createConsoleLog, type Log, portableSources, type Source, stores } from 'rollcall/functions'
 import * as z from 'zod/mini'
@@ -77,26 +97,6 @@ const agent = createAgent(parseConfig(raw, { file: 'agent.ts', env: {} }), { dis
 const { connected, errors } = await agent.discover({ timeoutMs: 60_000 })
 export const answer = { connected, errors, formed: agent.plan()?.topologies['web']?.formed }
 await agent.stop()
-`,
-
-  'plugin.ts': `import type { CustomSource, SourcePlugin } from 'rollcall/agent'
-
-export const names = { look: () => ['app@10.0.0.1'] } satisfies SourcePlugin
-export const members: SourcePlugin<{ ip: string }> = {
-  look: async ({ ip }) => [{ node: \`app@\${ip}\` }, { node: 'app@10.0.0.2', status: 'leaving' }],
-  async *watch() {
-    yield ['app@10.0.0.1']
-  },
-}
-// @ts-expect-error A member has a node name.
-export const wrong: SourcePlugin = { look: () => [{ status: 'up' }] }
-
-// The caller of a CustomSource gets observations, never an array.
-export async function outcomeOf(source: CustomSource, ...given: Parameters<Required<CustomSource>['look']>): Promise<unknown> {
-  for await (const { outcome } of source.watch?.(...given) ?? []) return outcome
-  return (await source.look?.(...given))?.outcome
-}
-export const widened = (source: CustomSource): SourcePlugin => source
 `,
 
   'member.ts': `import { createAgent, distributionOf } from 'rollcall/agent'
