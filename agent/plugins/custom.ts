@@ -38,7 +38,6 @@ async function openSource(
   const wrong = (sentence: string) => configError(where.file, where.path, sentence)
   const plugin = await importPlugin(kind, dirname(where.file), wrong)
   const options = parseOptions(plugin, given, where)
-  const redacted = withParent(given)
   return {
     options: z.unknown(),
     ...(plugin.look !== undefined && {
@@ -46,9 +45,9 @@ async function openSource(
         // The list may be as old as the start of the lookup.
         const at = context.now()
         try {
-          return checked(await plugin.look?.(options, context), { source: context.source, at, redacted })
+          return checked(await plugin.look?.(options, context), { source: context.source, at, given })
         } catch (error) {
-          throw explained(error, context, redacted)
+          throw explained(error, context, given)
         }
       },
     }),
@@ -56,11 +55,11 @@ async function openSource(
       async *watch(_given, context) {
         try {
           for await (const result of plugin.watch?.(options, context) ?? []) {
-            yield checked(result, { source: context.source, at: context.now(), redacted })
+            yield checked(result, { source: context.source, at: context.now(), given })
           }
         } catch (error) {
           // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
-          if (!context.signal.aborted) throw explained(error, context, redacted)
+          if (!context.signal.aborted) throw explained(error, context, given)
         }
       },
     }),
@@ -84,7 +83,7 @@ function parseOptions(
   try {
     return schema.parse(given)
   } catch (cause) {
-    throw configError(file, path, `expected options that it takes, got ${redactedReason(cause, withParent(given))}`)
+    throw configError(file, path, `expected options that it takes, got ${redactedReason(cause, given)}`)
   }
 }
 
@@ -94,11 +93,8 @@ function isZod(schema: object): schema is z.ZodMiniType {
 }
 
 /** Checks the members of a result. An entry that is no member is left out, and the answer is then `partial`. */
-function checked(
-  result: unknown,
-  { source, at, redacted }: { source: string; at: number; redacted: object },
-): Observation {
-  const observation = requireObservation(asObservation(result, source, at), source, redacted)
+function checked(result: unknown, { source, at, given }: { source: string; at: number; given: object }): Observation {
+  const observation = requireObservation(asObservation(result, source, at), source, given)
   const { members, warning } = readEntries(observation.members ?? [])
   if (observation.outcome === 'failed') {
     return observation.members === undefined ? observation : { ...observation, members }
@@ -133,11 +129,6 @@ function explained(error: unknown, { source, signal }: SourceContext, options: u
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
   const message = `[${source}] expected an answer, got ${redactedReason(error, options)}`
   return new AnyCodeError(known, message, { cause: error })
-}
-
-/** `secretsOf` recognises a secret only by a key that has a parent, as in `headers.authorization`. A plugin's `token` has none. */
-function withParent(options: object): object {
-  return { plugin: options }
 }
 
 /** A plugin's error may quote its options, and the message goes into the log and the state file. */

@@ -14,7 +14,7 @@ const MIN_ARGUMENT = 8
  */
 export function isSecretOption(path: ConfigPath): boolean {
   const keys = path.filter((key) => typeof key === 'string')
-  const [parent, key = ''] = keys.slice(-2)
+  const [key = '', parent] = keys.toReversed()
   if (isProgram(path)) return Number(path.at(-1)) > 0
   const isPair = parent === 'headers' || (parent === 'query' && /key/i.test(key))
   return isPair || isDatabaseUrl(path) || (isSecret([key]) && !/file$/i.test(key))

@@ -60,3 +60,7 @@ test('an address in a message has no credentials, whatever characters they have'
     assert.equal(excerpt(address), '"https://…@host/path"')
   }
 })
+
+test('the token of a source is a secret, although its key has no parent', () => {
+  assert.deepEqual(secretsOf({ token: 'of-the-source', tokenFile: '/run/token', name: 'web' }), ['of-the-source'])
+})
