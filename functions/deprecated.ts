@@ -1,5 +1,5 @@
 import type { Hono } from 'hono'
-import { dnsTransports, hasSystemDns } from '../sources/dns/system-transports.ts'
+import { dnsTransports, hasSystemDns } from '../sources/shared/dns-transports.ts'
 import { type AppOptions, createApp, createReadOnlyApp, type Route, type RouteCaller } from './api/app.ts'
 import type { Bindings } from './api/context.ts'
 import type { CachedSource } from './cache/cached-source.ts'

@@ -23,7 +23,7 @@ export function tokenOf(credentials = ''): string | undefined {
 
 /** Says what came instead of a token, without its value. Undefined if the credentials have the form of a token. */
 export function describeNonToken(credentials = ''): string | undefined {
-  if (credentials === '') return 'neither'
+  if (credentials === '') return 'none'
   if (JWT.test(credentials)) return 'a JSON Web Token'
   if (BEARER.test(credentials)) return undefined
   if (/^Bearer\b/i.test(credentials)) return 'a token that is empty, too long or has invalid characters'

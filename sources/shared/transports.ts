@@ -1,4 +1,4 @@
-import { dnsTransports } from '../dns/system-transports.ts'
+import { dnsTransports } from './dns-transports.ts'
 import type { SourceContext } from '../source.ts'
 
 const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']

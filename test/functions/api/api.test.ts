@@ -109,7 +109,10 @@ test('a token works to the end of its last day, its successor all the time, and 
   assert.deepEqual(await statuses(), [200, 200])
   clock.pass(1)
   assert.deepEqual(await statuses(), [401, 200])
-  assert.deepEqual(new Set(log.lines.map(({ fields }) => fields['token'])), new Set(['agents']))
+  assert.deepEqual(
+    new Set(log.lines.filter(({ message }) => message === 'request').map(({ fields }) => fields['token'])),
+    new Set(['agents']),
+  )
   assert.doesNotMatch(JSON.stringify(log.lines), /-one/)
   for (const until of ['2027-02-30', '2027-13-01', '31.03.2027', '2027-03-31T18:00', 2027]) {
     assert.throws(() => start({ auth: [entry('old-one', { until })] }), /until: expected a day like/)

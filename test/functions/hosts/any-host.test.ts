@@ -102,7 +102,7 @@ describe('the token', () => {
   })
 
   for (const [authorization, got] of [
-    [undefined, 'neither'],
+    [undefined, 'none'],
     ['AWS4-HMAC-SHA256 Credential=secret', 'Authorization with AWS4-HMAC-SHA256'],
     ['Basic secret', 'Authorization with Basic'],
     [`Bearer ${JWT}${'secret'.repeat(100)}`, 'a JSON Web Token'],
