@@ -70,7 +70,7 @@ describe('authentication', () => {
     const authenticate = createAuthenticate([entry()])
     for (const [header, got] of [
       [undefined, /got none/],
-      [TOKEN, /got none/],
+      [TOKEN, /got Authorization with no scheme/],
       [`Bearer ${TOKEN}x`, /got another/],
     ] as const)
       await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated', message: got })
