@@ -135,7 +135,18 @@ describe('a plan between two queries of the registry', () => {
     await one.plan()
     await one.register(B)
     await one.register(C)
-    assert.deepEqual((await one.plan()).connect, [B])
+    const { connect, events } = await one.plan()
+    assert.deepEqual([connect, events], [[B], [`member_listed ${B}`]])
+  })
+
+  it('lists no more than maxMembers, although two instances have each accepted a node', async () => {
+    const { one, other } = setUp({ topology: { policy: { maxMembers: 2 } } })
+    await one.register(SELF)
+    await other.plan()
+    await one.register(B)
+    await other.register(C)
+    await one.plan()
+    assert.deepEqual((await other.plan()).source.listed, [SELF, B])
   })
 })
 
