@@ -7,6 +7,7 @@ const PACKAGES: Record<string, string> = {
   named: 'bind9',
   nsupdate: 'bind9-dnsutils',
   dnsdist: 'dnsdist',
+  etcd: 'etcd-server',
   openssl: 'openssl',
   ip: 'iproute2',
   nft: 'nftables',
