@@ -1,12 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Child, lineOf, startNode } from './child.ts'
+import { type Serving, startServer } from './child.ts'
 import { startWorkerd } from './workerd.ts'
-
-/** A function, or a substitute for it, and its address. */
-export interface Serving extends Child {
-  readonly url: string
-}
 
 /** A host on which functions run, with the baseline to compare it with. */
 export interface AgentsHost {
@@ -33,9 +28,9 @@ export const onNode: AgentsHost = {
   async serve(topologies, { root, folder }) {
     const config = join(folder, 'agents.json')
     await writeFile(config, JSON.stringify({ topologies, log }))
-    return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], root)
+    return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
   },
-  serveBare: ({ root }) => startServer(['test/lab/bench/bare-waits-server.ts'], root),
+  serveBare: ({ root }) => startServer(['test/lab/bench/bare-waits-server.ts'], { root }),
 }
 
 /** The Worker in one isolate, with Durable Objects that store the leases on disk. */
@@ -47,11 +42,6 @@ export const onWorkerd: AgentsHost = {
     return await startWorker({ bindings: [`(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(config)})`] }, place)
   },
   serveBare: (place) => startWorker({ entry: join(place.root, 'test/lab/bench/bare-waits.ts') }, place),
-}
-
-async function startServer(args: readonly string[], root: string): Promise<Serving> {
-  const child = startNode(args, { root })
-  return { ...child, url: await lineOf(child, /http:\/\/127\.0\.0\.1:\d+/) }
 }
 
 async function startWorker(

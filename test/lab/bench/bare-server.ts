@@ -3,16 +3,36 @@ import { createAdaptorServer } from '@hono/node-server'
 import { Hono } from 'hono'
 
 // The baseline of the HTTP figures. `node bare-server.ts URL` fetches URL once. It then returns this answer to every GET /200, and only its
-// headers to every GET /304. It reads the body of each PUT.
+// headers to every GET /304. It parses the body of each PUT and POST. It checks nothing, and has no log.
 const [url = ''] = process.argv.slice(2)
-const answer = await fetch(url)
-const text = await answer.text()
-const kept = [...answer.headers].filter(([name]) => !/^(connection|content-length|date|keep-alive)$/.test(name))
-const headers = Object.fromEntries(kept)
+const members = await take(url)
+let planned: { readonly plan: unknown; readonly headers: Record<string, string> } | undefined
 
+async function take(
+  from: string | URL,
+  init?: RequestInit,
+): Promise<{ text: string; headers: Record<string, string> }> {
+  const answer = await fetch(from, init)
+  if (!answer.ok) throw new Error(`expected an answer, got ${answer.status}`)
+  const kept = [...answer.headers].filter(
+    ([name]) => !/^(connection|content-(length|encoding)|date|keep-alive)$/.test(name),
+  )
+  return { text: await answer.text(), headers: Object.fromEntries(kept) }
+}
+
+// With a plain object of headers, the adapter for Node does not make a `Headers`. `c.body` and `c.json` would, and take longer.
 const app = new Hono()
-app.get('/200', (c) => c.body(text, 200, headers))
-app.get('/304', (c) => c.body(null, 304, headers))
+app.get('/200', () => new Response(members.text, { headers: members.headers }))
+app.get('/304', () => new Response(null, { status: 304, headers: members.headers }))
+// The first request gets a plan from the function. Each plan has the state of its caller, so each response is serialised again.
+app.post('/plan', async (c) => {
+  const asked: unknown = await c.req.json()
+  if (planned === undefined) {
+    const { text, headers } = await take(new URL('plan', url), { method: 'POST', body: JSON.stringify(asked) })
+    planned = { plan: JSON.parse(text), headers }
+  }
+  return new Response(JSON.stringify(planned.plan), { headers: planned.headers })
+})
 app.put('/v1/*', async (c) => {
   const { id } = await c.req.json<{ id: string }>()
   return c.json({ ttlMs: 30_000, revision: id })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
 import { agentsFigures } from './agents.ts'
 import { beamFigures } from './beam.ts'
-import { edgeFigures } from './edge.ts'
+import { coldFigures, edgeFigures } from './edge.ts'
 import { etfFigures } from './etf.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
@@ -14,7 +14,7 @@ import { memberFigures } from './member.ts'
 import { kubernetesFigures } from './kubernetes.ts'
 import { meshFigures } from './mesh.ts'
 import { planFigures, stateFigures } from './plan.ts'
-import { registryFigures } from './registry.ts'
+import { registryFigures, writeFigures } from './registry.ts'
 import { startFigures } from './start.ts'
 
 const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped)[]>> = {
@@ -24,8 +24,10 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   member: memberFigures,
   etf: etfFigures,
   http: httpFigures,
+  lambda: coldFigures,
   edge: edgeFigures,
   registry: registryFigures,
+  writes: writeFigures,
   agents: agentsFigures,
   fleet: fleetFigures,
   kubernetes: kubernetesFigures,

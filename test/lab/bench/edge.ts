@@ -3,13 +3,13 @@ import { build } from 'esbuild'
 import { bundle } from '../../../infra/aws/bundle.ts'
 import { sizesOf, WORKER_BUNDLE } from '../../support/worker-bundle.ts'
 import { lineOf, startNode } from './child.ts'
-import { type Figure, formatMs, median } from './figure.ts'
+import { type Figure, median, timeFigure } from './figure.ts'
 import { httpFigure } from './http.ts'
 import { startWorkerd } from './workerd.ts'
 
 const PATH = '/v1/topologies/web/members'
 const MEMBERS = 100
-const IMPORTS = 11
+const IMPORTS = 21
 // During the start every function has a whole CPU, during a call only one with 1,769 MB:
 // https://docs.aws.amazon.com/lambda/latest/dg/configuration-memory.html
 const MEMORY_MB = 512
@@ -20,17 +20,13 @@ interface Place {
   readonly folder: string
 }
 
-/** The cost of the two edge hosts: Lambda's cold start, the size of the Worker, and its requests per second on workerd. */
+/** The size of the Worker, and its requests per second on workerd. */
 export async function edgeFigures(place: Place): Promise<Figure[]> {
-  return [...(await coldFigures(place)), ...(await sizeFigures()), await workerdFigure(place)]
+  return [...(await sizeFigures()), await workerdFigure(place)]
 }
 
-function configOf(nodes: readonly string[]): string {
-  return JSON.stringify({
-    topologies: { web: { sources: [{ static: { nodes } }] } },
-    auth: 'none',
-    log: { level: 'warn' },
-  })
+function configOf(nodes: readonly string[], more: object = {}): string {
+  return JSON.stringify({ topologies: { web: { sources: [{ static: { nodes } }] } }, auth: 'none', ...more })
 }
 
 /** In ms of CPU time. */
@@ -41,10 +37,10 @@ interface ColdStart {
 }
 
 /**
- * The handler in a new process, bundled as in infra/aws, compared with a bare Hono handler: the CPU time of its `import()`, and of its first
- * answer. Lambda limits the CPU time, so a call takes as much longer as the function has less of a CPU.
+ * The handler in a new process, bundled as in infra/aws, compared with a bare Hono handler with the same warm-up: the CPU time of its
+ * `import()`, and of its first answer. Lambda limits the CPU time, so a call takes as much longer as the function has less of a CPU.
  */
-async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
+export async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
   const [subject, floor] = [join(folder, 'lambda'), join(folder, 'bare-lambda')]
   await bundle(subject, 'functions/lambda.ts')
   await bundle(floor, 'test/lab/bench/bare-lambda.ts')
@@ -57,21 +53,20 @@ async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
     floors.push(bare)
     subjects.push(own)
   }
-  const figure = (name: string, timeOf: (start: ColdStart) => number): Figure => {
-    const [subjectMs, floorMs] = [median(subjects.map(timeOf)), median(floors.map(timeOf))]
-    return { name, subject: formatMs(subjectMs), floor: formatMs(floorMs), value: subjectMs / floorMs, unit: 'x' }
-  }
+  const figure = (name: string, timeOf: (start: ColdStart) => number) =>
+    timeFigure(name, { subject: median(subjects.map(timeOf)), floor: median(floors.map(timeOf)) })
   const callMs = ({ importMs, answerMs }: ColdStart) => answerMs - importMs
   return [
     {
-      ...figure(
-        `first answer of a cold Lambda with ${MEMORY_MB} MB`,
-        (start) => start.importMs + callMs(start) / CALL_CPU,
-      ),
-      aim: { atMost: 1 },
+      ...figure('CPU time of a cold Lambda up to its first response', ({ answerMs }) => answerMs),
+      aim: { atMost: 1.3 },
     },
-    figure('of that, the import, with a whole CPU', ({ importMs }) => importMs),
-    figure(`of that, the call, with ${CALL_CPU.toFixed(2)} of a CPU`, (start) => callMs(start) / CALL_CPU),
+    figure('of that, the import', ({ importMs }) => importMs),
+    figure('of that, the call', callMs),
+    figure(
+      `the wait for that response with ${MEMORY_MB} MB, where a call has ${CALL_CPU.toFixed(2)} of a CPU`,
+      (start) => start.importMs + callMs(start) / CALL_CPU,
+    ),
   ]
 }
 
@@ -121,7 +116,7 @@ async function sizeFigures(): Promise<Figure[]> {
 /** `GET members` of the Worker, compared with a bare Hono worker that returns the same bytes from the same workerd. */
 async function workerdFigure(place: Place): Promise<Figure> {
   const nodes = Array.from({ length: MEMBERS }, (_, index) => `app@10.0.0.${index}`)
-  const rollcall = `(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(configOf(nodes))})`
+  const rollcall = `(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(configOf(nodes, { log: { level: 'warn' } }))})`
   const workers = [
     { name: 'rollcall', bindings: [rollcall] },
     {
@@ -133,7 +128,7 @@ async function workerdFigure(place: Place): Promise<Figure> {
   const workerd = await startWorkerd(workers, place)
   try {
     const urlOf = (name: string) => `${workerd.urls.get(name)}${PATH}`
-    return await httpFigure('GET members on workerd, 100 of them', urlOf('rollcall'), urlOf('bare'), { expected: 200 })
+    return await httpFigure('GET members on workerd, 100 of them (log: warn)', urlOf('rollcall'), urlOf('bare'))
   } finally {
     await workerd.end()
   }

@@ -36,25 +36,47 @@ export async function elapsedMs(work: () => unknown): Promise<number> {
   return Number(process.hrtime.bigint() - start) / 1e6
 }
 
-/**
- * The medians of `rounds` runs of each function, in ms. The functions run in turns, so a busy machine slows both. The first runs are a
- * warm-up and are not counted.
- */
-export async function compareMs(
-  subject: (round: number) => unknown,
-  floor: (round: number) => unknown,
-  { rounds, warmup }: { rounds: number; warmup: number },
-): Promise<{ subjectMs: number; floorMs: number }> {
+/** How often a comparison runs. The rounds of the warm-up come first, and are not counted. */
+export interface Rounds {
+  readonly rounds: number
+  readonly warmup: number
+}
+
+/** The medians of two measurements. They run in turns, so a busy machine slows both. */
+export async function compare(
+  subject: (round: number) => Promise<number>,
+  floor: (round: number) => Promise<number>,
+  { rounds, warmup }: Rounds,
+): Promise<{ subject: number; floor: number }> {
   const subjects: number[] = []
   const floors: number[] = []
   for (let round = 0; round < warmup + rounds; round++) {
-    const floorMs = await elapsedMs(() => floor(round))
-    const subjectMs = await elapsedMs(() => subject(round))
-    if (round < warmup) continue
-    floors.push(floorMs)
-    subjects.push(subjectMs)
+    floors.push(await floor(round))
+    subjects.push(await subject(round))
   }
-  return { subjectMs: median(subjects), floorMs: median(floors) }
+  return { subject: median(subjects.slice(warmup)), floor: median(floors.slice(warmup)) }
+}
+
+/** Compares the elapsed times of two functions, in ms. */
+export async function compareMs(
+  subject: (round: number) => unknown,
+  floor: (round: number) => unknown,
+  rounds: Rounds,
+): Promise<{ subjectMs: number; floorMs: number }> {
+  const timed = (work: typeof subject) => (round: number) => elapsedMs(() => work(round))
+  const medians = await compare(timed(subject), timed(floor), rounds)
+  return { subjectMs: medians.subject, floorMs: medians.floor }
+}
+
+/** The ratio of two durations in ms. */
+export function timeFigure(name: string, { subject, floor }: { subject: number; floor: number }): Figure {
+  return { name, subject: formatMs(subject), floor: formatMs(floor), value: subject / floor, unit: 'x' }
+}
+
+/** The ratio of two rates in requests per second. */
+export function rateFigure(name: string, { subject, floor }: { subject: number; floor: number }): Figure {
+  const format = (rate: number) => `${rate.toFixed(0)} req/s`
+  return { name, subject: format(subject), floor: format(floor), value: subject / floor, unit: 'x' }
 }
 
 /** A duration as readable text. */

@@ -1,12 +1,11 @@
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startUpstream } from '../../support/upstream.ts'
-import { onNode, type Serving } from './agents-hosts.ts'
-import { type Child, lineOf, startNode } from './child.ts'
+import { onNode } from './agents-hosts.ts'
+import { type Child, cpuMs, lineOf, type Serving, startNode } from './child.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'
 import { putAll } from './load.ts'
 import { memoryOf } from './memory.ts'
-import { cpuMs } from './registry.ts'
 
 // `FLEET=1000 npm run bench -- fleet` is enough to compare two versions.
 const AGENTS = Number(process.env.FLEET ?? 10_000)

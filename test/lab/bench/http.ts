@@ -1,65 +1,101 @@
-import { writeFile } from 'node:fs/promises'
+import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { lineOf, startNode } from './child.ts'
-import { type Figure, median } from './figure.ts'
-import { requestsPerSecond } from './load.ts'
+import { cpuMs, type Serving, startServer } from './child.ts'
+import { compare, type Figure, rateFigure, type Skipped, timeFigure } from './figure.ts'
+import { type LoadOptions, requestsPerSecond } from './load.ts'
 
-const MEMBERS = 100
-const ROUNDS = 15
-// Servers run for weeks, and it takes about 40,000 requests until the compiler has optimised both.
-const WARMUP = 10
-const COUNT = 4_000
+const TOPOLOGY = '/v1/topologies/web'
+// The requests of one round. Each round takes about a tenth of a second.
+const SIZES = [
+  { members: 10, gets: 3_000, plans: 1_500 },
+  { members: 1_000, gets: 1_500, plans: 200 },
+  { members: 10_000, gets: 200, plans: 24 },
+]
+// Servers run for weeks, and it takes about 30,000 requests until the compiler has optimised both.
+const ROUNDS = { rounds: 15, warmup: 10 }
 const CONNECTIONS = 16
+const INTERVAL_MS = 5_000
 
-/** `GET members` of a served function and its 304 answer, compared with a bare Hono route that returns the same bytes. */
-export async function httpFigures({ root, folder }: { root: string; folder: string }): Promise<Figure[]> {
-  const config = join(folder, 'served.json')
-  const nodes = Array.from({ length: MEMBERS }, (_, index) => `app@10.0.0.${index}`)
-  const topologies = { web: { sources: [{ static: { nodes } }] } }
-  await writeFile(config, JSON.stringify({ topologies, log: { level: 'warn' } }))
-  const served = startNode(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
+interface Place {
+  readonly root: string
+  readonly folder: string
+}
+
+/**
+ * The CPU time of `rollcall serve` at its defaults for one `GET members`, its 304 answer, and one `POST plan`. The floor is bare-server.ts,
+ * which returns the same bytes. Linux only: it reads /proc.
+ */
+export async function httpFigures(place: Place): Promise<(Figure | Skipped)[]> {
+  if (process.platform !== 'linux') return [{ name: 'CPU time of a request', skipped: 'needs /proc' }]
+  const figures: Figure[] = []
+  for (const size of SIZES) figures.push(...(await figuresOf(size, place)))
+  return figures
+}
+
+async function figuresOf({ members, gets, plans }: (typeof SIZES)[number], place: Place): Promise<Figure[]> {
+  const nodes = Array.from({ length: members }, (_, index) => nodeAt(index))
+  const served = await serveDefaults({ static: { nodes } }, place)
   const started = [served]
   try {
-    const members = `${await lineOf(served, /http:\/\/127\.0\.0\.1:\d+/)}/v1/topologies/web/members`
-    const bare = startNode(['test/lab/bench/bare-server.ts', members], { root })
+    const list = `${served.url}${TOPOLOGY}/members`
+    const bare = await startServer(['test/lab/bench/bare-server.ts', list], place)
     started.push(bare)
-    const floor = await lineOf(bare, /http:\/\/127\.0\.0\.1:\d+/)
-    const etag = (await fetch(members)).headers.get('etag') ?? ''
+    const figure = async (name: string, [path, barePath]: [string, string], load: Omit<LoadOptions, 'connections'>) => {
+      const times = await compare(
+        () => requestMs(served, `${TOPOLOGY}/${path}`, load),
+        () => requestMs(bare, `/${barePath}`, load),
+        ROUNDS,
+      )
+      return timeFigure(`CPU time of ${name}, ${members} members`, times)
+    }
+    const unchanged = {
+      expected: 304,
+      count: gets,
+      headers: { 'if-none-match': (await fetch(list)).headers.get('etag') ?? '' },
+    }
+    const planned = { expected: 200, count: plans, method: 'POST', body: await steadyPlanRequest(served, nodes) }
     return [
-      await httpFigure('GET members, 100 of them (log: warn)', members, `${floor}/200`, { expected: 200 }),
-      await httpFigure('GET members, 304 (log: warn)', members, `${floor}/304`, {
-        expected: 304,
-        headers: { 'if-none-match': etag },
-      }),
-    ].map((figure) => ({ ...figure, aim: { atLeast: 0.8 } }))
+      { ...(await figure('GET members', ['members', '200'], { expected: 200, count: gets })), aim: { atMost: 1.4 } },
+      // A 304 does not depend on the length of the list.
+      ...(members === SIZES[0]?.members ? [await figure('GET members with 304', ['members', '304'], unchanged)] : []),
+      { ...(await figure('POST plan', ['plan', 'plan'], planned)), aim: { atMost: 2 } },
+    ]
   } finally {
     for (const child of started) await child.end()
   }
 }
 
+/** The name of the node with this number. */
+export function nodeAt(index: number): string {
+  return `app@10.0.${index >> 8}.${index & 255}`
+}
+
+/** Starts `rollcall serve` with the topology `web` of one source, and no other setting. It writes its log to a file. */
+export async function serveDefaults(source: object, { root, folder }: Place): Promise<Serving> {
+  const own = await mkdtemp(join(folder, 'served-'))
+  const config = join(own, 'rollcall.json')
+  await writeFile(config, JSON.stringify({ topologies: { web: { sources: [source] } } }))
+  return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root, log: join(own, 'log') })
+}
+
+/** The request of a node that is connected to all others. Its state is one interval old, so the plan has a new answer of the source to read. */
+async function steadyPlanRequest({ url }: Serving, [self, ...connected]: readonly string[]): Promise<string> {
+  const answer = await fetch(`${url}${TOPOLOGY}/plan`, { method: 'POST', body: JSON.stringify({ self, connected }) })
+  if (!answer.ok) throw new Error(`expected a plan, got ${answer.status}`)
+  const earlier = (key: string, value: unknown) => (/^at$|At$/.test(key) ? Number(value) - INTERVAL_MS : value)
+  const { state } = JSON.parse(await answer.text(), earlier) as { state: unknown }
+  return JSON.stringify({ self, connected, state })
+}
+
+/** The CPU time of the server for one request, in ms. */
+async function requestMs({ pid, url }: Serving, path: string, load: Omit<LoadOptions, 'connections'>): Promise<number> {
+  const before = await cpuMs(pid)
+  await requestsPerSecond(`${url}${path}`, { ...load, connections: CONNECTIONS })
+  return ((await cpuMs(pid)) - before) / load.count
+}
+
 /** The requests per second of two URLs with the same answer, measured in turns. */
-export async function httpFigure(
-  name: string,
-  subjectUrl: string,
-  floorUrl: string,
-  asked: { expected: number; headers?: Record<string, string> },
-): Promise<Figure> {
-  const load = { ...asked, count: COUNT, connections: CONNECTIONS }
-  const subjects: number[] = []
-  const floors: number[] = []
-  for (let round = -WARMUP; round < ROUNDS; round++) {
-    const floor = await requestsPerSecond(floorUrl, load)
-    const subject = await requestsPerSecond(subjectUrl, load)
-    if (round < 0) continue
-    floors.push(floor)
-    subjects.push(subject)
-  }
-  const [subject, floor] = [median(subjects), median(floors)]
-  return {
-    name,
-    subject: `${subject.toFixed(0)} req/s`,
-    floor: `${floor.toFixed(0)} req/s`,
-    value: subject / floor,
-    unit: 'x',
-  }
+export async function httpFigure(name: string, subjectUrl: string, floorUrl: string): Promise<Figure> {
+  const rate = (url: string) => () => requestsPerSecond(url, { expected: 200, count: 4_000, connections: CONNECTIONS })
+  return rateFigure(name, await compare(rate(subjectUrl), rate(floorUrl), ROUNDS))
 }

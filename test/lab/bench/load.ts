@@ -1,45 +1,38 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { elapsedMs } from './figure.ts'
 
 /**
- * Sends `count` GET requests over `connections` kept-alive connections, one at a time on each. Returns the answers per second. Throws if a
- * status is not `expected`. It uses plain sockets, because Node's HTTP client needs more time than the measured servers.
+ * Sends the same request `count` times over `connections` kept-alive connections, one at a time on each. Returns the answers per second.
+ * Throws if a status is not `expected`. It uses plain sockets, because Node's HTTP client needs more time than the measured servers.
  */
-export async function requestsPerSecond(
+export function requestsPerSecond(
   url: string,
-  { headers = {}, expected, count, connections }: LoadOptions,
+  { count, expected, connections, ...parts }: LoadOptions,
 ): Promise<number> {
-  const request = requestOf(url, headers)
-  const sockets = await openSockets(url, connections)
-  try {
-    const start = process.hrtime.bigint()
-    await Promise.all(sockets.map((socket) => converse(socket, request, expected, Math.ceil(count / connections))))
-    const seconds = Number(process.hrtime.bigint() - start) / 1e9
-    return (Math.ceil(count / connections) * connections) / seconds
-  } finally {
-    for (const socket of sockets) socket.destroy()
-  }
+  const request = requestOf(url, parts)
+  return sendAll(url, { requests: Array.from({ length: count }, () => request), expected, connections })
 }
 
-/** Sends a PUT to each path, with a body of its own, over kept-alive connections, one at a time on each. Throws if a status is not 200. */
+/** Sends a PUT to each path, with a body of its own, like `sendAll`. */
 export async function putAll(
   url: string,
   { paths, body, connections }: { paths: readonly string[]; body: () => string; connections: number },
 ): Promise<void> {
-  const { host } = new URL(url)
+  const requests = paths.map((path) => requestOf(`${url}${path}`, { method: 'PUT', body: body() }))
+  await sendAll(url, { requests, expected: 200, connections })
+}
+
+/** Sends each request once, over kept-alive connections, one at a time on each. Returns the answers per second. */
+export async function sendAll(
+  url: string,
+  { requests, expected, connections }: { requests: readonly Buffer[]; expected: number; connections: number },
+): Promise<number> {
   const sockets = await openSockets(url, connections)
-  const rest = [...paths]
-  const lines = ['', `host: ${host}`, 'content-type: application/json']
+  const unsent = requests.values()
   try {
-    await Promise.all(
-      sockets.map(async (socket) => {
-        for (let path = rest.pop(); path !== undefined; path = rest.pop()) {
-          const text = body()
-          const head = [...lines, `content-length: ${Buffer.byteLength(text)}`].join('\r\n')
-          await converse(socket, Buffer.from(`PUT ${path} HTTP/1.1${head}\r\n\r\n${text}`), 200, 1)
-        }
-      }),
-    )
+    const ms = await elapsedMs(() => Promise.all(sockets.map((socket) => converse(socket, unsent, expected))))
+    return (requests.length / ms) * 1_000
   } finally {
     for (const socket of sockets) socket.destroy()
   }
@@ -57,8 +50,8 @@ export async function hold(url: string, connections: number): Promise<Held> {
   const sockets = await openSockets(url, connections)
   return {
     async ask(headers, expected) {
-      const request = requestOf(url, headers)
-      await Promise.all(sockets.map((socket) => converse(socket, request, expected, 1)))
+      const request = requestOf(url, { headers })
+      await Promise.all(sockets.map((socket) => converse(socket, [request].values(), expected)))
     },
     close() {
       for (const socket of sockets) socket.destroy()
@@ -66,17 +59,26 @@ export async function hold(url: string, connections: number): Promise<Held> {
   }
 }
 
-export interface LoadOptions {
+interface RequestParts {
+  /** @default GET */
+  readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
+  /** JSON. */
+  readonly body?: string
+}
+
+export interface LoadOptions extends RequestParts {
   readonly expected: number
   readonly count: number
   readonly connections: number
 }
 
-function requestOf(url: string, headers: Readonly<Record<string, string>>): Buffer {
+/** The bytes of an HTTP request. */
+export function requestOf(url: string, { method = 'GET', headers, body }: RequestParts): Buffer {
   const { host, pathname, search } = new URL(url)
-  const lines = Object.entries({ host, ...headers }).map(([name, value]) => `${name}: ${value}\r\n`)
-  return Buffer.from(`GET ${pathname}${search} HTTP/1.1\r\n${lines.join('')}\r\n`)
+  const content = body && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
+  const lines = Object.entries({ host, ...content, ...headers }).map(([name, value]) => `${name}: ${value}\r\n`)
+  return Buffer.from(`${method} ${pathname}${search} HTTP/1.1\r\n${lines.join('')}\r\n${body ?? ''}`)
 }
 
 function openSockets(url: string, connections: number): Promise<Socket[]> {
@@ -90,27 +92,35 @@ function openSockets(url: string, connections: number): Promise<Socket[]> {
   )
 }
 
-/** Sends the next request when an answer is complete, `times` times. */
-function converse(socket: Socket, request: Buffer, expected: number, times: number): Promise<void> {
+/** Sends the next request when an answer is complete, until there is none left. Several sockets may share the requests. */
+function converse(socket: Socket, requests: Iterator<Buffer>, expected: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    let buffered: Buffer = Buffer.alloc(0)
-    let answered = 0
+    // Only the start of an answer is kept: to join the chunks of a long one would cost more than to serve it.
+    let start: Buffer = Buffer.alloc(0)
+    let received = 0
+    let end: number | undefined
     const lost = () => reject(new Error('expected the connection to be kept, got it closed'))
     socket.on('error', reject).on('close', lost).on('data', read)
 
     function read(chunk: Buffer): void {
-      buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk])
-      const end = answerEnd(buffered)
-      if (end === undefined || buffered.length < end) return
-      const status = buffered.toString('latin1', 9, 12)
+      if (end === undefined) start = received === 0 ? chunk : Buffer.concat([start, chunk])
+      received += chunk.length
+      end ??= answerEnd(start)
+      if (end === undefined || received < end) return
+      const status = start.toString('latin1', 9, 12)
       if (status !== String(expected)) return reject(new Error(`expected status ${expected}, got ${status}`))
-      buffered = buffered.subarray(end)
-      answered++
-      if (answered < times) return void socket.write(request)
+      sendNext()
+    }
+
+    function sendNext(): void {
+      received = 0
+      end = undefined
+      const { done, value } = requests.next()
+      if (!done) return void socket.write(value)
       socket.off('error', reject).off('close', lost).off('data', read)
       resolve()
     }
-    socket.write(request)
+    sendNext()
   })
 }
 

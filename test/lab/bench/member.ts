@@ -2,10 +2,9 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { type Epmd, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
 import { missingPrograms } from '../../support/programs.ts'
-import { lineOf, startNode } from './child.ts'
+import { cpuMs, lineOf, startNode } from './child.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'
 import type { Order } from './member-peer.ts'
-import { cpuMs } from './registry.ts'
 
 const COOKIE = 'bench'
 const MESH_SIZE = 100

@@ -5,9 +5,8 @@ import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../../support/free-ports.ts'
-import { lineOf, startNode } from './child.ts'
+import { cpuMs, lineOf, startNode } from './child.ts'
 import { COOKIE } from './mesh-nodes.ts'
-import { cpuMs } from './registry.ts'
 
 /** The built command as a controller. Its source hears each new list at once. */
 export interface MeshAgent {

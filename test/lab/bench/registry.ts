@@ -1,8 +1,10 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Child, lineOf, startNode } from './child.ts'
-import { type Figure, formatMs, type Skipped } from './figure.ts'
-import { putAll } from './load.ts'
+import { type Child, cpuMs, lineOf, type Serving, startNode, startServer } from './child.ts'
+import { startEtcd } from './etcd.ts'
+import { compare, type Figure, formatMs, rateFigure, type Skipped } from './figure.ts'
+import { nodeAt, serveDefaults } from './http.ts'
+import { putAll, requestOf, sendAll } from './load.ts'
 import { startWorkerd } from './workerd.ts'
 import { startPostgres } from '../../peers/postgres/postgres.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -12,8 +14,15 @@ const PATH = pathOf('web')
 const NODES = 10_000
 const CONNECTIONS = 64
 const NAME = `CPU time for ${NODES} nodes that register`
-// Linux counts the CPU time of a process in these steps.
-const TICK_MS = 10
+const ADDRESS = { host: '10.0.0.1', port: 4_370 }
+// For the comparison with etcd: so many nodes restart again and again. Each restart has a new id, so each one is written to disk.
+const RESTARTING = 1_000
+const WRITES = [
+  { callers: 'one caller', connections: 1, count: 300, atLeast: 1 },
+  { callers: `${CONNECTIONS} callers`, connections: CONNECTIONS, count: 2_000, atLeast: 1.2 },
+]
+// A server runs for weeks, so the compiler gets time to optimise it.
+const WARMUP_WRITES = 20_000
 
 interface Place {
   readonly root: string
@@ -27,6 +36,54 @@ interface Place {
 export async function registryFigures(place: Place): Promise<(Figure | Skipped)[]> {
   if (process.platform !== 'linux') return [{ name: NAME, skipped: 'needs /proc' }]
   return [await nodeFigure(place), await workerdFigure(place), await sharedFigure(place)]
+}
+
+/**
+ * The registrations per second of `rollcall serve` at its defaults, with SQLite. The floor is etcd, which stores the same JSON under the same
+ * names through its HTTP gateway. Both sync to the same disk before they respond.
+ */
+export async function writeFigures(place: Place): Promise<(Figure | Skipped)[]> {
+  const name = 'registrations with SQLite against puts of etcd'
+  const missing = missingPrograms('etcd')
+  if (missing !== false) return [{ name, skipped: missing }]
+  const started: Child[] = []
+  try {
+    const served = await serveDefaults({ registry: {} }, place)
+    started.push(served)
+    const etcd = await startEtcd(place)
+    started.push(etcd)
+    const register = writer(served, (node, body) => requestOf(`${served.url}${PATH}/${node}`, { method: 'PUT', body }))
+    const put = writer(etcd, (node, value) => {
+      const body = JSON.stringify({ key: btoa(`${PATH}/${node}`), value: btoa(value) })
+      return requestOf(`${etcd.url}/v3/kv/put`, { method: 'POST', body })
+    })
+    for (const write of [register, put]) await write({ count: WARMUP_WRITES, connections: CONNECTIONS })
+    const figures: Figure[] = []
+    for (const { callers, atLeast, ...load } of WRITES) {
+      const rates = await compare(
+        () => register(load),
+        () => put(load),
+        { rounds: 15, warmup: 2 },
+      )
+      figures.push({ ...rateFigure(`${name}, ${callers}`, rates), aim: { atLeast } })
+    }
+    return figures
+  } finally {
+    for (const child of started) await child.end()
+  }
+}
+
+/** Makes a function that sends `count` registrations with new ids to a server, and returns how many it stored per second. */
+function writer({ url }: Serving, requestFor: (node: string, registration: string) => Buffer) {
+  let sent = 0
+  return ({ count, connections }: { count: number; connections: number }): Promise<number> => {
+    const requests = Array.from({ length: count }, () => requestFor(nodeAt(sent++ % RESTARTING), newRegistration()))
+    return sendAll(url, { requests, expected: 200, connections })
+  }
+}
+
+function newRegistration(): string {
+  return JSON.stringify({ id: crypto.randomUUID(), address: ADDRESS })
 }
 
 /** Two functions that share a PostgreSQL database. The floor is one function that has it alone. */
@@ -70,14 +127,12 @@ async function sharedFigure({ root, folder }: Place): Promise<Figure | Skipped> 
 async function nodeFigure({ root, folder }: Place): Promise<Figure> {
   const config = join(folder, 'registry.json')
   await writeFile(config, configOf({ store: 'memory' }))
-  const started = [startNode(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })]
+  const served = await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
+  const started = [served]
   try {
-    const url = await lineOf(started[0] as ReturnType<typeof startNode>, /http:\/\/127\.0\.0\.1:\d+/)
-    const bare = startNode(['test/lab/bench/bare-server.ts', `${url}${PATH}`], { root })
+    const bare = await startServer(['test/lab/bench/bare-server.ts', `${served.url}${PATH}`], { root })
     started.push(bare)
-    const floorUrl = await lineOf(bare, /http:\/\/127\.0\.0\.1:\d+/)
-    const subjectMs = await registrationMs(started[0] as Child, url)
-    return figureOf('Node', subjectMs, await registrationMs(bare, floorUrl))
+    return figureOf('Node', await registrationMs(served, served.url), await registrationMs(bare, bare.url))
   } finally {
     for (const child of started) await child.end()
   }
@@ -125,8 +180,8 @@ async function registrationMs(child: Child, url: string): Promise<number> {
 
 /** Registers the nodes, or one of equal parts of them. */
 async function registerAll(url: string, { topology = 'web', part = 0, of = 1 } = {}): Promise<void> {
-  const names = Array.from({ length: NODES }, (_, index) => `${pathOf(topology)}/app@10.0.${index >> 8}.${index & 255}`)
-  const body = JSON.stringify({ id: crypto.randomUUID(), address: { host: '10.0.0.1', port: 4_370 } })
+  const names = Array.from({ length: NODES }, (_, index) => `${pathOf(topology)}/${nodeAt(index)}`)
+  const body = newRegistration()
   const paths = names.filter((_, index) => index % of === part)
   await putAll(url, { paths, body: () => body, connections: CONNECTIONS / of })
 }
@@ -134,11 +189,4 @@ async function registerAll(url: string, { topology = 'web', part = 0, of = 1 } =
 async function cpuOf(children: readonly Child[]): Promise<number> {
   const times = await Promise.all(children.map(({ pid }) => cpuMs(pid)))
   return times.reduce((sum, ms) => sum + ms, 0)
-}
-
-/** The CPU time of a process so far: proc_pid_stat(5), fields 14 and 15. */
-export async function cpuMs(pid: number): Promise<number> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return (Number(fields[11]) + Number(fields[12])) * TICK_MS
 }
