@@ -28,14 +28,16 @@ const UPSERT = ' (node, value) VALUES (?, ?) ON CONFLICT (node) DO UPDATE SET va
 
 /**
  * Makes a store in the SQLite storage of the Durable Object that owns the topology. Leases use the object's clock. The object is the only
- * one that writes them, so it reads them once and keeps them in memory too.
+ * one that writes them, so it reads them once and keeps them in memory too. `endOfTurn` resolves when the requests that have arrived so far
+ * have made their changes.
  */
-export function createObjectStore(storage: ObjectStorage, table = TABLE): OpenStore {
+export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTurn = nextTimer): OpenStore {
   return async ({ options: { ttl: ttlMs }, context: { now } }) => {
     prepare(storage, table)
     const leases = new Map(readLeases(storage, table).map((lease) => [lease.member.node, lease]))
     let stored = readClock(storage, table)?.clock
     let clock = stored ?? startClock(now())
+    const upsert = `INSERT INTO ${table}${UPSERT}`
     let wakesAt = -Infinity
     // A node that registers gets its answer when its lease is stored, and may be listed a moment before. A row without a value is deleted.
     const unwritten = new Map<string, object | undefined>()
@@ -43,7 +45,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE): OpenSt
 
     /** Stores all changes that arrive in this turn of the event loop in one transaction, which costs little more than one of them. */
     async function write(): Promise<void> {
-      await new Promise((resolve) => setTimeout(resolve))
+      await endOfTurn()
       writing = undefined
       if (isClockDue(stored, clock, ttlMs)) {
         unwritten.set(CLOCK, { clock, ttlMs } satisfies StoredClock)
@@ -51,7 +53,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE): OpenSt
       }
       storage.transactionSync(() => {
         for (const [node, value] of unwritten) {
-          if (value) storage.sql.exec(`INSERT INTO ${table}${UPSERT}`, node, JSON.stringify(value))
+          if (value) storage.sql.exec(upsert, node, JSON.stringify(value))
           else remove(storage, table, node)
         }
       })
@@ -85,6 +87,10 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE): OpenSt
       },
     }
   }
+}
+
+function nextTimer(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve))
 }
 
 /** Deletes ended leases, and sets the next alarm if any lease is left. The object's alarm calls it. */

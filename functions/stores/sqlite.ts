@@ -37,7 +37,9 @@ export function createSqliteStores(folder = ''): SqliteStores {
     prepare,
     async open(given) {
       const database = prepare(given.options.file, given.context.log)
-      return await createObjectStore(storageOf(database), tableOf(given.topology))(given)
+      // A timer would add at least a millisecond to each registration, which is more than a sync to a fast disk takes.
+      const { setImmediate } = process.getBuiltinModule('node:timers/promises')
+      return await createObjectStore(storageOf(database), tableOf(given.topology), setImmediate)(given)
     },
     close() {
       for (const database of databases.values()) database.close()
@@ -48,10 +50,14 @@ export function createSqliteStores(folder = ''): SqliteStores {
 
 /** The storage of a Durable Object, in a file. */
 function storageOf(database: Sqlite.DatabaseSync): ObjectStorage {
+  // A store has five queries. To prepare one takes longer than to run it.
+  const statements = new Map<string, Sqlite.StatementSync>()
   return {
     sql: {
       exec(query, ...values) {
-        const rows = database.prepare(query).all(...values)
+        const statement = statements.get(query) ?? database.prepare(query)
+        statements.set(query, statement)
+        const rows = statement.all(...values)
         return { toArray: () => rows }
       },
     },

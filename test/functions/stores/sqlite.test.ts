@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { serve } from '../../../functions/node.ts'
 import { createClient } from '../../../clients/typescript/client.ts'
+import { createSqliteStores } from '../../../functions/stores/sqlite.ts'
+import { createInstance } from '../../contract/store-instance.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
 async function folderOf(t: TestContext): Promise<string> {
@@ -87,4 +89,23 @@ test('without a file that can be written, the registry uses memory with one warn
     assert.deepEqual((await start(t, place, { web: { store: 'memory' } })).warnings(), [])
   }
   assert.match(await readFile(other, 'utf8'), /^a file of another program/)
+})
+
+test('registrations that arrive together share a transaction, which is committed before they resolve and waits for no timer', async (t) => {
+  const sqlite = createSqliteStores(await folderOf(t))
+  t.after(() => sqlite.close())
+  const registry = createInstance({ store: 'sqlite' }, { sqlite: sqlite.open }, 'web')
+  const now = Date.UTC(2026, 0, 1)
+  await registry.claim({ node: 'a@h', id: '1' }, now)
+  const database = sqlite.prepare(undefined, createMemoryLog())
+  const exec = t.mock.method(database, 'exec')
+  const timer = t.mock.method(globalThis, 'setTimeout')
+  await Promise.all(['a@h', 'b@h', 'c@h'].map((node) => registry.claim({ node, id: '2' }, now)))
+  assert.deepEqual(
+    exec.mock.calls.map(({ arguments: [query] }) => query),
+    ['BEGIN', 'COMMIT'],
+  )
+  assert.equal(timer.mock.callCount(), 0)
+  const stored = database.prepare(`SELECT node FROM "leases of web" WHERE value ->> '$.member.id' = '2'`).all()
+  assert.equal(stored.length, 3)
 })
