@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import { nodeNameSchema } from '../model/member-schema.ts'
-import { isNodeName } from '../model/node-name.ts'
+import { isNodeName, type NodeName } from '../model/node-name.ts'
 import {
   dictionary,
   emptyState,
@@ -15,11 +15,11 @@ import {
 const FARTHEST = 8.64e15
 const time = z.number().check(z.gte(-FARTHEST), z.lte(FARTHEST))
 const maybeTime = z.optional(time)
-// Use the schema of node names: other text may be a property that every JavaScript object has.
-const node = nodeNameSchema
 const flag = z.optional(z.literal(true))
+// It lets only node names through, so the schemas behind it need not check them again. Other text may be a property that every JavaScript
+// object has.
 const known = z.transform(withoutOldNames)
-const nodes = z.pipe(known, z.array(node))
+const nodes = z.array(z.string())
 const times = byNode(time)
 
 /** One schema for each field of an interface. The compiler reports a field that is missing in one of the two. */
@@ -47,7 +47,7 @@ const sourceSchema = z.object({
   slow: flag,
   listens: flag,
   skipped: maybeTime,
-  listed: nodes,
+  listed: z.pipe(z.transform(listedNames), nodes),
   missing: byNode(missingSchema),
   details: byNode(
     z.object({
@@ -62,7 +62,7 @@ const sourceSchema = z.object({
 const topologySchema = z.object({
   clock: time,
   formed: z.boolean(),
-  removed: nodes,
+  removed: z.pipe(known, nodes),
   removalClocks: z.array(time),
   blamelessClock: maybeTime,
   surplusClocks: z.optional(times),
@@ -84,7 +84,7 @@ const peerSchema = z.object({
 /** The schema for the state of this version. */
 export const stateSchema = z.object({
   version: z.literal(1),
-  self: node,
+  self: nodeNameSchema,
   at: time,
   topologies: z.record(z.string(), topologySchema),
   peers: byNode(peerSchema),
@@ -95,8 +95,13 @@ export const stateSchema = z.object({
  * discards it with an event.
  */
 export function parseState(value: unknown): State | undefined {
+  return parseStateWith(stateSchema, value)
+}
+
+/** Does the same as {@link parseState}, with a compiled form of {@link stateSchema}. */
+export function parseStateWith(schema: typeof stateSchema, value: unknown): State | undefined {
   try {
-    const { data } = stateSchema.safeParse(value)
+    const { data } = schema.safeParse(value)
     if (data !== undefined) return data as State
   } catch (error) {
     // zod records each wrong entry, and exhausts the stack at about 100,000 of them.
@@ -110,7 +115,7 @@ export function parseState(value: unknown): State | undefined {
 
 /** The schema of a record whose keys are names of nodes. */
 function byNode<Value>(value: z.ZodMiniType<Value>) {
-  return z.pipe(known, z.record(node, value))
+  return z.pipe(known, z.record(z.string(), value))
 }
 
 /** Leaves out the names that only earlier versions accepted, such as app@0.0.0.0. The rest of their state is still good. */
@@ -121,4 +126,17 @@ function withoutOldNames(given: unknown): unknown {
   if (names.every(isNodeName)) return given
   const valid = names.filter(isNodeName)
   return isList ? valid : dictionary(valid.map((name) => [name, (given as Record<string, unknown>)[name]]))
+}
+
+let lastListed: readonly NodeName[] = []
+
+/**
+ * Does the same as `withoutOldNames` for `listed`. All nodes of a cluster send a function the same list, and to compare a name with that of
+ * the last list takes a quarter of the time to check it. The schema copies the result, so no caller can change it.
+ */
+function listedNames(given: unknown): unknown {
+  if (!Array.isArray(given)) return given
+  const isRepeated = given.length === lastListed.length && lastListed.every((name, index) => name === given[index])
+  if (!isRepeated) lastListed = given.filter(isNodeName)
+  return lastListed
 }
