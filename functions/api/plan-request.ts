@@ -2,8 +2,8 @@ import * as z from 'zod/mini'
 import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { type State } from '../../core/plan/state.ts'
-import { parseState } from '../../core/plan/state-schema.ts'
-import { readJsonBody } from '../http/json-body.ts'
+import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
+import { type BodyShortcuts, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 
 /** The body of a plan request after its check. */
@@ -45,9 +45,13 @@ const BODY = {
 }
 
 /** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits for its `turn`. */
-export async function readPlanRequest(request: Request, turn?: () => Promise<void>): Promise<PlanRequest> {
-  const { self, connected, ended = [], farewells, state } = await readJsonBody(request, { ...BODY, turn })
-  const known = parseState(state)
+export async function readPlanRequest(
+  request: Request,
+  turn?: () => Promise<void>,
+  shortcuts?: BodyShortcuts,
+): Promise<PlanRequest> {
+  const { self, connected, ended = [], farewells, state } = await readJsonBody(request, { turn, shortcuts, ...BODY })
+  const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
     throw problem(
       'bad_state',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readPlanRequest } from '../../../functions/api/plan-request.ts'
+import { compileOnce } from '../../../functions/http/compiled-schemas.ts'
 
 const requestOf = (body: object) =>
   new Request('http://function.test', { method: 'POST', body: JSON.stringify({ self: 'a@h', connected: [], ...body }) })
@@ -13,4 +14,11 @@ test('a plan request may say how long ago nodes said that they leave, whatever t
 
 test('a farewell that is no number is refused', async () => {
   await assert.rejects(readPlanRequest(requestOf({ farewells: { 'b@h': 'now' } })), { code: 'bad_body' })
+})
+
+test('the error for a connection that is not a string has its index, also with a compiled schema', async () => {
+  for (const shortcuts of [undefined, { enforcesLength: true, compile: compileOnce }]) {
+    const read = readPlanRequest(requestOf({ connected: ['b@h', 7] }), undefined, shortcuts)
+    await assert.rejects(read, { code: 'bad_body', message: /connected\[1\]: expected text$/ })
+  }
 })
