@@ -238,7 +238,11 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
   }
 
   async function makePlan(c: Call, { caller, cache }: Admitted): Promise<Reply> {
-    const { self, connected, ended, farewells, state } = await readPlanRequest(c.req.raw, () => turnOf(caller))
+    const { self, connected, ended, farewells, state } = await readPlanRequest(
+      c.req.raw,
+      () => turnOf(caller),
+      c.env?.shortcuts,
+    )
     authorize(caller, { verb: 'plan', node: self })
     await refreshed(c, cache)
     const { topology, config, sources } = cache

@@ -2,6 +2,7 @@ import type { Context } from 'hono'
 import type { AuthEntry } from '../../core/config/served.ts'
 import { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { expectedName } from '../../core/model/parse-name.ts'
+import type { BodyShortcuts } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 import type { MembersSnapshot } from '../cache/snapshot.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -13,6 +14,8 @@ export type Owner = (request: Request) => Promise<Response>
 export interface Bindings {
   /** Keeps the process alive until a query has ended, even if the response is sent before. */
   waitUntil?: (ask: Promise<void>) => void
+  /** Makes the bodies of requests faster to read. */
+  shortcuts?: BodyShortcuts
 }
 
 /** The current members of a topology, ready for a response. */

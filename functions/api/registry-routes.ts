@@ -32,7 +32,12 @@ export const registrationSchema = z.object({
 })
 
 // Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
-const BODY = { part: 'registry', shape: '{ id, ttlMs?, status?, address?, meta? }', maxBytes: 4_096 }
+const BODY = {
+  part: 'registry',
+  shape: '{ id, ttlMs?, status?, address?, meta? }',
+  maxBytes: 4_096,
+  schema: registrationSchema,
+}
 
 // A value may be quoted and have parameters.
 const REPRESENTATION = /^\s*return\s*=\s*("?)representation\1\s*(;|$)/i
@@ -73,7 +78,7 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
   return {
     register: (c: Call, admitted: Admitted) =>
       change(c, admitted, async (registry, node) => {
-        const given = await readJsonBody(c.req.raw, { ...BODY, schema: registrationSchema })
+        const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, ...BODY })
         const { name, maxNodes } = admitted.caller
         return await registry.claim({ ...given, node, by: name }, maxNodes)
       }),
