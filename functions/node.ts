@@ -11,6 +11,7 @@ import { createConsoleLog } from '../runtime/console-log.ts'
 import { createListeningSource } from './cache/listening-source.ts'
 import { description, pageRoutes, readiness } from './routes/host-routes.ts'
 import { metrics } from './routes/metrics.ts'
+import { compileOnce } from './http/compiled-schemas.ts'
 import { problem } from './http/problem.ts'
 import { portableSources } from '../sources/portable.ts'
 import { transports } from '../sources/shared/transports.ts'
@@ -100,7 +101,12 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
     connectionsCheckingInterval: requestTimeoutMs / 10,
     keepAliveTimeout: KEEP_ALIVE_MS,
   }
-  const server = createAdaptorServer({ fetch: app.fetch, hostname: 'localhost', serverOptions }) as Server
+  const bindings = { shortcuts: { enforcesLength: true, compile: compileOnce } }
+  const server = createAdaptorServer({
+    fetch: (request) => app.fetch(request, bindings),
+    hostname: 'localhost',
+    serverOptions,
+  }) as Server
   await listen(server, { port, host })
   const { port: bound } = server.address() as AddressInfo
   const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`
