@@ -27,7 +27,12 @@ export interface CommonOptions {
 /** Reads the config, and creates a log on stderr at its level. `read` is for a command that does without a part of the config. */
 export async function open(given: CommonOptions, read = readConfig): Promise<{ config: Config; log: Log }> {
   const config = await read(given.config, process.env)
-  return { config, log: createLog(given.debug ? 'debug' : (given.logLevel ?? config.log.level)) }
+  return { config, log: createLog(logLevelOf(given, config)) }
+}
+
+/** The lowest level that is logged: the flags win over the config. */
+export function logLevelOf({ debug, logLevel }: CommonOptions, config: Config): Config['log']['level'] {
+  return debug ? 'debug' : (logLevel ?? config.log.level)
 }
 
 /** As {@link open}, for a command that needs the name of this node: `config.node` is set. */
