@@ -1,8 +1,10 @@
 import { dirname } from 'node:path'
+import { createLog } from '../../agent/loop/log.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { serve as listen } from '../../functions/node.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
-import { type CommonOptions, open } from '../shared/load-config.ts'
+import { batchedStderr } from '../shared/batched-stderr.ts'
+import { type CommonOptions, logLevelOf, open } from '../shared/load-config.ts'
 import { untilSignal } from '../shared/signal.ts'
 
 /** Serves the function until SIGINT or SIGTERM. Prints requests to try. */
@@ -12,7 +14,7 @@ export async function serve(given: CommonOptions & { port: string; host: string 
     throw new RollcallError('usage', `[serve] expected --port from 0 to 65535, got ${JSON.stringify(given.port)}`)
   }
   const { config, log: own } = await open(given)
-  const log = process.stderr.isTTY ? own : asOnOtherHosts(own)
+  const log = process.stderr.isTTY ? own : asOnOtherHosts(createLog(logLevelOf(given, config), batchedStderr()))
   const served = await listen({ config, log, port, host: given.host, folder: dirname(given.config) })
   process.stdout.write(invitation(served.url, Object.keys(config.topologies), Array.isArray(config.auth)))
   await untilSignal(log)
