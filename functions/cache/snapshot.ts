@@ -18,6 +18,8 @@ export interface MembersSnapshot {
   only(members: readonly Member[]): MembersSnapshot
   /** Gives the `MembersDocument` as JSON, with all ages as of `time`. */
   render(time: number): string
+  /** Gives the same as the body of a response: a long list as UTF-8, because to encode it for each caller takes longer than to send it. */
+  body(time: number): string | Uint8Array<ArrayBuffer>
   /**
    * Gives the same, compressed if that saves work: for a long list that many callers want. Then all of them share one text for up to a
    * second, so its ages can be that much too low. The headers of the response have the exact age.
@@ -72,6 +74,9 @@ const PACKED_FROM = 3
 const PACKED_MS = 1_000
 // A shorter text fits into a few packets.
 const LONG = 4_096
+// A shorter text goes out faster than bytes: Node joins it to the headers.
+const ENCODED_FROM = 16_384
+const UTF8 = new TextEncoder()
 
 /** Makes the snapshot that all callers share until the next answer of a source. */
 export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
@@ -80,13 +85,14 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
   const outcome = outcomeOf(sources)
   // The members are long, so they become text only once, and only if a caller wants them. The ages change, so the head is written at most
   // once per millisecond.
-  let membersText: string | undefined
+  let tailText: string | undefined
+  let tailBytes: Uint8Array | undefined
   let lines: string | undefined
-  let rendered = { time: Number.NaN, text: '' }
+  let rendered: { time: number; head: string; text: string; bytes?: Uint8Array<ArrayBuffer> } | undefined
   let packed: { time: number; body: Compressed } | undefined
   let wanted = 0
 
-  function render(time: number): string {
+  function headAt(time: number): string {
     const ageOf = (instant: number) => Math.max(0, time - instant)
     const head: Omit<MembersDocument, 'members'> = {
       topology,
@@ -96,13 +102,17 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
       stale,
       sources: sources.map(({ at: asked, ...entry }) => ({ ...entry, ageMs: ageOf(asked) })),
     }
-    membersText ??= JSON.stringify(members)
-    return `${JSON.stringify(head).slice(0, -1)},"members":${membersText}}`
+    return JSON.stringify(head).slice(0, -1)
   }
 
-  function renderOnce(time: number): string {
-    if (rendered.time !== time) rendered = { time, text: render(time) }
-    return rendered.text
+  function tail(): string {
+    return (tailText ??= `,"members":${JSON.stringify(members)}}`)
+  }
+
+  function renderOnce(time: number): NonNullable<typeof rendered> {
+    if (rendered?.time === time) return rendered
+    const head = headAt(time)
+    return (rendered = { time, head, text: head + tail() })
   }
 
   return {
@@ -112,10 +122,16 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
     at,
     members,
     only: (some) => createSnapshot({ ...parts, members: some }),
-    render: renderOnce,
+    render: (time) => renderOnce(time).text,
+    body(time) {
+      const document = renderOnce(time)
+      if (document.text.length < ENCODED_FROM) return document.text
+      tailBytes ??= UTF8.encode(tail())
+      return (document.bytes ??= joined(UTF8.encode(document.head), tailBytes))
+    },
     pack(time, compress) {
       if (packed !== undefined && Math.abs(time - packed.time) < PACKED_MS) return packed.body
-      const text = renderOnce(time)
+      const { text } = renderOnce(time)
       if (++wanted < PACKED_FROM || text.length < LONG) return text
       packed = { time, body: compress(text) }
       return packed.body
@@ -125,6 +141,13 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
       return lines
     },
   }
+}
+
+function joined(head: Uint8Array, tail: Uint8Array): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(head.length + tail.length)
+  bytes.set(head)
+  bytes.set(tail, head.length)
+  return bytes
 }
 
 /** Whether an `If-None-Match` header contains this ETag, by the weak comparison of RFC 9110, section 13.1.2. */
