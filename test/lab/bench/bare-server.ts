@@ -2,10 +2,12 @@ import type { Server } from 'node:http'
 import { createAdaptorServer } from '@hono/node-server'
 import { Hono } from 'hono'
 
-// The baseline of the HTTP figures. `node bare-server.ts URL` fetches URL once. It then returns this answer to every GET /200, and only its
-// headers to every GET /304. It parses the body of each PUT and POST. It checks nothing, and has no log.
+// The baseline of the HTTP figures, with the paths of a function. `node bare-server.ts URL` fetches the members at URL once, and returns this
+// answer to every GET. It parses the body of each PUT and POST. It checks nothing, and has no log.
 const [url = ''] = process.argv.slice(2)
 const members = await take(url)
+// As in functions/cache/snapshot.ts, a long list is encoded once.
+const list = members.text.length < 16_384 ? members.text : new TextEncoder().encode(members.text)
 let planned: { readonly plan: unknown; readonly headers: Record<string, string> } | undefined
 
 async function take(
@@ -22,10 +24,13 @@ async function take(
 
 // With a plain object of headers, the adapter for Node does not make a `Headers`. `c.body` and `c.json` would, and take longer.
 const app = new Hono()
-app.get('/200', () => new Response(members.text, { headers: members.headers }))
-app.get('/304', () => new Response(null, { status: 304, headers: members.headers }))
+app.get('/v1/topologies/:topology/members', (c) => {
+  const { headers } = members
+  const isUnchanged = c.req.header('if-none-match') === headers.etag
+  return isUnchanged ? new Response(null, { status: 304, headers }) : new Response(list, { headers })
+})
 // The first request gets a plan from the function. Each plan has the state of its caller, so each response is serialised again.
-app.post('/plan', async (c) => {
+app.post('/v1/topologies/:topology/plan', async (c) => {
   const asked: unknown = await c.req.json()
   if (planned === undefined) {
     const { text, headers } = await take(new URL('plan', url), { method: 'POST', body: JSON.stringify(asked) })

@@ -40,10 +40,10 @@ async function figuresOf({ members, gets, plans }: (typeof SIZES)[number], place
     const list = `${served.url}${TOPOLOGY}/members`
     const bare = await startServer(['test/lab/bench/bare-server.ts', list], place)
     started.push(bare)
-    const figure = async (name: string, [path, barePath]: [string, string], load: Omit<LoadOptions, 'connections'>) => {
+    const figure = async (name: string, path: string, load: Omit<LoadOptions, 'connections'>) => {
       const times = await compare(
         () => requestMs(served, `${TOPOLOGY}/${path}`, load),
-        () => requestMs(bare, `/${barePath}`, load),
+        () => requestMs(bare, `${TOPOLOGY}/${path}`, load),
         ROUNDS,
       )
       return timeFigure(`CPU time of ${name}, ${members} members`, times)
@@ -55,10 +55,10 @@ async function figuresOf({ members, gets, plans }: (typeof SIZES)[number], place
     }
     const planned = { expected: 200, count: plans, method: 'POST', body: await steadyPlanRequest(served, nodes) }
     return [
-      { ...(await figure('GET members', ['members', '200'], { expected: 200, count: gets })), aim: { atMost: 1.4 } },
+      { ...(await figure('GET members', 'members', { expected: 200, count: gets })), aim: { atMost: 1.4 } },
       // A 304 does not depend on the length of the list.
-      ...(members === SIZES[0]?.members ? [await figure('GET members with 304', ['members', '304'], unchanged)] : []),
-      { ...(await figure('POST plan', ['plan', 'plan'], planned)), aim: { atMost: 2 } },
+      ...(members === SIZES[0]?.members ? [await figure('GET members with 304', 'members', unchanged)] : []),
+      { ...(await figure('POST plan', 'plan', planned)), aim: { atMost: 2 } },
     ]
   } finally {
     for (const child of started) await child.end()
