@@ -154,14 +154,15 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
    * Then the topology's owner answers, if it has one.
    */
   const inTopology = (verb: Permission['verb'], handle: (c: Call, admitted: Admitted) => Reply | Promise<Reply>) =>
-    answering(async (c) => {
-      const caller = await identify(c)
-      const topology = c.req.param('topology') ?? ''
-      authorize(caller, { verb, topology })
-      const cache = caches.get(topology)
-      if (cache === undefined) throw problem('unknown_topology', 'a configured topology, got another')
-      return await (registration.handOver(c, topology) ?? handle(c, { caller, cache }))
-    })
+    answering((c) =>
+      after(identify(c), (caller) => {
+        const topology = c.req.param('topology') ?? ''
+        authorize(caller, { verb, topology })
+        const cache = caches.get(topology)
+        if (cache === undefined) throw problem('unknown_topology', 'a configured topology, got another')
+        return registration.handOver(c, topology) ?? handle(c, { caller, cache })
+      }),
+    )
 
   function refreshed(c: Call, cache: TopologyCache): Promise<void> | undefined {
     return cache.refresh((ask) => c.env?.waitUntil?.(ask))
@@ -185,9 +186,10 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     return ok(JSON.stringify({ topologies }), REVALIDATED)
   }
 
-  async function listMembers(c: Call, { cache }: Admitted): Promise<Reply> {
-    await refreshed(c, cache)
-    return membersReply(c, cache, await registration.waited(c, cache))
+  function listMembers(c: Call, { cache }: Admitted): Reply | Promise<Reply> {
+    return after(refreshed(c, cache), () =>
+      after(registration.waited(c, cache), (refusal) => membersReply(c, cache, refusal)),
+    )
   }
 
   function membersReply(c: Call, cache: TopologyCache, refusal: object | undefined): Reply {
@@ -198,7 +200,7 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     const snapshot = isWanted ? whole.only(whole.members.filter(isWanted).map((each) => dated(each, cache))) : whole
     if (isTextFor(c)) return ok(snapshot.lines(), { ...all, ...PLAIN })
     if (compress === undefined || !TAKES_GZIP.test(c.req.header('accept-encoding') ?? '')) {
-      return ok(snapshot.render(time), all)
+      return ok(snapshot.body(time), all)
     }
     const body = snapshot.pack(time, compress)
     return { status: 200, headers: typeof body === 'string' ? all : { ...all, 'Content-Encoding': 'gzip' }, body }
@@ -302,7 +304,15 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
   return app
 }
 
-function ok(body: string, headers: Reply['headers']): Reply {
+/** Continues with a value at once, or when its promise resolves. Hono and its adapters send a response faster if it is not a promise. */
+function after<Value, Result>(
+  value: Value | Promise<Value>,
+  next: (value: Value) => Result | Promise<Result>,
+): Result | Promise<Result> {
+  return value instanceof Promise ? value.then(next) : next(value)
+}
+
+function ok(body: Reply['body'], headers: Reply['headers']): Reply {
   return { status: 200, headers, body }
 }
 
