@@ -5,14 +5,14 @@ import { compare, type Figure, rateFigure, type Skipped, timeFigure } from './fi
 import { type LoadOptions, requestsPerSecond } from './load.ts'
 
 const TOPOLOGY = '/v1/topologies/web'
-// The requests of one round. Each round takes about a tenth of a second.
+// The requests of one round. Short rounds let both servers meet the same load of the machine.
 const SIZES = [
-  { members: 10, gets: 3_000, plans: 1_500 },
-  { members: 1_000, gets: 1_500, plans: 200 },
-  { members: 10_000, gets: 200, plans: 24 },
+  { members: 10, gets: 1_500, plans: 750 },
+  { members: 1_000, gets: 1_000, plans: 150 },
+  { members: 10_000, gets: 200, plans: 16 },
 ]
 // Servers run for weeks, and it takes about 30,000 requests until the compiler has optimised both.
-const ROUNDS = { rounds: 15, warmup: 10 }
+const ROUNDS = { rounds: 25, warmup: 20 }
 const CONNECTIONS = 16
 const INTERVAL_MS = 5_000
 
@@ -97,5 +97,5 @@ async function requestMs({ pid, url }: Serving, path: string, load: Omit<LoadOpt
 /** The requests per second of two URLs with the same answer, measured in turns. */
 export async function httpFigure(name: string, subjectUrl: string, floorUrl: string): Promise<Figure> {
   const rate = (url: string) => () => requestsPerSecond(url, { expected: 200, count: 4_000, connections: CONNECTIONS })
-  return rateFigure(name, await compare(rate(subjectUrl), rate(floorUrl), ROUNDS))
+  return rateFigure(name, await compare(rate(subjectUrl), rate(floorUrl), { rounds: 15, warmup: 10 }))
 }
