@@ -160,7 +160,7 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
    */
   const inTopology = (verb: Permission['verb'], handle: (c: Call, admitted: Admitted) => Reply | Promise<Reply>) =>
     answering((c) =>
-      after(identify(c), (caller) => {
+      after<AuthEntry, Reply | Response>(identify(c), (caller) => {
         const topology = c.req.param('topology') ?? ''
         authorize(caller, { verb, topology })
         const cache = caches.get(topology)
