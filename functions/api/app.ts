@@ -318,9 +318,9 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
 /** Continues with a value at once, or when its promise resolves. Hono and its adapters send a response faster if it is not a promise. */
 function after<Value, Result>(
   value: Value | Promise<Value>,
-  next: (value: Value) => Result | Promise<Result>,
+  use: (value: Value) => Result | Promise<Result>,
 ): Result | Promise<Result> {
-  return value instanceof Promise ? value.then(next) : next(value)
+  return value instanceof Promise ? value.then(use) : use(value)
 }
 
 function ok(body: Reply['body'], headers: Reply['headers']): Reply {
