@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { createLog } from '../../agent/loop/log.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import type { Config } from '../../core/config/config.ts'
 import { serve as listen } from '../../functions/node.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import { batchedStderr } from '../shared/batched-stderr.ts'
@@ -14,7 +15,7 @@ export async function serve(given: CommonOptions & { port: string; host: string 
     throw new RollcallError('usage', `[serve] expected --port from 0 to 65535, got ${JSON.stringify(given.port)}`)
   }
   const { config, log: own } = await open(given)
-  const log = process.stderr.isTTY ? own : asOnOtherHosts(createLog(logLevelOf(given, config), batchedStderr()))
+  const log = process.stderr.isTTY ? own : createServerLog(logLevelOf(given, config))
   const served = await listen({ config, log, port, host: given.host, folder: dirname(given.config) })
   process.stdout.write(invitation(served.url, Object.keys(config.topologies), Array.isArray(config.auth)))
   await untilSignal(log)
@@ -22,10 +23,18 @@ export async function serve(given: CommonOptions & { port: string; host: string 
   return 0
 }
 
-/** Adds the fields that the lines of every host have. `level` and `msg` stay as they are, because filters of users read them. */
-function asOnOtherHosts(log: Log): Log {
-  const at = (severity: LogLevel) => (fields: object, message: string) =>
+/**
+ * The log for a file or a pipe. It adds the fields that the lines of every host have. `level` and `msg` stay as they are, because filters of
+ * users read them.
+ */
+function createServerLog(least: Config['log']['level']): Log {
+  const stderr = batchedStderr()
+  const log = createLog(least, stderr)
+  const at = (severity: LogLevel) => (fields: object, message: string) => {
     log[severity]({ severity, message, ...fields }, message)
+    // Only the lines of requests wait for a batch. Scripts wait for the others, such as the one with the URL.
+    if (message !== 'request') stderr.flush()
+  }
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 

@@ -5,7 +5,7 @@ const MAX_BATCH_BYTES = 4_096
  * Makes a writer that joins the lines of one turn of the event loop into one write to stderr. A busy server would otherwise spend a tenth of
  * its time on one system call for each line. What is left is written when the process exits, also after an uncaught error.
  */
-export function batchedStderr(): { write(line: string): void } {
+export function batchedStderr(): { write(line: string): void; flush(): void } {
   let batch = ''
   let bytes = 0
 
@@ -18,6 +18,7 @@ export function batchedStderr(): { write(line: string): void } {
 
   process.on('exit', flush)
   return {
+    flush,
     write(line) {
       const length = Buffer.byteLength(line)
       if (bytes + length > MAX_BATCH_BYTES) flush()
