@@ -25,13 +25,28 @@ function openStderr(): NodeJS.WriteStream {
 }
 
 function jsonLine(level: LogLevel, fields: object, msg: string): string {
-  const head = { level: LEVELS[level], time: new Date().toISOString() }
+  const head = { level: LEVELS[level], time: timestamp() }
   try {
-    return JSON.stringify({ ...head, ...fields, msg }, plain)
+    const line = { ...head, ...fields, msg }
+    // A replacer doubles the time of `JSON.stringify`, and most lines have nothing to convert.
+    return JSON.stringify(line, Object.values(line).every(isScalar) ? undefined : plain)
   } catch (error) {
     // A custom source may log a value that JSON refuses: one that contains itself, or a getter that throws. That must not stop the agent.
     return JSON.stringify({ ...head, msg, unreadable: String(error) })
   }
+}
+
+let stamped = { ms: Number.NaN, text: '' }
+
+/** The time in ISO 8601. A busy server logs dozens of lines in one millisecond, so the text is kept. */
+function timestamp(): string {
+  const ms = Date.now()
+  if (ms !== stamped.ms) stamped = { ms, text: new Date(ms).toISOString() }
+  return stamped.text
+}
+
+function isScalar(value: unknown): boolean {
+  return typeof value === 'string' || typeof value === 'number'
 }
 
 /** Converts the values that JSON omits or refuses. Of an error it keeps only these fields: some libraries attach sockets and requests. */

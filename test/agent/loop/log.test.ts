@@ -57,3 +57,17 @@ test('whatever a source logs, a line is written', () => {
   assert.match(circle.unreadable, /circular/)
   assert.equal(circle.msg, 'a circle')
 })
+
+test('each line has the time at which it is written', (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  const terminal = createTerminal({ isTTY: false })
+  const times = [5, 5, 6, 0]
+  for (const ms of times) {
+    t.mock.timers.setTime(ms)
+    createLog('info', terminal).info({}, 'a line')
+  }
+  assert.deepEqual(
+    terminal.lines.map((line) => Date.parse((JSON.parse(line) as { time: string }).time)),
+    times,
+  )
+})
