@@ -1,4 +1,4 @@
-// Where a request has its token. A proxy that signs requests, such as CloudFront before a Lambda URL, replaces the header Authorization.
+// Reads the token of a request. A proxy that signs requests, such as CloudFront before a Lambda URL, replaces the header Authorization.
 import type { HonoRequest } from 'hono'
 
 /** The second header for the token. */
@@ -6,6 +6,7 @@ export const TOKEN_HEADER = 'Rollcall-Token'
 
 // RFC 6750, section 2.1. A token of 32 random bytes has 43 characters. The limit of 512 keeps hashing cheap.
 const BEARER = /^Bearer +([A-Za-z0-9._~+/-]{1,512}=*)$/i
+const ANY_BEARER = /^Bearer\b/i
 const JWT = /^Bearer +eyJ[\w-]+\.[\w-]+\./i
 // Only known names are repeated in a response: any other word could be a secret.
 const SCHEME = /^(Basic|Digest|Negotiate|AWS4-[A-Z0-9-]{1,20}) /i
@@ -26,11 +27,15 @@ export function describeNonToken(credentials = ''): string | undefined {
   if (credentials === '') return 'none'
   if (JWT.test(credentials)) return 'a JSON Web Token'
   if (BEARER.test(credentials)) return undefined
-  if (/^Bearer\b/i.test(credentials)) return 'a token that is empty, too long or has invalid characters'
+  if (ANY_BEARER.test(credentials)) return 'a token that is empty, too long or has invalid characters'
   return `Authorization with ${SCHEME.exec(credentials)?.[1] ?? (credentials.includes(' ') ? 'another scheme' : 'no scheme')}`
 }
 
-/** The header of a 401 response to a request without a token. A client that did send one learns that a proxy has replaced it. */
+/**
+ * The header of a 401 response to a request without a token. A client that did send one learns that a proxy has replaced it. A mistyped token
+ * did arrive, and must not make the client send the next one in a header that access logs show.
+ */
 export function noticeOfMissingToken(request: HonoRequest): Record<string, string> {
-  return describeNonToken(credentialsOf(request)) === undefined ? {} : { [TOKEN_HEADER]: 'missing' }
+  const credentials = credentialsOf(request) ?? ''
+  return ANY_BEARER.test(credentials) && !JWT.test(credentials) ? {} : { [TOKEN_HEADER]: 'missing' }
 }

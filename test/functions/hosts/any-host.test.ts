@@ -110,10 +110,11 @@ describe('the token', () => {
     ['secret word', 'Authorization with another scheme'],
     ['Bearer "secret"', 'a token that is empty, too long or has invalid characters'],
   ]) {
-    it(`is missed with the words "${got}", and without the value that came`, async () => {
+    it(`is reported as "${got}", without the value of the header`, async () => {
       const response = await call(authorization ? { authorization } : {})
       const { code, detail } = await response.json()
-      assert.deepEqual([code, response.headers.get('rollcall-token')], ['unauthenticated', 'missing'])
+      const notice = got.startsWith('a token that') ? null : 'missing'
+      assert.deepEqual([code, response.headers.get('rollcall-token')], ['unauthenticated', notice])
       assert.ok(detail.endsWith(`got ${got}`) && !detail.includes('secret'), detail)
     })
   }
