@@ -40,8 +40,8 @@ export interface CachedSource {
   due(waitUntil?: (ask: Promise<void>) => void): Promise<void> | undefined
   /** Puts a member that was just written into the last answer. To query the source for each would cost as much as all members. */
   put(written: Written): void
-  /** The members that were put since the query for the last answer began. The answer keeps its date, so a plan needs to be told. */
-  updates(): MemberUpdate[]
+  /** The members that were written since the last successful query began. The response keeps its date, so a plan would not notice them. */
+  updates?(): MemberUpdate[]
   /** Lets the next call of `due` start a query, also while another one runs. */
   expire(): void
   /** The last observation; undefined before the first one. */

@@ -18,8 +18,8 @@ export interface MembersSnapshot {
   only(members: readonly Member[]): MembersSnapshot
   /** Gives the `MembersDocument` as JSON, with all ages as of `time`. */
   render(time: number): string
-  /** Gives the same as the body of a response: a long list as UTF-8, because to encode it for each caller takes longer than to send it. */
-  body(time: number): string | Uint8Array<ArrayBuffer>
+  /** Gives the same as the body of a response: a long list as UTF-8, because encoding it for each caller takes longer than sending it. */
+  body?(time: number): string | Uint8Array<ArrayBuffer>
   /**
    * Gives the same, compressed if that saves work: for a long list that many callers want. Then all of them share one text for up to a
    * second, so its ages can be that much too low. The headers of the response have the exact age.

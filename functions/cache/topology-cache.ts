@@ -117,7 +117,7 @@ function observationOf(source: CachedSource): Observation | undefined {
   const last = source.last()
   if (last === undefined) return undefined
   const stale = last.outcome === 'failed' ? source.answer()?.members : undefined
-  const updates = source.updates()
+  const updates = source.updates?.() ?? []
   return { ...last, ...(stale && { members: [...stale] }), ...(updates.length > 0 && { updates }) }
 }
 
