@@ -92,7 +92,7 @@ function isZod(schema: object): schema is z.ZodMiniType {
   return '_zod' in schema
 }
 
-/** Checks the members of a result. An entry that is no member is left out, and the answer is then `partial`. */
+/** Checks the members of a result. An invalid entry is skipped, and makes the result `partial`. */
 function checked(result: unknown, { source, at, given }: { source: string; at: number; given: object }): Observation {
   const observation = requireObservation(asObservation(result, source, at), source, given)
   const { members, warning } = readEntries(observation.members ?? [])

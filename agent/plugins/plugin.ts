@@ -19,7 +19,7 @@ export type PluginResult = readonly (NodeName | (Pick<Member, 'node'> & Partial<
 export interface SourcePlugin<Options = Record<string, unknown>> {
   /** Checks the options: `parse` returns them or throws. A zod schema fits. Without it the options are passed on unchecked. */
   readonly options?: { parse(given: unknown): Options }
-  /** Queries the source once. It must throw if the query fails, because an empty list means that there is no node. The error's `code` is kept. */
+  /** Queries the source once. It must throw if the query fails, because an empty list means that there are no nodes. The error's `code` is kept. */
   look?(options: Options, context: SourceContext): PluginResult | Promise<PluginResult>
   /** Yields the whole list at the start, after each change, and at least every `context.intervalMs`, until `context.signal` aborts. */
   watch?(options: Options, context: SourceContext): AsyncIterable<PluginResult>

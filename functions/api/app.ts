@@ -278,7 +278,7 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     // Hono answers HEAD with the route for GET.
     const routeOf = (method: string) => app.router.match(method === 'HEAD' ? 'GET' : method, c.req.path)[0]
     const allowed = METHODS.filter((method) => routeOf(method).length > 0)
-    if (allowed.length === 0) throw problem('not_found', `a path of ${base}/openapi.json, got another`)
+    if (allowed.length === 0) throw problem('not_found', `a route listed in ${base}/openapi.json, got an unknown path`)
     const sentence = `the method ${allowed.join(' or ')}, got another`
     const reply = problemReply(problem('method_not_allowed', sentence), isTextFor(c))
     return { ...reply, headers: { ...reply.headers, Allow: allowed.join(', ') } }

@@ -71,7 +71,7 @@ export function maySee(caller: AuthEntry, topology: string): boolean {
 function refusal(authorization: string): Error {
   const got = describeNonToken(authorization)
   const headers = `the header Authorization: Bearer <token> or ${TOKEN_HEADER}: <token>`
-  const sentence = got ? `${headers}, got ${got}` : 'a token that auth in the config lists, got another'
+  const sentence = got ? `${headers}, got ${got}` : 'a token listed under auth in the config, got an unknown token'
   return problem('unauthenticated', sentence, 'auth')
 }
 

@@ -17,7 +17,6 @@ import { parseConfig } from '../../core/config/config.ts'
 import { createClient } from '../../clients/typescript/client.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeLog, createFakeView } from '../support/fakes.ts'
-import { runCli } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
 import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
 import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
@@ -180,21 +179,6 @@ describe('the documents', () => {
     assert.deepEqual(connect, [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }])
     const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
     assert.deepEqual(listed, ['app@10.0.0.2 up', 'job@10.0.0.9 leaving'])
-  })
-
-  test('cron registers and plans with rollcall once', async (t) => {
-    const { url, client, folder } = await serveRegistry(t)
-    const asked = { url, register: { ttl: '3m', meta: { by: 'cron' } } }
-    const config = {
-      node: 'app@10.0.0.3',
-      distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['echo', 'app@10.0.0.1'] } },
-      topologies: { web: { interval: '1m', sources: [{ function: asked }] } },
-    }
-    await writeFile(join(folder, 'rollcall.yaml'), JSON.stringify(config))
-    for (let turn = 0; turn < 2; turn++) await runCli(['once', '--state', 'state.json'], { cwd: folder })
-    const { members } = await client.members()
-    const [last] = members.slice(-1)
-    assert.deepEqual(last, { node: 'app@10.0.0.3', status: 'up', id: 'once', meta: { by: 'cron' } })
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {

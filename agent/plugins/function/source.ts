@@ -215,7 +215,7 @@ function createHurry(clock: Clock): (observation?: Observation) => boolean {
 /** Makes an observation of each listing, with the time at which its sources were queried. Without a new query it is the same observation. */
 function createReader(): (listing: Listing, source: string) => Observation {
   let last: Listing | undefined
-  // The members of the query before the last one. An older listing may still have those of them whose leases have ended.
+  // The members of the query before the last one. An older listing may still have one whose lease has ended since.
   let earlier: readonly Member[] = []
   let observation: Observation | undefined
   return (listing, source) => {

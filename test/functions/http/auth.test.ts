@@ -71,7 +71,7 @@ describe('authentication', () => {
     for (const [header, got] of [
       [undefined, /got none/],
       [TOKEN, /got Authorization with no scheme/],
-      [`Bearer ${TOKEN}x`, /got another/],
+      [`Bearer ${TOKEN}x`, /got an unknown token/],
     ] as const)
       await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated', message: got })
   })

@@ -112,7 +112,7 @@ test('with auth the page asks for a token, and shows only the topologies of that
   assert.equal(stranger, 401)
   assert.match(form, /type="password"/)
   assert.doesNotMatch(form, /web|role="alert"/)
-  assert.match((await ask('Bearer wrong')).join(), /^401,.*role="alert">\[auth\] expected a token that auth/s)
+  assert.match((await ask('Bearer wrong')).join(), /^401,.*role="alert">\[auth\] expected a token listed under auth/s)
   const [status, page] = await ask(`Bearer ${TOKEN}`)
   assert.equal(status, 200)
   assert.match(page, /<h2>web</)
