@@ -9,6 +9,7 @@ import { RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
+import { emitEvent } from '../runtime/emit-event.ts'
 import { createAcceptor, type Incoming } from './acceptor.ts'
 import { register } from './epmd/registration.ts'
 import { authenticate } from './handshake.ts'
@@ -94,7 +95,7 @@ export async function listenForBootCalls(options: BootListenerOptions): Promise<
   const server = createServer(answerBootCalls(options))
   const port = await listen(server, options)
   server.on('error', (error) =>
-    log.warn({ type: 'accept_failed', node: name }, `a boot call could not be accepted: ${error.message}`),
+    emitEvent(log, { type: 'accept_failed', node: name }, `a boot call could not be accepted: ${error.message}`),
   )
   if (signal.aborted) server.close()
   else signal.addEventListener('abort', () => server.close())

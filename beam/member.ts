@@ -5,6 +5,7 @@ import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import type { Log } from '../runtime/log.ts'
 import { type Clock, systemClock } from '../runtime/clock.ts'
+import { emitEvent } from '../runtime/emit-event.ts'
 import type { CallOptions } from './request.ts'
 import type { ConnectionOptions } from './connection.ts'
 import { epmdPortIn } from './epmd/client.ts'
@@ -156,7 +157,7 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
   })
   const { server, port } = await listen(links, options)
   server.on('error', (error) =>
-    log.warn({ type: 'accept_failed', node: name }, `a connection could not be accepted: ${error.message}`),
+    emitEvent(log, { type: 'accept_failed', node: name }, `a connection could not be accepted: ${error.message}`),
   )
   // As every node of the BEAM does, so that one agent can see the whole mesh.
   self.expose({ erlang: { nodes: (kind) => connectedTo(kind, links.list()) } })

@@ -2,6 +2,7 @@ import { describeError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 import type { OpenSource } from '../plugins/open.ts'
 
 // `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that does not answer must not use those up.
@@ -24,7 +25,8 @@ export async function announceLeave(
         })
       } catch (error) {
         const { code, message } = describeError(error)
-        log.warn(
+        emitEvent(
+          log,
           { type: 'leave_not_announced', topology, source: id, code },
           `the source could not tell others that this node leaves: ${message}`,
         )

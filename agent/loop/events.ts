@@ -1,5 +1,6 @@
 import type { PlanEvent } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { type ComponentEvent, EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
 import type { Log } from '../../runtime/log.ts'
 
 /** An event, as listeners and the log receive it. `type` is stable across versions. docs/events.md lists all types. */
@@ -68,8 +69,8 @@ export type Listener = (event: RecentEvent) => void | Promise<void>
 /** Sends events to the log, to listeners and to streams, and counts them for the metrics. */
 export interface Events {
   readonly emit: (event: AgentEvent) => void
-  /** A log for one part of the agent. Each of its lines has `fields`. A line with the `type` of an event is also emitted as that event. */
-  readonly logFor: (fields?: { topology?: string }) => Log
+  /** A log for one part of the agent. Each of its lines and events has `fields`. */
+  readonly logFor: (fields?: { topology?: string }) => EventLog
   /** Calls `listener` for each event of the type, or for every event with `*`. Returns a function that removes the listener. */
   readonly on: (type: AgentEventType | '*', listener: Listener) => () => void
   /** Every event from now on, until the agent stops. */
@@ -204,13 +205,15 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
     },
 
     logFor(common = {}) {
-      const write = (level: keyof Log) => (fields: object, message: string) => {
-        const line = { ...common, ...fields }
-        log()[level](line, message)
-        const event = eventOf(line, message)
-        if (event !== undefined) publish(event)
+      const write = (level: keyof Log) => (fields: object, message: string) =>
+        log()[level]({ ...common, ...fields }, message)
+      return {
+        debug: write('debug'),
+        info: write('info'),
+        warn: write('warn'),
+        error: write('error'),
+        [EVENT_SINK]: (event, message) => publish(withoutDetails({ ...common, ...event }, message)),
       }
-      return { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') }
     },
 
     recent: () => recent,
@@ -257,10 +260,8 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
   }
 }
 
-/** The event in a log line, or undefined if the line has no event type. Fields that no event has stay in the log only. */
-function eventOf(line: Partial<AgentEvent>, message: string): AgentEvent | undefined {
-  const { type, topology, source, node, code } = line as Partial<Exclude<AgentEvent, PlanEvent>>
-  if (type === undefined || !Object.hasOwn(LEVELS, type)) return undefined
+/** Drops the fields that are only for the log. */
+function withoutDetails({ type, topology, source, node, code }: ComponentEvent, message: string): AgentEvent {
   return {
     type,
     ...(topology !== undefined && { topology }),

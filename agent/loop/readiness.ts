@@ -43,8 +43,6 @@ interface Formation {
 const REPORT_AFTER_MS = 120_000
 // A message quotes the errors of so many peers. Most peers fail for the same reason, and /v1/plan has every error.
 const MAX_PEERS = 3
-// With these codes, the reason of a source says why a controller found no member at a listed address.
-const NAMING_CODES: ReadonlySet<string> = new Set(['address_without_node', 'node_ignored', 'similar_basenames'])
 
 /** Creates the readiness check of one node. A topology that was formed once stays ready, unless its policy has `readiness: live`. */
 export function createReadiness(options: ReadinessOptions): Readiness {
@@ -157,8 +155,8 @@ export function describeFormation(
           .slice(0, MAX_PEERS)
           .flatMap(({ name, nodes }) => describeShortage(nodes, `in ${name}, `))
       : describeShortage(membersOf(topology, plan))
-  const notes = sources.flatMap(([, { code = '', reason = [] }]) => (NAMING_CODES.has(code) ? reason : []))
-  return joinMessages([...unanswered, ...shortages, ...notes])
+  const warnings = sources.flatMap(([, { notices = [] }]) => notices.filter(({ kind }) => kind === 'warning'))
+  return joinMessages([...unanswered, ...shortages, ...warnings.map(({ message }) => message)])
 }
 
 function membersOf(topology: string, { state }: Plan): NodeName[] {

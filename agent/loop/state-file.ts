@@ -7,6 +7,7 @@ import { dictionary, ownEntry, type SourceState, type State, update } from '../.
 import { parseState } from '../../core/plan/state-schema.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 
 // The state of 50,000 nodes has about 20 MB. A larger file is something else, and the first write would replace it.
 const MAX_BYTES = 64 * 1024 * 1024
@@ -20,7 +21,8 @@ export async function readState(file: string, log: Log): Promise<State | undefin
   if (text === undefined) return undefined
   const state = parseState(parseJson(text))
   if (state === undefined)
-    log.warn(
+    emitEvent(
+      log,
       { type: 'state_discarded', file },
       '[state] expected the state of an earlier run, got something else: starting anew',
     )
@@ -122,11 +124,11 @@ export function createStateWriter(
     if (state === undefined) return
     try {
       await writeState(file, state)
-      if (failing) log.info({ type: 'state_written', file }, 'the state can be written again')
+      if (failing) emitEvent(log, { type: 'state_written', file }, 'the state can be written again')
       failing = false
     } catch (error) {
       const { code, message } = describeError(error)
-      if (!failing) log.warn({ type: 'state_not_written', file, code }, message)
+      if (!failing) emitEvent(log, { type: 'state_not_written', file, code }, message)
       failing = true
     }
   }

@@ -111,9 +111,14 @@ function checked(result: unknown, { source, at, given }: { source: string; at: n
 
 function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
-  if (typeof result === 'object' && result !== null && 'outcome' in result) return result
+  if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
   const advice = 'Return an array of node names or members, or an observation. See docs/plugins.md.'
   throw new RollcallError('bad_observation', `[${source}] The plugin returned ${excerpt(result)}. ${advice}`)
+}
+
+/** The notices of a plugin follow from its `reason`. A field of that name is its own data, and would not be checked. */
+function withoutNotices({ notices: _own, ...observation }: object & { notices?: unknown }): object {
+  return observation
 }
 
 function asMember(entry: unknown): unknown {

@@ -9,6 +9,7 @@ import { transports } from '../../sources/shared/transports.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { createPluginLog } from '../../runtime/emit-event.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { createLook, type Look, poll, requireObservation } from '../../sources/shared/poll.ts'
 
@@ -88,7 +89,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     now,
     ...(intervalMs > 0 && { intervalMs }),
     ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),
-    log,
+    log: options.load !== undefined || isPlugin(config.kind) ? createPluginLog(log) : log,
     ...transports,
     fetch: fetchFor(config.options, transports, `source ${config.id}`),
   }

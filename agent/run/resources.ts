@@ -43,7 +43,7 @@ export type HostSeams = AgentSeams & SocketSeam
 
 /** The parts of a running agent. */
 export interface AgentResources {
-  /** The log of all parts. A line with the `type` of an event is also emitted as that event. */
+  /** The log of all parts. It also delivers their events. */
   readonly log: Log
   readonly distribution: Distribution
   /** Undefined unless the agent is a controller. */

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import type { Log } from '../../runtime/log.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 import { ALIVE2_REQ, ALIVE2_RESP, ALIVE2_X_RESP, NAMES_REQ, PORT2_RESP, PORT_PLEASE2_REQ } from './client.ts'
 
 const DUMP_REQ = 100
@@ -65,7 +66,7 @@ export function createEpmdNames(log: Log): EpmdNames {
     const isRefused = !isName(name, MAX_CHARACTERS) || end - nameEnd - 2 > MAX_NAME_BYTES || nodes.has(key)
     if (isRefused) return { reply: aliveReply(isWide, 1, NO_CREATION), stays: true }
     if (nodes.size >= MAX_NAMES) {
-      if (!isFull) log.warn({ type: 'epmd_limited', names: nodes.size }, 'the epmd has no room for another name')
+      if (!isFull) emitEvent(log, { type: 'epmd_limited', names: nodes.size }, 'the epmd has no room for another name')
       isFull = true
       return undefined
     }

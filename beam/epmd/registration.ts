@@ -3,6 +3,7 @@ import { describeError, RollcallError } from '../../core/common/error.ts'
 import { isLoopback } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, jitter } from '../../runtime/clock.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 import { type Announcement, announce } from './client.ts'
 import { type EpmdServer, serveEpmd } from './server.ts'
 
@@ -122,7 +123,8 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   function warnOnce(error: unknown): undefined {
     const { code, message } = describeError(error)
     if (code !== loggedCode)
-      log.warn(
+      emitEvent(
+        log,
         { type: 'registration_failed', name: basename, code },
         `${basename} cannot register in epmd, and keeps trying: ${message}`,
       )
@@ -144,7 +146,11 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
       socket = next
       cameBackAt = clock.now()
       loggedCode = undefined
-      log.info({ type: 'registration_recovered', name: basename, epmd: epmd.host }, 'this node is registered again')
+      emitEvent(
+        log,
+        { type: 'registration_recovered', name: basename, epmd: epmd.host },
+        'this node is registered again',
+      )
     }
     await stopServing()
   }

@@ -4,6 +4,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { isLoopback } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 import { createEpmdNames, MAX_REQUEST_BYTES } from './names.ts'
 import { causeOf } from '../socket.ts'
 
@@ -109,7 +110,11 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       await once(server, 'listening')
       // For example, there is no free file descriptor. The next connection may succeed.
       server.on('error', (error) =>
-        log.warn({ type: 'accept_failed', port: bound }, `the epmd could not accept a connection: ${error.message}`),
+        emitEvent(
+          log,
+          { type: 'accept_failed', port: bound },
+          `the epmd could not accept a connection: ${error.message}`,
+        ),
       )
       servers.push(server)
       const address = server.address()
@@ -120,7 +125,7 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       if (servers.length === 0 && !isMissing) throw failure(host, port, cause)
       const note = { address: host, port: bound, error: causeOf(cause) }
       if (isMissing) log.debug(note, 'the epmd does not listen on an address')
-      else log.warn({ type: 'epmd_limited', ...note }, `the epmd does not listen on ${host}: ${note.error}`)
+      else emitEvent(log, { type: 'epmd_limited', ...note }, `the epmd does not listen on ${host}: ${note.error}`)
     }
   }
   if (servers.length === 0) throw failure(implied.join(' and '), port, new Error('neither IPv4 nor IPv6'))

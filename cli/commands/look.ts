@@ -1,6 +1,7 @@
 import { durationMistake, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
+import { noticesOf, remarksOf } from '../../core/model/notice.ts'
 import { readSources } from '../../agent/config/read.ts'
 import { ask } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, open } from '../shared/load-config.ts'
@@ -22,10 +23,15 @@ export async function look(given: CommonOptions & { for: string }, topology?: st
     log,
     listenMs,
   })
-  if (given.json) printJson({ topology: name, observations })
+  if (given.json) printJson({ topology: name, observations: observations.map(withNotices) })
   else printLines(observations.length === 0 ? [`${name} has no sources`] : observations.flatMap(describeObservation))
   if (observations.some(({ outcome }) => outcome === 'failed')) return 1
   return observations.length > 0 && observations.every(({ members }) => members?.length === 0) ? 3 : 0
+}
+
+function withNotices(observation: Observation): Observation {
+  if (observation.outcome === 'failed') return observation
+  return { ...observation, ...remarksOf(noticesOf(observation, observation.members.length)) }
 }
 
 function describeObservation(observation: Observation): string[] {

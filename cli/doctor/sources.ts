@@ -1,8 +1,10 @@
 import { isController } from '../../core/config/config.ts'
 import type { Plan, PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import { AnyCodeError } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { noticesOf } from '../../core/model/notice.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
@@ -42,29 +44,31 @@ export function planAnew(
 export function describeSources(topologies: Record<string, PlanTopology>, decided: Plan): CheckResult[] {
   return Object.entries(topologies).flatMap(([topology, { observations }]) => [
     ...(observations.length === 0 ? [passed(`${topology} has no sources, so there is nobody to connect to`)] : []),
-    ...observations.map((observation) => describeObservation(topology, observation)),
+    ...observations.flatMap((observation) => describeObservation(topology, observation)),
     ...describeSelf(topology, decided),
   ])
 }
 
-function describeObservation(topology: string, observation: Observation): CheckResult {
+function describeObservation(topology: string, observation: Observation): CheckResult[] {
   const about = `${topology}/${observation.source}`
   if (observation.outcome === 'failed') {
     const { code, message } = observation.error
-    return failed(new AnyCodeError(code, message), about)
+    return [failed(new AnyCodeError(code, message), about)]
   }
-  const { members, outcome, reason, code } = observation
-  const count = `${members.length} ${members.length === 1 ? 'member' : 'members'}`
-  if (outcome === 'partial' && observation.listens === undefined) {
-    return warned(`${about} lists ${count}, and not all: ${reason}`, 'source_partial')
-  }
-  const listed = `${about} lists ${count}${reason === undefined ? '' : `: ${reason}`}`
-  if (members.length > 0) return code === undefined ? passed(listed) : warned(listed, code)
-  const advice = 'check the name or the filter in the config, and whether the nodes are registered there'
-  return warned(
-    `${about} answers, and lists no node${reason === undefined ? '' : ` (${reason})`}: ${advice}`,
-    'source_empty',
+  const { length } = observation.members
+  const notices = noticesOf(observation, length)
+  const warnings = notices.flatMap(({ kind, code = 'source_partial', message }) =>
+    kind === 'warning' ? warned(`${about}: ${message}`, code) : [],
   )
+  const reason = joinMessages(notices.flatMap(({ kind, message }) => (kind === 'warning' ? [] : message)))
+  const listed = `${about} lists ${length} ${length === 1 ? 'member' : 'members'}`
+  if (observation.outcome === 'partial' && observation.listens === undefined) {
+    return [warned(`${listed}, and not all: ${reason}`, 'source_partial'), ...warnings]
+  }
+  if (length > 0) return [passed(reason === '' ? listed : `${listed}: ${reason}`), ...warnings]
+  const advice = 'check the name or the filter in the config, and whether the nodes are registered there'
+  const empty = `${about} answers, and lists no node${reason === '' ? '' : ` (${reason})`}: ${advice}`
+  return [warned(empty, 'source_empty'), ...warnings]
 }
 
 function describeSelf(topology: string, { events, state }: Plan): CheckResult[] {

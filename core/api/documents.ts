@@ -1,16 +1,11 @@
 import * as z from 'zod/mini'
-import { memberSchema } from '../model/member-schema.ts'
+import { memberSchema, remarksShape } from '../model/member-schema.ts'
 
 /** The answer to `GET /v1/topologies/{t}/members`. Ages are in ms. */
 export type MembersDocument = z.infer<typeof membersDocumentSchema>
 
 const error = z.object({ code: z.string(), message: z.string() })
 const outcome = z.enum(['complete', 'partial', 'failed'])
-/**
- * `reason`: why an answer is `partial`, why it lists no node, or under which other name its nodes were found. `code`: why it lists no node, for
- * programs.
- */
-const said = { reason: z.optional(z.string()), code: z.optional(z.string()) }
 
 /** A member as a function lists it, and the answer to `GET` of one member. */
 export const listedMemberSchema = z.extend(memberSchema, {
@@ -42,7 +37,7 @@ export const membersDocumentSchema = z.object({
       holdsMs: z.optional(z.number()),
       most: z.optional(z.number()),
       error: z.optional(error),
-      ...said,
+      ...remarksShape,
     }),
   ),
 })
@@ -98,9 +93,10 @@ export const planDocumentSchema = z.object({
           at: z.optional(z.number()),
           staleSince: z.optional(z.number()),
           members: z.number(),
+          listed: z.optional(z.number()),
           doubted: z.optional(z.literal(true)),
           error: z.optional(error),
-          ...said,
+          ...remarksShape,
         }),
       ),
     }),

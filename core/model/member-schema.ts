@@ -1,4 +1,5 @@
 import * as z from 'zod/mini'
+import { NOTICE_KINDS } from './notice.ts'
 import { isNodeName } from './node-name.ts'
 
 const short = z.string().check(z.maxLength(255))
@@ -21,3 +22,12 @@ export const memberSchema = z.object({
   address: z.optional(z.object({ host: short, port: portNumber })),
   meta: z.optional(z.record(short, z.string().check(z.maxLength(1024)))),
 })
+
+/** The schemas of `reason`, `code` and `notices`: what a response says beside its members. */
+export const remarksShape = {
+  reason: z.optional(z.string()),
+  code: z.optional(z.string()),
+  notices: z.optional(
+    z.array(z.object({ kind: z.enum(NOTICE_KINDS), code: z.optional(z.string()), message: z.string() })),
+  ),
+}

@@ -1,4 +1,5 @@
 import type { NodeName } from './node-name.ts'
+import type { Remarks } from './notice.ts'
 
 /** One node as a source lists it. `id` tells a restarted node from the one before with the same name. */
 export interface Member {
@@ -21,10 +22,7 @@ export interface MemberUpdate {
   readonly member: Member
 }
 
-/**
- * The result of one query of one source. If a `complete` answer lists no node, `reason` is how the source said so, and `code` is the same
- * for programs.
- */
+/** The result of one query of one source. */
 export type Observation = {
   source: string
   /** When the source gave this answer, in ms since the Unix epoch. */
@@ -39,9 +37,9 @@ export type Observation = {
   /** The members that were written since `at`, if a cache adds them to a response that it repeats. Each node has at most one entry. */
   updates?: readonly MemberUpdate[]
 } & (
-  | { outcome: 'complete'; members: Member[]; reason?: string; code?: string }
+  | ({ outcome: 'complete'; members: Member[] } & Remarks)
   /** `listens`: the source listens for nodes on a network, so its silence about a node means nothing. */
-  | { outcome: 'partial'; members: Member[]; reason: string; code?: string; listens?: true }
+  | ({ outcome: 'partial'; members: Member[]; reason: string; listens?: true } & Remarks)
   | { outcome: 'failed'; members?: Member[]; error: { code: string; message: string; retryAfterMs?: number } }
 )
 

@@ -28,12 +28,13 @@ export function fold(source: SourceState, observation: Observation, context: Fol
   const { at } = observation
   const isCounted = Math.min(at, now) <= (source.at ?? -Infinity) || (at > now && at <= (source.ahead ?? -Infinity))
   if (isCounted) return
-  update(source, { at: Math.min(at, now), reason: undefined, code: undefined })
+  update(source, { at: Math.min(at, now), reason: undefined, code: undefined, notices: undefined })
   if (at > now) source.ahead = at
   if (observation.outcome === 'failed') {
     const { code, message } = observation.error
     const isKnown = source.outcome === 'failed' && source.error?.code === code
-    if (!isKnown) emit('source_failed', `${message} (${code}); its last answer still counts`)
+    const fallback = source.answeredAt === undefined ? '' : '; its last answer still counts'
+    if (!isKnown) emit('source_failed', `${message} (${code})${fallback}`)
     update(source, { outcome: 'failed', error: { code, message } })
     return learn(source, observation.members ?? [], 'listed in a stale answer', context)
   }
@@ -59,12 +60,13 @@ export function fold(source: SourceState, observation: Observation, context: Fol
   // Partial answers are checked too. When the next complete answer comes, a node that was brought back may be stopped and forgotten.
   const found = doubtOf(source, observation, { ...context, periodMs })
   const doubt = complete ? found : undefined
-  const { reason, code } = observation
+  const { reason, code, notices } = observation
   if (doubt === undefined && source.doubted) emit('source_trusted', 'its answers are trusted again')
   if (doubt !== undefined && !source.doubted) {
     emit('source_doubted', `${doubt}${reason ? ` (${reason})` : ''}; no node is removed because of this answer`)
   }
-  update(source, { doubted: doubt !== undefined || undefined, reason: reason || undefined, code: code || undefined })
+  update(source, { reason: reason || undefined, code: code || undefined, notices })
+  update(source, { doubted: doubt !== undefined || undefined })
   if (complete) {
     const before = source.statedAt ?? source.answeredAt ?? statedAt
     // Two statements may be further apart than their dates say. Without `blurMs`, three TTLs would be less than the grace, and a removal
@@ -179,7 +181,7 @@ function readAnswer(source: SourceState, answer: readonly Member[], context: Ans
   const repeats = (each: Member) => nobodyLeaves && each?.status === 'up' && saysNoMore(each, source.details, mesh)
   // Most answers repeat the last one, and need no copy of the details.
   const isSame = (each: Member, index: number) => each?.node === source.listed[index] && repeats(each)
-  if (answer.length === source.listed.length && answer.every(isSame)) return
+  if (answer.length === source.listed.length && !source.skipped && answer.every(isSame)) return
   const { members, listed, added, dropped, skipped } = diffAnswer(source.listed, answer)
   if (skipped.length > 0 && skipped.length !== source.skipped) {
     emit('members_skipped', `${skipped.length} skipped: expected names that may be dialled, got ${excerpt(skipped[0])}`)

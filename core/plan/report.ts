@@ -1,9 +1,10 @@
 import { listNames } from '../common/excerpt.ts'
 import type { UnlinkedReview } from './connect.ts'
 import type { Plan, PlanContext, PlanInput, PlanTopologyReport, SourceReport } from './types.ts'
+import { noticesOf } from '../model/notice.ts'
 import { graceOf } from '../model/policy.ts'
 import type { Evaluation, Standing } from './node-status.ts'
-import { isTrusted, type TopologyState, update } from './state.ts'
+import { isTrusted, type SourceState, type TopologyState, update } from './state.ts'
 
 /** Whether every source has answered, and enough members are connected. */
 export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, { isController }: PlanInput): boolean {
@@ -55,13 +56,27 @@ export function noteGuard(guard: PlanTopologyReport['guard'], { state, policy, e
 
 /** Builds the report of a topology and its sources. */
 export function reportOf({ formed, sources }: TopologyState, guard: PlanTopologyReport['guard']): PlanTopologyReport {
-  const reports = Object.entries(sources).map(([id, source]) => {
-    const { outcome, at, answeredAt, listed, missing, doubted, error, reason, code } = source
-    const staleSince = outcome === 'failed' ? answeredAt : undefined
-    const members = listed.length + Object.keys(missing).length
-    return [id, update<Partial<SourceReport>>({}, { outcome, at, staleSince, members, doubted, error, reason, code })]
-  })
+  const reports = Object.entries(sources).map(([id, source]) => [id, reportSource(source)])
   return { formed, ...(guard && { guard }), sources: Object.fromEntries(reports) }
+}
+
+function reportSource(source: SourceState): SourceReport {
+  const { outcome, at, answeredAt, listed, skipped = 0, missing, doubted, error, reason, code } = source
+  const notices = noticesOf(source, listed.length + skipped)
+  return update<SourceReport>(
+    { members: listed.length + Object.keys(missing).length },
+    {
+      listed: answeredAt === undefined ? undefined : listed.length + skipped,
+      outcome,
+      at,
+      staleSince: outcome === 'failed' ? answeredAt : undefined,
+      doubted,
+      error,
+      reason,
+      code,
+      notices: notices.length > 0 ? notices : undefined,
+    },
+  )
 }
 
 /** Whether every source gives whole answers that are not in doubt. */

@@ -1,4 +1,5 @@
 import * as z from 'zod/mini'
+import { remarksShape } from '../model/member-schema.ts'
 import { nodeNameSchema } from '../model/member-schema.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 import {
@@ -36,8 +37,7 @@ const sourceSchema = z.object({
   ahead: maybeTime,
   outcome: z.optional(z.enum(['complete', 'partial', 'failed'])),
   error: z.optional(z.object({ code: z.string(), message: z.string() })),
-  reason: z.optional(z.string()),
-  code: z.optional(z.string()),
+  ...remarksShape,
   doubted: flag,
   doubtedUntilClock: maybeTime,
   answeredAt: maybeTime,

@@ -1,4 +1,5 @@
 import type { NodeName } from '../model/node-name.ts'
+import type { Remarks } from '../model/notice.ts'
 
 /**
  * What `plan` remembers, as plain JSON. Fields that end in `At` are ms since the Unix epoch. Fields that end in `Clock` are ms on the
@@ -42,17 +43,13 @@ export interface TopologyState {
  * - Is it a new statement, or the copy of a cache? `statedAt` and `hold`.
  * - How old is the last answer? `answeredAt` says it to people, and `answeredClock` to the rules.
  */
-export interface SourceState {
+export interface SourceState extends Remarks {
   /** The newest `at` of a counted observation. */
   at?: number
   /** The `at` of the newest counted observation that was dated in the future. It must not count a second time. */
   ahead?: number
   outcome?: 'complete' | 'partial' | 'failed'
   error?: { code: string; message: string }
-  /** Why the last answer was `partial`, why it lists no node, or under which other name its nodes were found. */
-  reason?: string
-  /** Why the answer lists no node, as a code for programs. */
-  code?: string
   /** The last answer was `complete` but is in doubt: it removes no node. */
   doubted?: true
   /** Until when the answers are in doubt because nodes came back. */

@@ -2,6 +2,7 @@ import type { Dialable } from '../model/allowlist.ts'
 import type { Observation } from '../model/member.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
 import type { NodeName } from '../model/node-name.ts'
+import type { Remarks } from '../model/notice.ts'
 import type { Policy } from '../model/policy.ts'
 import type { State } from './state.ts'
 
@@ -90,21 +91,18 @@ export interface PlanTopologyReport {
 }
 
 /** The state of one source in a plan. */
-export interface SourceReport {
+export interface SourceReport extends Remarks {
   /** Absent until the first observation. */
   outcome?: Observation['outcome']
   at?: number
   /** Set while the source fails: the time of its last answer, whose members still count. Absent if it never answered. */
   staleSince?: number
+  /** How many nodes rollcall knows from this source. That includes nodes of earlier responses, until they are removed. */
   members: number
+  /** How many members its last successful response listed, including skipped ones. Absent if there was none. */
+  listed?: number
   doubted?: true
   error?: { code: string; message: string }
-  /**
-   * `reason`: why the last answer was `partial`, why it lists no node, or under which other name its nodes were found. `code`: why it lists no
-   * node, for programs.
-   */
-  reason?: string
-  code?: string
 }
 
 /** Something that changed. `type` is stable. */

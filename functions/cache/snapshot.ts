@@ -1,4 +1,5 @@
 import type { Member, Observation } from '../../core/model/member.ts'
+import type { Remarks } from '../../core/model/notice.ts'
 import { revisionWith } from '../../core/api/revision.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
 import { lineOf, memberLine } from '../http/plain-text.ts'
@@ -36,7 +37,7 @@ export type Compressed = Uint8Array<ArrayBuffer>
 export type Compress = (text: string) => Compressed
 
 /** The state of one source in a snapshot. */
-export interface SourceEntry {
+export interface SourceEntry extends Readonly<Remarks> {
   readonly source: string
   readonly outcome: Observation['outcome']
   /** The time of the query for its last answer, or of the failed query if there is no answer. */
@@ -46,10 +47,6 @@ export interface SourceEntry {
   readonly holdsMs?: number | undefined
   /** The most members that an answer of this source can have. */
   readonly most?: number | undefined
-  /** Why the answer is `partial`, why it lists no member, or under which other name its members were found. */
-  readonly reason?: string | undefined
-  /** A code for programs that says why the answer lists no member. */
-  readonly code?: string | undefined
 }
 
 /** The merged members of all sources, with their digest: see `digestOf`. */

@@ -1,5 +1,6 @@
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
+import { noticesOf, remarksOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type CachedSource, type CachedSourceOptions, createCachedSource, type Written } from './cached-source.ts'
@@ -145,8 +146,9 @@ function report(source: CachedSource, time: number, intervalMs: number): SourceE
     at: source.answer()?.at ?? last?.at ?? time,
   }
   if (last !== undefined && last.outcome !== 'failed') {
-    const { reason, code, holdsMs = 0, most } = last
-    return { ...entry, reason, code, most, holdsMs: holdsMs + intervalMs }
+    const { members, code, holdsMs = 0, most } = last
+    const remarks = { ...(code !== undefined && { code }), ...remarksOf(noticesOf(last, members.length)) }
+    return { ...entry, ...remarks, most, holdsMs: holdsMs + intervalMs }
   }
   const { code, message } = last?.error ?? UNANSWERED
   return { ...entry, error: { code, message } }

@@ -8,6 +8,7 @@ import { createHeardNodes } from '../../core/sources/gossip.ts'
 import { type PostgresOptions, postgresOptionsSchema } from '../../core/sources/postgres.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 import { followHeartbeats, heardMsOf, type HeartbeatListener } from '../shared/heartbeats.ts'
 import type { Source, SourceContext } from '../source.ts'
 import { connectPostgres, explain, type PostgresConnection } from './connection.ts'
@@ -112,7 +113,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
     memory.ignored++
     if (memory.logged.has(what)) return
     memory.logged.add(what)
-    context.log.warn({ type: 'postgres_ignored', source, code: what, got: excerpt(payload) }, NOTES[what])
+    emitEvent(context.log, { type: 'postgres_ignored', source, code: what, got: excerpt(payload) }, NOTES[what])
   }
 
   async function listen(): Promise<PostgresConnection> {

@@ -79,7 +79,12 @@ function discreet(given: Observation, secrets: readonly string[]): Observation {
     return part + withoutSecrets(hideCredentials(text.slice(part.length)), secrets)
   }
   if (given.outcome === 'failed') return { ...given, error: { ...given.error, message: hide(given.error.message) } }
-  return given.reason === undefined ? given : { ...given, reason: hide(given.reason) }
+  const { reason, notices } = given
+  return {
+    ...given,
+    ...(reason !== undefined && { reason: hide(reason) }),
+    ...(notices && { notices: notices.map((notice) => ({ ...notice, message: hide(notice.message) })) }),
+  }
 }
 
 /** How often to poll, and until when. */

@@ -1038,15 +1038,16 @@ test('if the state file cannot be written, the agent emits an event and continue
   assert.deepEqual([...mesh.links], [B])
 })
 
-test('a log line of a source with the type of an event becomes that event, with its topology', async (t) => {
+test('a plugin can emit the events of sources by logging their type, and no other event', async (t) => {
   const source = looking(async (_options, { source, now, log }) => {
     log.warn({ type: 'registration_failed', source, code: 'timeout', took: 1 }, 'not registered')
     log.warn({ type: 'no_event' }, 'something else')
+    log.info({ type: 'paused' }, 'the inventory lists a paused machine')
     return complete(source, now(), [SELF])
   })
   const { agent, clock, log } = setUp(t, { s: source })
   const told: AgentEvent[] = []
-  agent.on('registration_failed', (event) => void told.push(event))
+  for (const type of ['registration_failed', 'paused'] as const) agent.on(type, (event) => void told.push(event))
   const at = clock.now()
   await agent.start()
   await clock.advance(1)

@@ -104,6 +104,7 @@ test('an agent that starts while its source is down dials the nodes that it knew
     at: BEGAN + MINUTE_MS + START_MS,
     staleSince: BEGAN,
     members: 3,
+    listed: 3,
     error: { code: 'internal', message: 'down' },
   })
   assert.deepEqual(

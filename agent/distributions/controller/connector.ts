@@ -11,6 +11,7 @@ import { lookUpPort } from '../../../beam/epmd/client.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
 import { retryAfterCollision } from './collisions.ts'
@@ -80,7 +81,7 @@ export function createConnector(
     const { host = hostOf(node), port = config.port } = address ?? {}
     const connection = await dial(node, { host, port, signal: options.signal }).catch((error: unknown) => {
       const { code, message } = describeError(error)
-      if (code === 'name_in_use' && !taken.has(node)) log.warn({ type: 'agent_replaced', node, code }, message)
+      if (code === 'name_in_use' && !taken.has(node)) emitEvent(log, { type: 'agent_replaced', node, code }, message)
       if (code === 'name_in_use') taken.add(node)
       throw error
     })

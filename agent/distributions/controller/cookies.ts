@@ -6,6 +6,7 @@ import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { readCookieFile } from '../../config/cookie-file.ts'
 
 /** The cookies that a controller accepts and tries, and the one that each node has. */
@@ -51,14 +52,15 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
       if (next.every((each) => current.includes(each))) return false
       previous = [...current, ...previous].filter((each) => !next.includes(each) && isInUse(each))
       current = next
-      log.info(
+      emitEvent(
+        log,
         { type: 'cookie_changed' },
         `The cookie in ${path} has changed. Nodes that have the previous one stay connected to each other.`,
       )
       return true
     } catch (error) {
       if (!isUnreadable)
-        log.warn({ type: 'cookie_unreadable' }, `${describeError(error).message} The cookie stays as it was.`)
+        emitEvent(log, { type: 'cookie_unreadable' }, `${describeError(error).message} The cookie stays as it was.`)
       isUnreadable = true
       return false
     }

@@ -4,6 +4,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { backoffMs, type Clock } from '../../../runtime/clock.ts'
 import { createStream } from '../../../runtime/stream.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import type { Term } from '../../../beam/etf/term.ts'
 import type { DialOptions } from '../../../beam/dial.ts'
@@ -98,7 +99,8 @@ export function createSidecarConnection({
     }
     if (opened.replaced) {
       // Two agents with the same name would replace each other's connection again and again.
-      log.warn(
+      emitEvent(
+        log,
         { type: 'agent_replaced', node: self, as: opened.self.name },
         'replaced the connection of another agent with the same name: do two agents run beside this node?',
       )

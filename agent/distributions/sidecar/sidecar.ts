@@ -8,6 +8,7 @@ import { atom, isAtom, isKind, isTuple, type Term } from '../../../beam/etf/term
 import { createSidecarConnection } from './connection.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { Distribution } from '../distribution.ts'
 import { namesOf, notLinked, type PeerLinks } from '../erlang/peer-links.ts'
@@ -72,7 +73,8 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
   function noteUp(node: NodeName): void {
     const waitMs = evictions.noteUp(node, clock.now())
     if (waitMs === undefined) return
-    log.warn(
+    emitEvent(
+      log,
       { type: 'eviction_undone', node, waitMs },
       'another node has connected a removed node again: do all agents query the same sources?',
     )

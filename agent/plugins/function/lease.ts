@@ -4,6 +4,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Listing, Registered, Registration } from '../../../clients/typescript/client.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { backoffMs, type Clock } from '../../../runtime/clock.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 
 /** The lease that a node holds with a function, under one id. */
 export interface LeaseKeeper {
@@ -111,13 +112,14 @@ export function createLeaseKeeper({
     registeredAt ??= clock.now()
     // An answer from before another start took the lease is out of date.
     if (failing !== undefined && !isReplaced) {
-      log.info({ type: 'registration_recovered', source }, 'this node is registered again')
+      emitEvent(log, { type: 'registration_recovered', source }, 'this node is registered again')
       failing = undefined
     }
     failures = 0
     if (ttlMs === undefined || granted >= ttlMs || hasWarned) return
     hasWarned = true
-    log.warn(
+    emitEvent(
+      log,
       { type: 'lease_shortened', source, ttlMs: granted },
       `the registry grants a shorter lease than ${ttlMs} ms: raise its ttl`,
     )
@@ -132,7 +134,7 @@ export function createLeaseKeeper({
     if (code === 'left') hasLeft = true
     // Log a failure once, not at each renewal.
     if (failing !== code)
-      log.warn({ type: 'registration_failed', source, code }, `this node could not be registered: ${message}`)
+      emitEvent(log, { type: 'registration_failed', source, code }, `this node could not be registered: ${message}`)
     failing = code
   }
 
@@ -163,7 +165,8 @@ export function createLeaseKeeper({
       const isOther = listed?.id !== undefined && listed.id !== id()
       if (isOther && !isReplaced) {
         const advice = 'stop one of the two, or give it another name'
-        log.warn(
+        emitEvent(
+          log,
           { type: 'registration_failed', source, code: 'replaced' },
           `another start of ${self} has registered, so this one does not: ${advice}`,
         )

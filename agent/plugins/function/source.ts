@@ -275,9 +275,14 @@ function holdOf({ sources }: Listing): { holdsMs?: number; most?: number } {
 
 /** Gives the reasons of the function's sources, if they list no node. */
 function nobodyOf({ members, sources }: Listing): { reason?: string; code?: string } {
-  const reasons = sources.flatMap(({ source, reason }) => (reason === undefined ? [] : `${reason} (source ${source})`))
   if (members.length > 0) return {}
-  const code = sources.find((each) => each.code !== undefined)?.code
+  // An older function sends no notices.
+  const empty = sources.flatMap(
+    ({ source, reason, code, notices = reason ? [{ kind: 'empty', code, message: reason }] : [] }) =>
+      notices.filter(({ kind }) => kind === 'empty').map((notice) => ({ source, ...notice })),
+  )
+  const reasons = empty.map(({ source, message }) => `${message} (source ${source})`)
+  const code = empty.find((each) => each.code !== undefined)?.code
   const reason = `the function says ${reasons.join('; ') || 'that there is no node'}`
   return { reason, ...(code !== undefined && { code }) }
 }

@@ -12,6 +12,7 @@ import {
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { followHeartbeats, heardMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
 import { type ChannelOptions, MAX_UNHEARD, openChannel } from './channel.ts'
 import { createLibclusterWire } from './libcluster.ts'
@@ -128,7 +129,7 @@ function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
   function warnOnce(what: keyof typeof NOTES | 'other_cluster', from: string, fields: object = {}): void {
     if (what === 'other_cluster' || memory.logged.has(what)) return
     memory.logged.add(what)
-    context.log.warn({ type: 'gossip_ignored', source: context.source, code: what, from, ...fields }, NOTES[what])
+    emitEvent(context.log, { type: 'gossip_ignored', source: context.source, code: what, from, ...fields }, NOTES[what])
   }
 
   async function send(node: NodeName): Promise<void> {

@@ -1,5 +1,5 @@
 import { describeError, RollcallError } from '../../../core/common/error.ts'
-import { joinMessages } from '../../../core/common/excerpt.ts'
+import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
 import { ownFamily } from '../../../core/sources/family.ts'
@@ -7,6 +7,7 @@ import { basenameFor } from '../../../sources/shared/basename.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { backoffMs, type Clock, jitter, systemClock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createApi, missingVerb } from './api.ts'
 import { createLatestQueue, type LatestQueue } from './latest-queue.ts'
 import { type Cursor, HEAD_MS, list, PROOF_MS, type Reflector, watchOnce } from './reflector.ts'
@@ -48,7 +49,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
   async function open(options: KubernetesOptions, context: SourceContext): Promise<Reflector> {
     if (options.resource === 'endpoints' && !hasWarned) {
       hasWarned = true
-      context.log.warn({ type: 'leaving_hidden', source: context.source }, HIDDEN)
+      emitEvent(context.log, { type: 'leaving_hidden', source: context.source }, HIDDEN)
     }
     const basename = basenameFor(options.basename, context, 'kubernetes')
     const namespace = await findNamespace(options, inCluster)
@@ -69,7 +70,8 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
         // A person who looks wants to know what an agent will meet.
         const refusal = context.listenOnly && options.watch ? await tryWatch(reflector, resourceVersion) : undefined
         if (refusal === undefined) return found
-        return { ...found, code: REFUSED, reason: joinMessages([...(found.reason ? [found.reason] : []), refusal]) }
+        const warning: Notice = { kind: 'warning', code: REFUSED, message: refusal }
+        return { ...found, ...remarksOf([...noticesOf(found, found.members.length), warning]) }
       } finally {
         reflector.api.close()
       }
@@ -154,7 +156,7 @@ async function followFrom(
       if (signal.aborted) break
       if (!(thrown instanceof RollcallError)) throw thrown
       if (reflector !== undefined && isRefused(thrown) && cursor.provenAt >= startedAt) {
-        if (!isPolling) log.warn({ type: REFUSED, source }, refusalOf(reflector))
+        if (!isPolling) emitEvent(log, { type: REFUSED, source }, refusalOf(reflector))
         isPolling = true
         await clock.sleep(jitter(intervalMs, clock), signal)
         continue
@@ -187,7 +189,7 @@ async function listAndWatch(
   // An old replica, or a server that was restored from a backup. In the second case the next list is no older than this one, and counts.
   if (isOlderVersion(resourceVersion, heldVersion)) {
     const reason = `the API server has older data (${resourceVersion}) than before (${heldVersion}): listing again`
-    context.log.warn({ type: 'source_went_back', source }, reason)
+    emitEvent(context.log, { type: 'source_went_back', source }, reason)
     return reason
   }
   cursor.provenAt = askedAt

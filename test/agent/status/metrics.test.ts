@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import type { AgentPlan } from '../../../agent/loop/dialler.ts'
 import { createEvents } from '../../../agent/loop/events.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { renderMetrics } from '../../../runtime/exposition.ts'
 import { describeMetrics, metricsOf } from '../../../agent/status/metrics.ts'
 import { countPeers } from '../../../agent/status/peer-states.ts'
@@ -143,10 +144,11 @@ test('a trouble counts from its event to the event that ends it, once for each s
       return `{type="${type}"} ${type === 'registration_failed' ? count : 0}`
     })
   assert.deepEqual(trouble(), lasting(0))
-  for (const code of ['timeout', 'unreachable']) web.warn({ type: 'registration_failed', source: 'f', code }, 'refused')
-  jobs.warn({ type: 'registration_failed', source: 'f' }, 'refused')
+  for (const code of ['timeout', 'unreachable'])
+    emitEvent(web, { type: 'registration_failed', source: 'f', code }, 'refused')
+  emitEvent(jobs, { type: 'registration_failed', source: 'f' }, 'refused')
   assert.deepEqual(trouble(), lasting(2))
-  web.info({ type: 'registration_recovered', source: 'f' }, 'registered')
+  emitEvent(web, { type: 'registration_recovered', source: 'f' }, 'registered')
   assert.deepEqual(trouble(), lasting(1))
   assert.ok(
     valuesOf(describeMetrics(createFakeView({ events })), 'events_total').includes('{type="registration_failed"} 3'),

@@ -76,8 +76,22 @@ describe('a cache', () => {
       reason: 'a page failed',
     }))
     assert.deepEqual((await document()).sources, [
-      { source: 'static', outcome: 'complete', ageMs: 0, holdsMs: 5_000, ...said },
-      { source: 'dns', outcome: 'partial', ageMs: 0, holdsMs: 5_000, reason: 'a page failed' },
+      {
+        source: 'static',
+        outcome: 'complete',
+        ageMs: 0,
+        holdsMs: 5_000,
+        ...said,
+        notices: [{ kind: 'empty', code: said.code, message: said.reason }],
+      },
+      {
+        source: 'dns',
+        outcome: 'partial',
+        ageMs: 0,
+        holdsMs: 5_000,
+        reason: 'a page failed',
+        notices: [{ kind: 'partial', message: 'a page failed' }],
+      },
     ])
   })
 

@@ -7,11 +7,13 @@ import { matches } from '../../../../core/common/glob.ts'
 import { whyNotDialable } from '../../../../core/model/allowlist.ts'
 import { type Member, mergeMembers, type Observation } from '../../../../core/model/member.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../../../core/model/node-name.ts'
+import { noticesOf, remarksOf } from '../../../../core/model/notice.ts'
 import type { SourceState } from '../../../../core/plan/state.ts'
 import type { SocketSeam } from '../../../../beam/open-socket.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { createStream } from '../../../../runtime/stream.ts'
 import { withTimeout } from '../../../../runtime/with-timeout.ts'
+import { emitEvent } from '../../../../runtime/emit-event.ts'
 import { type OpenSource, type OpenSourceOptions, openSource } from '../../../plugins/open.ts'
 import { epmdOf } from '../../erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
@@ -134,15 +136,19 @@ async function openNamedSource(
 
   /** An observation of the source with the names of now. It is dated `at`, because the plan ignores one that is not newer than the last. */
   function observe(given: Observation, { members: named, warnings, vacancy }: NamedMembers, at: number): Observation {
-    for (const { type, message } of warnings) if (!reported.has(message)) log.warn({ type, source: config.id }, message)
+    // A single lookup prints its notices itself.
+    const unreported = opening.listenMs === undefined ? warnings.filter(({ message }) => !reported.has(message)) : []
+    for (const { type, message } of unreported) emitEvent(log, { type, source: config.id }, message)
     reported = new Set(warnings.map(({ message }) => message))
     lastAt = Math.max(at, lastAt + 1)
     const { most, holdsMs, ...rest } = given
     const members = mergeMembers([others, named])
     if (rest.outcome === 'failed') return { ...given, at: lastAt, ...(members.length > 0 && { members }) }
     directory.dropReplaced()
-    const notes = [rest.reason ?? [], vacancy ?? [], [...reported].slice(0, MAX_WARNINGS)].flat()
-    const code = rest.code ?? (vacancy === undefined ? warnings[0]?.type : 'address_without_node')
+    const notices = [...noticesOf(rest, rest.members.length)]
+    if (vacancy !== undefined) notices.push({ kind: 'warning', code: 'address_without_node', message: vacancy })
+    for (const { type, message } of warnings.slice(0, MAX_WARNINGS))
+      notices.push({ kind: 'warning', code: type, message })
     return {
       ...rest,
       at: lastAt,
@@ -150,8 +156,7 @@ async function openNamedSource(
       ...(holdsMs !== undefined && { holdsMs: Math.max(0, holdsMs - (lastAt - given.at)) }),
       // `most` counts addresses, and the plan compares it with the number of members.
       ...(most === rest.members.length && { most: members.length }),
-      ...(notes.length > 0 && { reason: notes.join(' ') }),
-      ...(code !== undefined && { code }),
+      ...remarksOf(notices),
     }
   }
 

@@ -1,0 +1,49 @@
+/** The kinds of a {@link Notice}. */
+export const NOTICE_KINDS = ['partial', 'empty', 'warning', 'info'] as const
+
+/**
+ * Something that a source says about its response:
+ * - `partial`: why the list may be incomplete.
+ * - `empty`: how the source said that there is no node, such as NXDOMAIN.
+ * - `warning`: something to check, such as a listed address without a node.
+ * - `info`: anything else, such as the full name under which a short DNS query was found.
+ */
+export interface Notice {
+  kind: (typeof NOTICE_KINDS)[number]
+  /** A stable code for programs, if there is one. */
+  code?: string | undefined
+  message: string
+}
+
+/** What a response says beside its members. `reason` and `code` summarize the notices: all their messages, and the first code. */
+export interface Remarks {
+  reason?: string
+  code?: string
+  notices?: Notice[]
+}
+
+/**
+ * Returns the notices of a response. A source with only one thing to say may set `reason` and `code` alone. The outcome and the number of members
+ * then determine the kind.
+ */
+export function noticesOf(
+  { outcome, reason, code, notices }: Remarks & { outcome?: string },
+  members: number,
+): Notice[] {
+  if (notices !== undefined) return notices
+  if (!reason) return []
+  const notice = (kind: Notice['kind']) => [{ kind, ...(code && { code }), message: reason }]
+  if (outcome === 'partial') return notice('partial')
+  if (members === 0) return notice('empty')
+  return notice(code ? 'warning' : 'info')
+}
+
+/** The fields of a response with these notices. */
+export function remarksOf(notices: Notice[]): Remarks {
+  if (notices.length === 0) return {}
+  const code = notices.find((notice) => notice.code !== undefined)?.code
+  const sentences = notices.map(({ message }, index) =>
+    index < notices.length - 1 && !/[.?]$/.test(message) ? `${message}.` : message,
+  )
+  return { reason: sentences.join(' '), ...(code !== undefined && { code }), notices }
+}
