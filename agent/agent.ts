@@ -21,6 +21,7 @@ import { withGroups } from './loop/groups.ts'
 import { createLog } from './loop/log.ts'
 import { createPendingSources } from './loop/pending-sources.ts'
 import { plannedMembers } from './loop/planned-members.ts'
+import type { NotReadyCause } from './loop/readiness.ts'
 import type { OpenSource } from './plugins/open.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { supervise } from './loop/supervisor.ts'
@@ -125,6 +126,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     events,
     trouble,
     missing,
+    causes,
     now: clock.now,
   }
 
@@ -373,13 +375,21 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     return resources?.mesh.trouble() ?? planError
   }
 
-  function missing(): string[] {
+  function causes(): NotReadyCause[] {
     // A node with an earlier plan stays ready when planning fails later: its connections still stand.
     const why = current === undefined ? trouble() : resources?.mesh.trouble()
-    if (why !== undefined) return [`${why.code}: ${why.message}`]
+    if (why !== undefined) return [{ message: `${why.code}: ${why.message}` }]
     const apart = resources?.apart.reasons() ?? []
-    if (apart.length > 0) return apart
-    return (current && resources?.readiness.missing(current)) ?? ['the agent is still asking for the connections']
+    if (apart.length > 0) return apart.map((message) => ({ message }))
+    return (
+      (current && resources?.readiness.causes(current)) ?? [
+        { message: 'the agent is still asking for the connections' },
+      ]
+    )
+  }
+
+  function missing(): string[] {
+    return causes().map(({ topology, message }) => (topology === undefined ? message : `${topology}: ${message}`))
   }
 
   return {

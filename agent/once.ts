@@ -9,7 +9,7 @@ import { createAgent } from './agent.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './run/resources.ts'
-import { peersOf } from './status/peer-states.ts'
+import { peersOf } from './loop/peer-states.ts'
 
 /** The time limit of a round on a schedule. It ends before the next minute's begins: a node accepts only one connection for each name. */
 export const LONGEST_ROUND_MS = 45_000

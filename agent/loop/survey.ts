@@ -3,7 +3,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import type { AgentPlan } from './dialler.ts'
+import type { AgentPlan, DialFailure } from './dialler.ts'
 import type { GroupOf } from './groups.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
@@ -23,7 +23,11 @@ export interface MeshReport {
 /** The members that a node is not connected to, or why the node did not list its connections. `group` is set if a controller has several. */
 export type NodeReport = { readonly node: NodeName; readonly group?: string } & (
   | { readonly missing: readonly NodeName[] }
-  | { readonly error: { readonly code: string; readonly message: string } }
+  | {
+      readonly error: { readonly code: string; readonly message: string }
+      /** Why the last dial of this node failed, if it is not connected. */
+      readonly lastError?: DialFailure
+    }
 )
 
 /** What a survey needs from the agent. */
@@ -105,7 +109,12 @@ export function createSurvey(options: SurveyOptions): Survey {
     const answers = await distribution.linksOf(peers, { timeoutMs: ANSWER_TIMEOUT_MS, signal: own })
     const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, answers[index] ?? []]))
     if (!isController) views.set(self, [...linked])
-    const { missingConnections, nodes } = compare(meshes, views)
+    const { missingConnections, nodes: rows } = compare(meshes, views)
+    const failures = failuresIn(current)
+    const nodes = rows.map((row) => {
+      const lastError = 'error' in row && !linked.has(row.node) ? failures.get(row.node) : undefined
+      return lastError === undefined ? row : { ...row, lastError }
+    })
     const isGrouped = groupOf !== undefined && meshes.length > 1
     return {
       at,
@@ -115,11 +124,12 @@ export function createSurvey(options: SurveyOptions): Survey {
     }
   }
 
-  /** The listed and the connected nodes of a controller. Its report costs no call, so it makes a new one when they change. */
+  /** The listed, the connected and the failing nodes of a controller. Its report costs no call, so it makes a new one when they change. */
   function roll(): string {
     const current = isController ? plan() : undefined
     if (current === undefined) return ''
-    return JSON.stringify([links(), ...members(current, links())].map((nodes) => [...nodes].sort()))
+    const codes = Array.from(failuresIn(current), ([node, { code }]) => `${node} ${code}`)
+    return JSON.stringify([links(), ...members(current, links()), codes].map((nodes) => [...nodes].sort()))
   }
 
   async function renew(): Promise<MeshReport> {
@@ -171,6 +181,12 @@ export function createSurvey(options: SurveyOptions): Survey {
 /** Whether every member answered, and is connected to every other one that it should be connected to. */
 export function isWhole({ nodes, missingConnections }: MeshReport): boolean {
   return missingConnections === 0 && nodes.every((row) => 'missing' in row)
+}
+
+function failuresIn({ connect, hold }: AgentPlan): Map<NodeName, DialFailure> {
+  return new Map(
+    [...connect, ...hold].flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])),
+  )
 }
 
 /** The members of each topology that should be connected to each other. Leaving and removed nodes should not. */

@@ -1,3 +1,4 @@
+import { needsPerson } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { countMissing, isWhole, type MeshReport } from '../loop/survey.ts'
 
@@ -5,11 +6,13 @@ import { countMissing, isWhole, type MeshReport } from '../loop/survey.ts'
 export interface MeshFaults {
   /** The nodes that do not answer. */
   readonly silent: ReadonlySet<NodeName>
+  /** The nodes that run, and refuse the connection: they have another cookie, for example. */
+  readonly refusing: ReadonlySet<NodeName>
   /** The nodes that answer, and are connected to no other one that does. */
   readonly alone: ReadonlySet<NodeName>
   /** The nodes that each node is not connected to. Where a node gave no list, the lists of the others tell. */
   readonly missing: ReadonlyMap<NodeName, ReadonlySet<NodeName>>
-  /** For each node that is neither silent nor alone, how many such nodes it misses. */
+  /** For each node that is not silent, refusing or alone, how many such nodes it misses. */
   readonly gaps: ReadonlyMap<NodeName, number>
 }
 
@@ -31,22 +34,23 @@ export function faultsOf({ nodes, by }: MeshReport): MeshFaults {
   const missing = new Map(nodes.map((row) => [row.node, new Set('missing' in row ? row.missing : [])]))
   for (const row of answering) for (const other of row.missing) missing.get(other)?.add(row.node)
   const isCutOff = (node: NodeName) => answering.every((row) => row.node === node || missing.get(node)?.has(row.node))
-  const [silent, alone] = [new Set<NodeName>(), new Set<NodeName>()]
+  const [silent, refusing, alone] = [new Set<NodeName>(), new Set<NodeName>(), new Set<NodeName>()]
   for (const row of nodes) {
     if ('error' in row) {
       // A member asks only over its own connections. If others see the node, it runs, and a connection is missing.
       const wasAsked = row.error.code !== 'not_connected' || !missing.has(by)
-      if (wasAsked || isCutOff(row.node)) silent.add(row.node)
+      const kind = needsPerson(row.lastError?.code) ? refusing : silent
+      if (wasAsked || isCutOff(row.node)) kind.add(row.node)
     } else if (answering.length > 1 && isCutOff(row.node)) alone.add(row.node)
   }
-  const isOther = (node: NodeName) => !silent.has(node) && !alone.has(node)
+  const isOther = (node: NodeName) => !silent.has(node) && !refusing.has(node) && !alone.has(node)
   const gaps = new Map<NodeName, number>()
   for (const [node, others] of missing) if (isOther(node)) gaps.set(node, [...others].filter(isOther).length)
-  return { silent, alone, missing, gaps }
+  return { silent, refusing, alone, missing, gaps }
 }
 
 /** Says what is wrong with a mesh: `3 nodes do not answer. The other 47 members are connected to each other`. */
-export function summarizeMesh(report: MeshReport, { silent, alone, gaps }: MeshFaults): string {
+export function summarizeMesh(report: MeshReport, { silent, refusing, alone, gaps }: MeshFaults): string {
   const { length } = report.nodes
   if (length === 0) return 'No source lists a node'
   if (isWhole(report))
@@ -54,6 +58,7 @@ export function summarizeMesh(report: MeshReport, { silent, alone, gaps }: MeshF
   const pairs = Math.ceil([...gaps.values()].reduce((sum, count) => sum + count, 0) / 2)
   const others = `${gaps.size < length ? 'the other ' : ''}${gaps.size} members`
   const sentences = [
+    refusing.size > 0 && `${refusing.size} ${refusing.size === 1 ? 'node refuses' : 'nodes refuse'} the connection`,
     silent.size > 0 && `${silent.size} ${silent.size === 1 ? 'node does' : 'nodes do'} not answer`,
     alone.size > 0 && `${alone.size} ${alone.size === 1 ? 'node is' : 'nodes are'} connected to no other`,
     pairs > 0 && `${pairs} ${pairs === 1 ? 'connection is' : 'connections are'} missing between ${others}`,

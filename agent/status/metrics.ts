@@ -1,4 +1,5 @@
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { SourceState } from '../../core/plan/state.ts'
 import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { OddNodes } from '../distributions/distribution.ts'
@@ -6,7 +7,9 @@ import type { BootStats } from '../loop/boot-rules.ts'
 import type { AgentPlan } from '../loop/dialler.ts'
 import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
-import { countPeers, peersOf } from './peer-states.ts'
+import { countPeers, peersOf } from '../loop/peer-states.ts'
+import type { NotReadyCause } from '../loop/readiness.ts'
+import { isUp } from './describe-source.ts'
 import type { Survey } from '../loop/survey.ts'
 import { VERSION } from '../../runtime/version.ts'
 
@@ -43,6 +46,8 @@ export interface HealthView extends MetricsView {
   trouble(): { code: string; message: string } | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
+  /** The same as `missing`, as data. */
+  causes?(): NotReadyCause[]
   /** Whether a source has listed a node since the agent started. */
   hasListed?(): boolean
   /** As `confirm` of the distribution. */
@@ -102,55 +107,62 @@ export function metricsOf(view: MetricsView): Metric[] {
   const plan = view.plan()
   const boot = view.bootCalls?.()
   const topologies = Object.entries(view.topologies)
-  const groups = (plan?.groups ?? [])
+  // While the distribution does not answer, the connections of the last plan may all be gone.
+  const [current, links] = view.isUp() ? [plan, view.links()] : [undefined, new Set<NodeName>()]
+  const groups = (current?.groups ?? [])
     .toSorted((one, other) => Number(one.formed) - Number(other.formed))
     .slice(0, MAX_GROUPS)
 
   function perTopology(value: (report: TopologyReport) => number): Sample[] {
     return topologies.map(([topology]) => {
-      const report = plan?.topologies[topology]
+      const report = current?.topologies[topology]
       return [{ topology }, report === undefined ? 0 : value(report)]
     })
   }
-  function perSource(value: (report: SourceReport) => number | undefined): Sample[] {
+  function perSource(value: (report: SourceReport, state?: SourceState) => number | undefined): Sample[] {
     return topologies.flatMap(([topology, sources]) =>
       sources.map((source): Sample => {
         const report = plan?.topologies[topology]?.sources[source]
-        return [{ topology, source }, (report && value(report)) ?? 0]
+        const state = plan?.state.topologies[topology]?.sources[source]
+        return [{ topology, source }, (report && value(report, state)) ?? 0]
       }),
     )
   }
 
   const holds = { ...NO_HOLDS }
-  for (const { reason } of plan?.hold ?? []) holds[reason]++
+  for (const { reason } of current?.hold ?? []) holds[reason]++
   return [
     gauge(
       'build_info',
       'Always 1. The labels are the version of rollcall and the name of the node, or of the controller.',
       [[{ version: VERSION, node: view.self }, 1]],
     ),
-    gauge('distribution_up', '1 if the distribution of the node answers, else 0.', [[{}, Number(view.isUp())]]),
+    gauge(
+      'distribution_up',
+      '1 if the node answers its agent, else 0. At a controller, 0 while all nodes of the mesh are silent at once.',
+      [[{}, Number(view.isUp())]],
+    ),
     gauge('links', 'Nodes that this node is connected to, members or not. At a controller, the nodes in the mesh.', [
-      [{}, view.links().size],
+      [{}, links.size],
     ]),
     gauge(
       'peers',
       'Members other than this node, by state. At a controller, all members.',
-      by('state', Object.entries(countPeers(plan, view.links()))),
+      by('state', Object.entries(countPeers(current, links))),
     ),
     gauge(
       'mesh_missing_connections',
-      'Pairs of members that are not connected to each other. 0 except at one agent of the mesh, which asks the members once a minute.',
-      [[{}, view.survey.missingConnections()]],
+      'Pairs of members that are not connected to each other, if at least one of the two could be asked. 0 except at one agent of the mesh, which asks once a minute.',
+      [[{}, view.isUp() ? view.survey.missingConnections() : 0]],
     ),
     gauge(
       'node_outside_timestamp_seconds',
-      `Since when a listed node is not connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
+      `Since when the attempts to connect a member to all others fail, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
       view.isController ? outside(plan, view.links()) : [],
     ),
     gauge(
       'formed',
-      '1 if the topology is formed, else 0.',
+      '1 if the sources have answered and minPeers members are connected, else 0. Other members may still be missing.',
       perTopology(({ formed }) => Number(formed)),
     ),
     gauge(
@@ -173,22 +185,22 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'held',
-      'Nodes that are neither dialled nor disconnected now, by reason.',
+      'Nodes for which the last plan starts no dial or disconnect yet, by reason.',
       by('reason', Object.entries(holds)),
     ),
     gauge(
       'source_members',
-      'Members that are known from the source.',
-      perSource(({ members }) => members),
+      'Members in the last successful response of the source.',
+      perSource(({ listed }) => listed),
     ),
     gauge(
       'source_up',
       '1 if the source answered when it was asked last, else 0.',
-      perSource(({ outcome }) => Number(outcome !== undefined && outcome !== 'failed')),
+      perSource((report) => Number(isUp(report))),
     ),
     gauge(
       'source_doubted',
-      '1 if no member is removed because the last answer of the source omits it, else 0.',
+      '1 if the last successful response of the source claims to be complete but is suspect, so that it removes no node, else 0.',
       perSource(({ doubted }) => Number(doubted ?? false)),
     ),
     gauge(
@@ -198,15 +210,13 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'source_asked_timestamp_seconds',
-      'When the source was asked last, in Unix time. 0 if never.',
+      'When the last lookup was made, successful or not, in Unix time. For a discovery function, when it queried its sources. 0 if never.',
       perSource(({ at }) => at && at / 1_000),
     ),
     gauge(
       'source_answered_timestamp_seconds',
       'When the source answered last, in Unix time. 0 if never.',
-      perSource(
-        ({ outcome, at, staleSince = outcome === 'failed' ? undefined : at }) => staleSince && staleSince / 1_000,
-      ),
+      perSource((_report, state) => state?.answeredAt && state.answeredAt / 1_000),
     ),
     gauge('trouble', 'Troubles that last now, by the event that each began with.', by('type', view.events.troubles())),
     counter('dial_failures_total', 'Dials that failed, by the code of the error.', by('code', view.dialFailures())),
@@ -234,9 +244,8 @@ function outside(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Sam
 }
 
 function emptiness(topology: string, source: string, plan: AgentPlan | undefined): Sample {
-  const { outcome, reason, code = 'nobody' } = plan?.topologies[topology]?.sources[source] ?? {}
-  const listed = plan?.state.topologies[topology]?.sources[source]?.listed ?? []
-  const isEmpty = outcome === 'complete' && reason !== undefined && listed.length === 0
+  const { outcome, listed, code = 'nobody' } = plan?.topologies[topology]?.sources[source] ?? {}
+  const isEmpty = outcome === 'complete' && listed === 0
   return [{ topology, source, code: isEmpty ? code : '' }, Number(isEmpty)]
 }
 

@@ -1,7 +1,7 @@
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { HealthView } from './metrics.ts'
-import { peersOf } from './peer-states.ts'
+import { peersOf } from '../loop/peer-states.ts'
 
 /** Why a node is not in the mesh. `code` names no other node, but `message` can. */
 export interface Cause {

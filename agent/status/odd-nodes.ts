@@ -1,11 +1,17 @@
 import { listNames } from '../../core/common/excerpt.ts'
 import type { OddNodes } from '../distributions/distribution.ts'
 
+const SELF_UNLISTED = {
+  code: 'self_not_listed',
+  message: 'No source lists this node any more. If that lasts, it is removed like any other node.',
+}
+
 /** Describes each kind of odd node in one warning, for `status`, `doctor` and the page. */
 export function describeOddNodes({
   unlisted = [],
   hidden = [],
-}: Partial<OddNodes> = {}): { code: string; message: string }[] {
+  selfUnlisted = false,
+}: Partial<OddNodes> & { selfUnlisted?: boolean } = {}): { code: string; message: string }[] {
   const warnings = [
     {
       code: 'not_listed',
@@ -18,5 +24,6 @@ export function describeOddNodes({
       message: `Running with -hidden: ${listNames(hidden)}. Other nodes do not have such a node in nodes(), global or pg.`,
     },
   ]
-  return warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
+  const others = warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
+  return selfUnlisted ? [SELF_UNLISTED, ...others] : others
 }

@@ -1,9 +1,11 @@
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { GroupReport } from '../loop/dialler.ts'
+import { isKnown, type SourceState } from '../../core/plan/state.ts'
+import type { AgentPlan, GroupReport } from '../loop/dialler.ts'
 import type { RecentEvent } from '../loop/events.ts'
+import type { NotReadyCause } from '../loop/readiness.ts'
 import type { HealthView } from './metrics.ts'
-import { peersOf, type PeerReport } from './peer-states.ts'
+import { peersOf, type PeerReport } from '../loop/peer-states.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 /** What an agent knows about itself, for `rollcall status` and for programs. All times are in ms since the Unix epoch. */
@@ -17,6 +19,8 @@ export interface AgentStatus {
   controller?: true
   /** Why the node or the mesh is not ready, one sentence for each cause. Empty when the node is ready. */
   missing: string[]
+  /** The same as `missing`, with the topology that each cause is about. Absent if there is none. */
+  causes?: readonly NotReadyCause[]
   /** Why there is no plan, or why the last plan is out of date. */
   error?: { code: string; message: string }
   /** The agent changes no connection until `rollcall resume`. */
@@ -30,6 +34,8 @@ export interface AgentStatus {
   unlisted?: readonly NodeName[]
   /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
   hidden?: readonly NodeName[]
+  /** A source has listed this node, and none does any more. */
+  selfUnlisted?: true
   /** The last events, the newest first. */
   events: readonly RecentEvent[]
 }
@@ -38,6 +44,7 @@ export interface AgentStatus {
 export function statusOf(view: HealthView): AgentStatus {
   const [plan, error] = [view.plan(), view.trouble()]
   const groups = plan?.groups ?? []
+  const causes = view.causes?.() ?? []
   const { unlisted = [], hidden = [] } = view.oddNodes?.() ?? {}
   return {
     at: view.now(),
@@ -45,6 +52,7 @@ export function statusOf(view: HealthView): AgentStatus {
     self: view.self,
     ...(view.isController && { controller: true }),
     missing: view.missing(),
+    ...(causes.length > 0 && { causes }),
     ...(error && { error }),
     ...(plan?.paused && { paused: true }),
     topologies: plan?.topologies ?? {},
@@ -52,6 +60,15 @@ export function statusOf(view: HealthView): AgentStatus {
     ...(groups.length > 1 && { groups }),
     ...(unlisted.length > 0 && { unlisted }),
     ...(hidden.length > 0 && { hidden }),
+    ...(plan && isSelfUnlisted(plan) && { selfUnlisted: true }),
     events: view.events.recent(),
   }
+}
+
+function isSelfUnlisted({ state, leave }: AgentPlan): boolean {
+  const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
+  // A partial response, or a DNS sample, often lacks this node.
+  const omits = (source: SourceState) =>
+    !source.listed.includes(state.self) && (source.missing[state.self]?.misses ?? 1) > 0
+  return !leave && isKnown(state, state.self) && sources.every(omits)
 }

@@ -21,7 +21,7 @@ function describeOneMesh(report: MeshReport): [summary: string, ...lines: string
   const { nodes } = report
   const faults = faultsOf(report)
   const lines = nodes.flatMap((row) => {
-    if ('error' in row) return [`${row.node}  ${row.error.message}`]
+    if ('error' in row) return [`${row.node}  ${(row.lastError ?? row.error).message}`]
     // A node that all others miss has a line of its own.
     const missing = faults.alone.has(row.node) ? row.missing : row.missing.filter((other) => faults.gaps.has(other))
     return missing.length === 0 ? [] : [`${row.node}  is not connected to ${nameSome(missing)}`]

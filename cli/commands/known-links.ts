@@ -1,53 +1,112 @@
-import type { Config } from '../../core/config/config.ts'
-import type { PlanTopology } from '../../core/plan/types.ts'
+// Without a running agent, `rollcall plan` asks the nodes themselves, over hidden connections that end at once.
+import type { BeamConfig, Config } from '../../core/config/config.ts'
+import type { Plan, PlanTopology } from '../../core/plan/types.ts'
 import { describeError } from '../../core/common/error.ts'
+import { whyNotDialable } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { createClusterView } from '../../agent/distributions/controller/cluster-view.ts'
+import { knownNodes, ownEntry, type State } from '../../core/plan/state.ts'
+import { createClusterView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
+import type { DialFailure } from '../../agent/loop/dialler.ts'
 import { configuredGroups } from '../../agent/loop/groups.ts'
+import { addressesIn } from '../../agent/loop/planned-members.ts'
+import { forEachNode } from '../doctor/concurrency.ts'
 import { askLinks } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
+import { probePeer } from '../doctor/peers.ts'
 import { planAnew } from '../doctor/sources.ts'
-import { readReport } from '../shared/running-agent.ts'
 
-/** The connections that a plan begins with, and who says so; or why nobody does. */
-export type KnownLinks =
-  | { readonly links: readonly NodeName[]; readonly by: 'its agent says' | 'the node says' | 'the nodes say' }
-  | { readonly unknown: string }
+/** The connections that a plan begins with. */
+export interface KnownLinks {
+  readonly links: readonly NodeName[]
+  /** Who listed them. Absent if they are assumed. */
+  readonly by?: 'its agent says' | 'the node says' | 'the nodes say'
+  /** Why nobody did. */
+  readonly unknown?: string
+  /** Why a node refuses or cannot be reached. */
+  readonly failures?: ReadonlyMap<NodeName, DialFailure>
+  /** Visible nodes in a controller's cluster that no source lists. */
+  readonly unlisted?: readonly NodeName[]
+  /** Whether the sources have stopped listing this node. */
+  readonly selfUnlisted?: boolean
+}
+
+type NodeConfig = Config & { readonly node: NodeName }
+type Target = Pick<Plan['connect'][number], 'node' | 'address'>
+
+// These say nothing against a node. It is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
+const INCONCLUSIVE: ReadonlySet<string> = new Set(['rpc_failed', 'name_in_use', 'timeout'])
 
 /**
- * Returns the connections that stand now: those of the running agent, else what the node itself says, or for a controller the listed nodes.
- * Changes no connection.
+ * Asks the node for its connections, or for a controller all nodes that the sources or the state `before` know. Also finds out which of the
+ * unconnected nodes would refuse a dial.
  */
-export async function findLinks(
+export async function askNodes(
   topologies: Record<string, PlanTopology>,
-  { config, file }: { config: Config & { readonly node: NodeName }; file: string },
+  { config, before }: { config: NodeConfig; before: State | undefined },
 ): Promise<KnownLinks> {
-  const running = await readReport<{ links: NodeName[] }>('/v1/plan', { config, file }).catch(() => undefined)
-  if (running !== undefined) return { links: running.links, by: 'its agent says' }
-  const { distribution, node: self } = config
-  if (distribution === undefined) return { unknown: '--connected lists none' }
-  const mode = 'beam' in distribution ? distribution.beam.mode : undefined
-  // The agent itself is the node.
-  if (mode === 'member') return { unknown: 'its agent does not run' }
-  if (!('beam' in distribution) || mode !== 'controller') {
-    try {
-      return { links: await askLinks(distribution, { self, env: process.env }), by: 'the node says' }
-    } catch (error) {
-      return { unknown: `neither its agent nor the node answers: ${describeError(error).message}` }
-    }
-  }
+  const { distribution } = config
+  if (distribution === undefined) return { links: [] }
+  const beam = 'beam' in distribution ? distribution.beam : undefined
+  const targets = targetsOf(topologies, { config, before })
+  if (beam?.mode === 'controller') return await askCluster(targets, { config, beam })
+  const known = await askOwnNode(config, distribution)
+  if (beam === undefined) return known
+  const unconnected = targets.filter(({ node }) => !known.links.includes(node))
+  const probe = (target: Target) => probePeer(target, { self: config.node, beam, env: process.env })
+  const errors = await forEachNode(unconnected, probe, () => undefined)
+  // The probe has another name than the node, which an allow list may admit.
+  const refusals = errors.map((error) => (error?.code === 'not_allowed' ? undefined : error))
+  return { ...known, failures: failuresOf(unconnected.map(({ node }, index) => [node, refusals[index]])) }
+}
+
+function targetsOf(
+  topologies: Record<string, PlanTopology>,
+  { config, before }: { config: NodeConfig; before: State | undefined },
+): Target[] {
   const { connect } = planAnew(topologies, { config, links: [] })
-  const views = await viewNodes(connect, {
-    beam: distribution.beam,
-    self,
-    isDefaultName: config.isDefaultName,
-    env: process.env,
-  })
-  const seen = [...views].flatMap(([node, view]) => ('error' in view ? [] : [[node, view] as const]))
-  const [failure] = [...views.values()].flatMap((view) => ('error' in view ? [describeError(view.error).message] : []))
-  if (seen.length === 0 && failure !== undefined) {
-    return { unknown: `neither its agent nor a listed node answers: ${failure}` }
+  if (before?.self !== config.node) return connect
+  const addresses = addressesIn(before)
+  const remembered = Object.entries(topologies).flatMap(([name, topology]) =>
+    knownNodes(ownEntry(before.topologies, name))
+      .map((node): Target => {
+        const address = addresses.get(node)
+        return address === undefined ? { node } : { node, address }
+      })
+      // The state may be older than `hosts`.
+      .filter((target) => target.node !== config.node && whyNotDialable(target, topology) === undefined),
+  )
+  return [...new Map([...remembered, ...connect].map((target) => [target.node, target])).values()]
+}
+
+async function askOwnNode(
+  { node: self }: NodeConfig,
+  distribution: NonNullable<Config['distribution']>,
+): Promise<KnownLinks> {
+  // The agent itself is the node.
+  if ('beam' in distribution && distribution.beam.mode === 'member') {
+    return { links: [], unknown: 'its agent does not run' }
   }
+  try {
+    return { links: await askLinks(distribution, { self, env: process.env }), by: 'the node says' }
+  } catch (error) {
+    return { links: [], unknown: `the node could not be asked: ${describeError(error).message}` }
+  }
+}
+
+async function askCluster(
+  targets: readonly Target[],
+  { config, beam }: { config: NodeConfig; beam: BeamConfig },
+): Promise<KnownLinks> {
+  if (targets.length === 0) return { links: [], unknown: 'no node is known that could be asked' }
+  const { node: self, isDefaultName } = config
+  const views = await viewNodes(targets, { beam, self, isDefaultName, env: process.env })
+  const seen = [...views].flatMap(([node, view]) => ('error' in view ? [] : [[node, view] as const]))
+  const errors = [...views].flatMap(([node, view]) =>
+    'error' in view ? [[node, describeError(view.error)] as const] : [],
+  )
+  const failures = failuresOf(errors)
+  const [[, first] = []] = errors
+  if (seen.length === 0) return { links: [], unknown: `no listed node could be asked: ${first?.message}`, failures }
   const meshes = Array.from(Map.groupBy(views.keys(), configuredGroups(config)).values(), (group) => {
     // A node that does not answer is still in the mesh if all others say so. The controller counts it too.
     return { group, mesh: [...createClusterView(seen.filter(([node]) => group.includes(node))).mesh(group)] }
@@ -56,5 +115,21 @@ export async function findLinks(
   const links = meshes.flatMap(({ group, mesh }) =>
     mesh.length > 1 || (group.length === 1 && meshes.length > 1) ? mesh : [],
   )
-  return { links, by: 'the nodes say' }
+  const unlisted = unlistedPeers(
+    seen.map(([, view]) => view),
+    (node) => views.has(node),
+  )
+  return { links, by: 'the nodes say', failures, unlisted }
+}
+
+function failuresOf(
+  errors: readonly (readonly [NodeName, { code: string; message: string } | undefined])[],
+): Map<NodeName, DialFailure> {
+  const at = Date.now()
+  const failures = new Map<NodeName, DialFailure>()
+  for (const [node, error] of errors) {
+    if (error === undefined || INCONCLUSIVE.has(error.code)) continue
+    failures.set(node, { code: error.code, message: error.message, at, attempt: 1, since: at })
+  }
+  return failures
 }

@@ -1,15 +1,19 @@
-import { isController } from '../../core/config/config.ts'
-import { RollcallError } from '../../core/common/error.ts'
+// `rollcall plan` queries the sources itself, so that it can try a new config or version. One lookup cannot tell for how long a node has been
+// missing, so the history comes from the running agent, else from its state file.
+import { type Config, isController } from '../../core/config/config.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
-import { type Plan, type PlanTopology } from '../../core/plan/types.ts'
-import type { AgentPlan } from '../../agent/loop/dialler.ts'
-import { describeFormation } from '../../agent/loop/readiness.ts'
+import type { State } from '../../core/plan/state.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { AgentPlan, DialFailure } from '../../agent/loop/dialler.ts'
 import { configuredGroups, withGroups } from '../../agent/loop/groups.ts'
-import { ageState, readState, writeState } from '../../agent/loop/state-file.ts'
+import { peersOf } from '../../agent/loop/peer-states.ts'
+import { ageState, readState, withoutDials, writeState } from '../../agent/loop/state-file.ts'
 import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
-import { describeOutcome } from './look.ts'
-import { findLinks, type KnownLinks } from './known-links.ts'
+import { describePlan } from './describe-plan.ts'
+import { askNodes, type KnownLinks } from './known-links.ts'
+import { askAgent, withAgentSteps } from './running-plan.ts'
 import { type CommonOptions, chooseTopology, openAsNode } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
@@ -17,27 +21,6 @@ interface PlanOptions extends CommonOptions {
   connected?: string
   state?: string
 }
-
-// The reasons of a plan in plain words.
-const WHY = {
-  new: 'listed, and not connected yet',
-  lost: 'its link was lost',
-  retry: 'the last dial failed',
-  leaving: 'it is leaving the mesh',
-  absent: 'its sources have omitted it for long enough',
-  dialling: 'a dial is under way',
-  backoff: 'the next dial waits, after failed dials or lost connections',
-  round_full: 'enough other dials are under way',
-  grace: 'its sources omit it, but not yet for long enough (grace)',
-  misses: 'its sources omit it, but not yet often enough (misses)',
-  source_failed: 'a source that listed it is failing, and a failure removes no node',
-  doubted: 'the source that omits it is doubted',
-  budget: 'more nodes would be removed at once than the budget allows',
-  limit: 'more nodes are omitted than the limit allows, so none of them is removed',
-  policy: 'the policy does not allow it',
-  disputed: 'its own agent disagrees with its removal',
-  not_chosen: 'the mesh needs no connection between this node and it',
-} satisfies Record<Plan['connect' | 'disconnect' | 'hold'][number]['reason'], string>
 
 /**
  * Queries the sources once and prints what a round would do, with the reasons. It changes no connection. It begins with the connections in
@@ -52,18 +35,30 @@ export async function plan(given: PlanOptions, topology?: string): Promise<numbe
     const expected = 'expected --state without a topology, because the file has the state of all topologies'
     throw new RollcallError('usage', `[plan] ${expected}, got --state and ${topology}`)
   }
-  const before = given.state === undefined ? undefined : await readState(given.state, log)
+  const ownState = given.state === undefined ? undefined : await readState(given.state, log)
   const topologies = await askAll(asked, { config, hasCookie: true, log, listenMs: LISTEN_MS })
-  const known = assumed === undefined ? await findLinks(topologies, { config, file: given.config }) : undefined
-  const links = assumed ?? (known !== undefined && 'links' in known ? known.links : [])
+  const agent = assumed === undefined ? await askAgent({ config, file: given.config }) : undefined
+  // With --connected or --state, the user says where the plan starts.
+  const usesHistory = assumed === undefined && given.state === undefined
+  const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined
+  const before = ownState ?? agentState
+  const known: KnownLinks = assumed
+    ? { links: assumed }
+    : (agent?.known ?? (await askNodes(topologies, { config, before })))
+  const { links, failures } = known
+
   const now = Date.now()
   const input = { self: config.node, isController: isController(config), now, links, topologies }
   const made = decide(before && ageState(before, { now, topologies }), input)
   const grouping = { topologies: config.topologies, groupOf: configuredGroups(config), links: new Set(links) }
-  const decided = input.isController ? withGroups(made, grouping) : made
+  const own = withFailures(input.isController ? withGroups(made, grouping) : made, failures)
+  const { plan: decided, peers } =
+    usesHistory && agent !== undefined ? withAgentSteps(own, agent) : { plan: own, peers: peersOf(own, new Set(links)) }
   if (given.state !== undefined) await writeState(given.state, decided.state)
+
+  const stateFile = agentState && config.agent.state
   if (given.json) printJson(decided)
-  else printLines(describePlan(decided, { ...input, known }))
+  else printLines(describePlan(decided, { ...input, known, peers, stateFile }))
   const observations = Object.values(topologies).flatMap((each) => each.observations)
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
 }
@@ -77,54 +72,23 @@ function parseConnected(connected: string | undefined): NodeName[] | undefined {
   throw new RollcallError('usage', `[plan] ${expected}, got ${JSON.stringify(wrong)}`)
 }
 
-interface PlanSummary {
-  self: NodeName
-  isController: boolean
-  now: number
-  links: readonly NodeName[]
-  /** Who listed the links. Undefined if the user did. */
-  known: KnownLinks | undefined
-  topologies: Record<string, PlanTopology>
-}
-
-function describeLinks(
-  { isController, links, known = { unknown: '--connected lists none' } }: PlanSummary,
-  groups: number,
-): string {
-  const among = groups > 1 ? ` within ${groups} groups` : ' to each other'
-  const count = `${links.length} ${links.length === 1 ? 'node is' : 'nodes are'}`
-  if ('by' in known) return `${known.by} that ${count} connected${isController ? among : ''}`
-  return `assuming ${links.length === 0 ? `no links, because ${known.unknown}` : `links to ${links.join()}`}`
-}
-
-function describePlan(plan: Plan & Pick<AgentPlan, 'groups'>, summary: PlanSummary): string[] {
-  const { self, isController, now, links, topologies: asked } = summary
-  function describeTopology(topology: string): string {
-    if (plan.topologies[topology]?.formed) return `${topology}  formed`
-    const minPeers = asked[topology]?.policy.minPeers
-    return `${topology}  not formed: ${describeFormation(topology, { plan, links: new Set(links), minPeers, isController })}`
+/** Reads `agent.state` as the next agent would. Only the agent's user may read that file, and others still get a plan. */
+async function readAgentState({ agent: { state: file } }: Config, log: Log): Promise<State | undefined> {
+  if (file === undefined) return undefined
+  try {
+    const state = await readState(file, log)
+    return state && withoutDials(state)
+  } catch (error) {
+    const { code, message } = describeError(error)
+    log.warn({ code }, `This plan does not show pending removals, because the state file cannot be read: ${message}`)
+    return undefined
   }
-  const topologies = Object.keys(plan.topologies).flatMap((topology) => [
-    describeTopology(topology),
-    ...(asked[topology]?.observations ?? []).map((observation) => `  ${describeOutcome(observation)}`),
-  ])
-  const steps = [
-    ...plan.connect.map(({ node, reason }) => `connect     ${node}  ${WHY[reason]}`),
-    ...plan.disconnect.map(({ node, reason }) => `disconnect  ${node}  ${WHY[reason]}`),
-    ...plan.hold.map(({ node, reason, until }) => `hold        ${node}  ${WHY[reason]}${describeUntil(until, now)}`),
-    ...(plan.leave ? [`leave       ${self}  no source lists it any more`] : []),
-  ]
-  const events = plan.events
-    .filter(({ type }) => type !== 'member_listed')
-    .map(({ message }) => `note        ${message}`)
-  return [
-    `${self}, ${describeLinks(summary, plan.groups?.length ?? 1)}`,
-    ...topologies,
-    ...(steps.length === 0 ? ['nothing to do'] : steps),
-    ...events,
-  ]
 }
 
-function describeUntil(until: number | undefined, now: number): string {
-  return until === undefined ? '' : `, for another ${Math.ceil((until - now) / 1_000)} s`
+function withFailures(decided: AgentPlan, failures: KnownLinks['failures']): AgentPlan {
+  function explain<Step extends { node: NodeName }>(step: Step): Step & { lastError?: DialFailure } {
+    const lastError = failures?.get(step.node)
+    return lastError === undefined ? step : { ...step, lastError }
+  }
+  return { ...decided, connect: decided.connect.map(explain), hold: decided.hold.map(explain) }
 }

@@ -1,6 +1,10 @@
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
-import { isApart, type PeerReport } from '../../agent/status/peer-states.ts'
+import { describeConnected, describeTopology } from '../../agent/loop/formation.ts'
+import type { NotReadyCause } from '../../agent/loop/readiness.ts'
+import { describeLookup } from '../../agent/status/describe-source.ts'
+import { describeRemoval } from '../../agent/status/plan-reasons.ts'
+import { isApart, isMissing, type PeerCondition, type PeerReport, peersIn } from '../../agent/loop/peer-states.ts'
 import type { GroupReport } from '../../agent/loop/dialler.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
@@ -16,6 +20,9 @@ import { readReport } from '../shared/running-agent.ts'
 const MAX_CONNECTED = 5
 const MAX_OTHERS = 15
 const MAX_EVENTS = 8
+// After the pairs that cannot connect come the refusals, then the other missing peers, then the pending removals.
+const RANKS: Partial<Record<PeerCondition, number>> = { refused: 1, connected: 3 }
+const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
 
 /**
  * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 if this node is not in its mesh, or
@@ -37,37 +44,31 @@ export async function status(given: CommonOptions & { mesh?: boolean }): Promise
 }
 
 /** Describes the status of an agent for a person. */
-export function describeStatus({
-  at,
-  self,
-  controller,
-  version,
-  missing,
-  paused,
-  topologies,
-  peers,
-  groups = [],
-  events,
-  ...odd
-}: AgentStatus): string[] {
+export function describeStatus(found: AgentStatus): string[] {
+  const { at, paused, topologies, peers, groups = [], events } = found
+  const { causes = found.missing.map((message): NotReadyCause => ({ message })) } = found
   const ago = (then: number) => `${describeDuration(at - then)} ago`
-  // The lines of a topology below say why it is not formed.
-  const causes = missing.filter((sentence) => !Object.keys(topologies).some((name) => sentence.startsWith(`${name}: `)))
-  const isReady = missing.length === 0
-  const place = isReady ? 'in its mesh' : 'not in its mesh'
-  const mesh = isReady ? 'its mesh is formed' : 'its mesh is not formed'
   return [
-    `${self}  ${controller ? mesh : place}, says the agent ${version}`,
-    ...causes.map((sentence) => `  ${sentence}`),
+    describeAgent(found),
+    // The lines of a topology below say why it is not formed.
+    ...causes.flatMap(({ topology, message }) => (topology === undefined ? `  ${message}` : [])),
+    ...(found.error !== undefined && causes.length === 0 ? [`  ${found.error.code}: ${found.error.message}`] : []),
     ...(paused ? ['paused: the agent changes no connection until rollcall resume'] : []),
     '',
-    ...Object.entries(topologies).flatMap(([name, report]) => describeTopology(name, report, at)),
+    ...(found.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),
+    ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, found)),
     '',
-    ...describePeers(peers, { now: at, isController: controller === true, groups }),
-    ...describeOddNodes(odd).map(({ message }) => message),
+    ...describePeers(peers, { now: at, isController: found.controller === true, groups }),
+    ...describeOddNodes(found).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'last events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
   ]
+}
+
+function describeAgent({ self, controller, version, missing, error, peers }: AgentStatus): string {
+  const state = `${missing.length === 0 ? '' : 'not '}${controller ? 'formed' : 'ready'}`
+  const connections = error === undefined ? describeConnected(peers, controller === true) : 'connections unknown'
+  return `${controller ? 'Controller' : 'Node'} ${self} (${version}): ${state}, ${connections}`
 }
 
 /** Describes an event in one line: `nodeup  b@10.0.0.2: linked`. */
@@ -76,14 +77,18 @@ export function describeEvent({ type, topology, source, node, message }: Omit<Re
   return `${type}  ${about === '' ? '' : `${about}: `}${message}`
 }
 
-function describeTopology(name: string, { formed, guard, sources }: PlanTopologyReport, now: number): string[] {
+function describeSources(name: string, { formed, guard, sources }: PlanTopologyReport, found: AgentStatus): string[] {
+  const { at: now, peers, causes = [] } = found
+  // Missing peers explain why it is not formed. Without them it may be `minPeers`.
+  const hasMissing = peersIn(name, peers).some(isMissing)
   const entries = Object.entries(sources)
   const width = Math.max('guard'.length, ...entries.map(([id]) => id.length))
   const until = guard?.limited
     ? 'for as long as there are so many'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`
   return [
-    `${name}  ${formed ? 'formed' : 'not formed'}`,
+    `${name}  ${describeTopology(name, { formed, peers, isController: found.controller === true })}`,
+    ...(hasMissing ? [] : causes.flatMap(({ topology, message }) => (topology === name ? `  ${message}` : []))),
     ...(guard
       ? [
           `  ${'guard'.padEnd(width)}  ${guard.absent} of ${guard.members} members are omitted at once, so they are kept, ${until}`,
@@ -93,22 +98,11 @@ function describeTopology(name: string, { formed, guard, sources }: PlanTopology
   ]
 }
 
-function describeSource(
-  { outcome, at, staleSince, members, doubted, error, reason }: SourceReport,
-  now: number,
-): string {
-  if (outcome === undefined || at === undefined) return 'has not answered yet'
-  const count = `${members} ${members === 1 ? 'member' : 'members'}`
-  const asked = `${describeDuration(now - at)} ago`
-  if (outcome === 'failed') {
-    const last =
-      staleSince === undefined
-        ? 'it never answered'
-        : `${count} from ${describeDuration(now - staleSince)} ago still count`
-    return `failed ${asked}, ${last}: ${error?.message}`
-  }
-  const notes = [doubted && 'doubted, so it removes no node', reason].filter(Boolean)
-  return `${count}, ${outcome}, ${asked}${notes.length === 0 ? '' : `: ${notes.join('; ')}`}`
+function describeSource(report: SourceReport, now: number): string {
+  const { doubted, error, reason } = report
+  const notes =
+    error === undefined ? [doubted && 'doubted, so it removes no node', reason].filter(Boolean) : [error.message]
+  return `${describeLookup(report, now)}${notes.length === 0 ? '' : `: ${notes.join('; ')}`}`
 }
 
 /** Lists the peers without a connection first: they are why somebody looks. */
@@ -116,23 +110,23 @@ function describePeers(
   peers: readonly PeerReport[],
   { now, isController, groups }: { now: number; isController: boolean; groups: readonly GroupReport[] },
 ): string[] {
-  const connected = peers.filter(({ state }) => state === 'connected')
+  const isSettled = ({ state, removal }: PeerReport) => state === 'connected' && removal === undefined
+  const connected = peers.filter(isSettled)
+  const rank = (peer: PeerReport) => (isApart(peer) ? 0 : (RANKS[peer.state] ?? 2))
   const others = peers
-    .filter(({ state }) => state !== 'connected' && state !== 'not_chosen')
-    .toSorted((one, other) => Number(isApart(other)) - Number(isApart(one)))
+    .filter((peer) => !isSettled(peer) && peer.state !== 'not_chosen')
+    .toSorted((one, other) => rank(one) - rank(other))
   const unchosen = peers.filter(({ state }) => state === 'not_chosen').length
   const shown = [...others.slice(0, MAX_OTHERS), ...connected.slice(0, MAX_CONNECTED)]
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const hidden = peers.length - unchosen - shown.length
-  const count = `${connected.length} of ${peers.length - unchosen}`
-  const more = unchosen === 0 ? '' : `; the mesh reaches ${unchosen} more over them`
-  const [none, some] = isController
-    ? ['no node is known', `${count} nodes are connected to each other`]
-    : ['no other member is known', `${count} other members are connected${more}`]
+  const more = unchosen === 0 ? '' : ` (the mesh reaches ${unchosen} more over them)`
+  const [title, none] = isController ? ['nodes', 'no node is known'] : [`peers${more}`, 'no other member is known']
   return [
-    ...(groups.length > 0 ? describeGroups(groups) : [peers.length === 0 ? none : some]),
+    ...(groups.length > 0 ? describeGroups(groups) : []),
+    peers.length === 0 ? none : title,
     ...shown.map((peer) =>
-      `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeError(peer, now)}`.trimEnd(),
+      `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeError(peer, now)}`.trimEnd(),
     ),
     ...(hidden === 0 ? [] : [`  and ${hidden} more: --json lists them`]),
   ]
@@ -146,7 +140,6 @@ function describeGroups(groups: readonly GroupReport[]): string[] {
     `${groups.length} groups, each a cluster of its own`,
     ...shown.map((group) => `  ${group.name.padEnd(width)}  ${describeGroup(group)}`),
     ...(groups.length > shown.length ? [`  and ${groups.length - shown.length} more: --json lists them`] : []),
-    'nodes',
   ]
 }
 

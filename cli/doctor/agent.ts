@@ -8,6 +8,12 @@ import type { Log } from '../../runtime/log.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { requireFree } from '../../agent/server/http.ts'
 import { readState } from '../../agent/loop/state-file.ts'
+import { describeTopology } from '../../agent/loop/formation.ts'
+import { isMissing, peersIn } from '../../agent/loop/peer-states.ts'
+import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeRemoval } from '../../agent/status/plan-reasons.ts'
+import type { AgentStatus } from '../../agent/status/status.ts'
+import { isStaleSocket } from '../shared/running-agent.ts'
 import { attempt, type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 
 // A clock is corrected by less than this in normal operation.
@@ -37,8 +43,31 @@ export async function checkAgent(
       const what = isController(config) ? 'the mesh is not formed' : 'this node is not in its mesh'
       return failed(new RollcallError('not_ready', `${what}: ${sentence}`))
     }),
+    ...describeCluster(running),
     ...(paused ? [warned('the agent is paused and changes no connection: run rollcall resume', 'paused')] : []),
     ...stateFile,
+  ]
+}
+
+/** What the agent says about its connections. The later groups check each listed node, so they miss those that are not listed any more. */
+function describeCluster(running: AgentStatus): CheckResult[] {
+  const { at, error, topologies, peers } = running
+  if (error !== undefined) return []
+  const formed = Object.entries(topologies).flatMap(([topology, report]) => {
+    if (!report.formed) return []
+    const message = `${topology} is ${describeTopology(topology, { formed: true, peers, isController: running.controller === true })}`
+    return peersIn(topology, peers).some(isMissing) ? warned(message, 'not_connected') : passed(message)
+  })
+  const removals = peers.flatMap((peer) => {
+    const removal = describeRemoval(peer, at)
+    return removal === undefined ? [] : warned(`${peer.node} is connected; ${removal}`, 'removal_pending')
+  })
+  return [
+    ...formed,
+    ...removals,
+    ...describeOddNodes({ selfUnlisted: running.selfUnlisted === true }).map(({ message, code }) =>
+      warned(message, code),
+    ),
   ]
 }
 
@@ -50,8 +79,7 @@ async function checkSocket(path: string, cause: unknown, isController: boolean):
   }
   if (found !== undefined) {
     const { code, message } = failed(cause)
-    if (!message.includes(`ECONNREFUSED from ${path}`))
-      return { status: 'error', message, ...(code !== undefined && { code }) }
+    if (!isStaleSocket(cause)) return { status: 'error', message, ...(code !== undefined && { code }) }
     return warned(
       `the agent on ${path} has died and left its socket: start rollcall agent, which replaces it`,
       'agent_dead',

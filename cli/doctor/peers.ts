@@ -3,7 +3,6 @@ import type { Plan } from '../../core/plan/types.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown } from '../../core/plan/state.ts'
-import type { Identity } from '../../agent/distributions/erlang/identity.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, otherKind } from '../../agent/distributions/erlang/diagnosis.ts'
 import { forEachNode } from './concurrency.ts'
@@ -29,10 +28,9 @@ export async function checkPeers(
     return [...standing, ...connect.map(({ node }) => warned(`${node} is not connected: ${advice}`, 'not_connected'))]
   }
   const { beam } = distribution
-  const identity = doctorIdentity(config.node)
   const results = await forEachNode(
     connect,
-    (peer) => checkPeer(peer, { ...context, beam, identity, isAsked: links !== undefined }),
+    (peer) => checkPeer(peer, { ...context, beam, isAsked: links !== undefined }),
     ({ node }) =>
       warned(`${node} was not checked, because too many nodes do not answer: see rollcall status`, 'timeout'),
   )
@@ -46,33 +44,23 @@ function allowsSome(node: NodeName, self: NodeName): CheckResult {
 
 interface PeerContext extends CheckContext {
   readonly beam: BeamConfig
-  readonly identity: Identity
   /** Whether the own node could be asked for its connections. */
   readonly isAsked: boolean
 }
 
 async function checkPeer(
-  { node, address }: Plan['connect'][number],
-  { config, env, running, beam, identity, isAsked }: PeerContext,
+  peer: Plan['connect'][number],
+  { config, env, running, beam, isAsked }: PeerContext,
 ): Promise<CheckResult> {
-  const { cookie, tls } = beam
+  const { node } = peer
+  const { tls } = beam
   const { node: self } = config
-  if (isLongName(node) !== isLongName(self)) return failed(otherKind(self, node), node)
-  const { state, lastError } = running?.peers.find((peer) => peer.node === node) ?? {}
+  const { state, lastError } = running?.peers.find((each) => each.node === node) ?? {}
   // The agent has asked the other side too, so it knows more than a dial from here would show.
   if (lastError?.code === 'pair_apart') return failed(new RollcallError(lastError.code, lastError.message), node)
-  // The own node finds a peer by its name alone. Only a member uses the address of a source.
-  const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}
-  const epmd = { port: epmdOf(beam, env).port }
-  try {
-    const options = { cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS }
-    const connection = await identity.dial(node, options)
-    connection.close()
-  } catch (error) {
-    const { code } = describeError(error)
-    if (code !== 'not_allowed') return failed(error, node)
-    return allowsSome(node, self)
-  }
+  const error = await probePeer(peer, { self, beam, env })
+  if (error?.code === 'not_allowed') return allowsSome(node, self)
+  if (error !== undefined) return failed(new AnyCodeError(error.code, error.message), node)
   const reached = `${node} answers and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
   if (!isAsked) return passed(reached)
   if (lastError !== undefined) {
@@ -82,4 +70,23 @@ async function checkPeer(
   const next = state === 'leaving' ? 'one of the two leaves the mesh or stays out of it' : 'the agent dials it soon'
   const why = running === undefined ? 'no agent runs that connects them: start rollcall agent' : next
   return warned(`${reached}, but is not connected to ${self}: ${why}`, 'not_connected')
+}
+
+/** Dials a peer of `self` as a hidden node, and closes the connection at once. Returns why that failed, or undefined if the peer accepts it. */
+export async function probePeer(
+  { node, address }: Pick<Plan['connect'][number], 'node' | 'address'>,
+  { self, beam, env }: { self: NodeName; beam: BeamConfig; env: CheckContext['env'] },
+): Promise<{ code: string; message: string } | undefined> {
+  if (isLongName(node) !== isLongName(self)) return describeError(otherKind(self, node))
+  const { cookie, tls } = beam
+  // The own node finds a peer by its name alone. Only a member uses the address of a source.
+  const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}
+  const epmd = { port: epmdOf(beam, env).port }
+  try {
+    const connection = await doctorIdentity(self).dial(node, { cookie, host, port, tls, epmd, stepTimeoutMs: STEP_MS })
+    connection.close()
+    return undefined
+  } catch (error) {
+    return describeError(error)
+  }
 }

@@ -27,18 +27,27 @@ export async function requestReport(path: string, { config, file }: AgentPlace):
     ...(listen === undefined ? [] : [[listen, { ...nearbyAddress(listen), headers }] as [string, RequestOptions]]),
   ]
   const failures: string[] = []
+  let socketError: unknown
   for (const [place, options] of places) {
     try {
       return await requireSuccess(await request({ ...options, path }), { path, place })
     } catch (error) {
       if (error instanceof RollcallError) throw error
+      if (place === control) socketError = error
       const { code, message } = error as NodeJS.ErrnoException
       failures.push(`${code ?? message} from ${place}`)
     }
   }
   const got = failures.length === 0 ? 'no place to ask' : failures.join(' and ')
   const advice = 'start rollcall agent with this config, and run this command as its user'
-  throw new RollcallError('agent_unreachable', `[rollcall] expected a running agent, got ${got}: ${advice}`)
+  throw new RollcallError('agent_unreachable', `[rollcall] expected a running agent, got ${got}: ${advice}`, {
+    cause: socketError,
+  })
+}
+
+/** Whether an error of {@link requestReport} means that the control socket exists and nobody listens on it. */
+export function isStaleSocket(error: unknown): boolean {
+  return error instanceof RollcallError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 }
 
 /** Reads a whole report, which is JSON. */

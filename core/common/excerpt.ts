@@ -24,14 +24,14 @@ export function quoteName(name: string): string {
 }
 
 /** Lists the first few names, and says how many more there are. */
-export function listNames(names: readonly string[]): string {
+export function listNames(names: readonly string[], maxLength = 200): string {
   const more = names.length - MAX_NAMES
   const first = shorten(
     names
       .slice(0, MAX_NAMES)
       .join(', ')
       .replace(/[^ -~]/g, '?'),
-    200,
+    maxLength,
   )
   return more > 0 ? `${first} and ${more} more` : first
 }

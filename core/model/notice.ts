@@ -31,8 +31,9 @@ export function noticesOf(
   members: number,
 ): Notice[] {
   if (notices !== undefined) return notices
-  if (!reason) return []
-  const notice = (kind: Notice['kind']) => [{ kind, ...(code && { code }), message: reason }]
+  const message = reason || code
+  if (!message) return []
+  const notice = (kind: Notice['kind']) => [{ kind, ...(code && { code }), message }]
   if (outcome === 'partial') return notice('partial')
   if (members === 0) return notice('empty')
   return notice(code ? 'warning' : 'info')

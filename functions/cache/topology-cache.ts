@@ -146,9 +146,8 @@ function report(source: CachedSource, time: number, intervalMs: number): SourceE
     at: source.answer()?.at ?? last?.at ?? time,
   }
   if (last !== undefined && last.outcome !== 'failed') {
-    const { members, code, holdsMs = 0, most } = last
-    const remarks = { ...(code !== undefined && { code }), ...remarksOf(noticesOf(last, members.length)) }
-    return { ...entry, ...remarks, most, holdsMs: holdsMs + intervalMs }
+    const { members, holdsMs = 0, most } = last
+    return { ...entry, ...remarksOf(noticesOf(last, members.length)), most, holdsMs: holdsMs + intervalMs }
   }
   const { code, message } = last?.error ?? UNANSWERED
   return { ...entry, error: { code, message } }

@@ -15,7 +15,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}: the mesh {{ $labels.topology }} is not formed"
-          description: /readyz of the agent names the missing peers, and why they are not connected.
+          description: rollcall status names the missing peers, and why they are not connected.
       - alert: RollcallNodeOutside
         # Only controllers have this metric. Its value is the time since when the node is outside.
         expr: time() - rollcall_node_outside_timestamp_seconds > 300
@@ -44,7 +44,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the answers of {{ $labels.source }} omit nodes that run"
+          summary: "{{ $labels.instance }}: the answers of {{ $labels.source }} omit nodes that run, or list no other node"
           description: No node is disconnected because of this source. rollcall look prints what it lists.
       - alert: RollcallGuardUp
         expr: rollcall_guard > 0

@@ -65,6 +65,8 @@ test('the status of a controller is about its mesh', () => {
     { node: C, state: 'dialling' },
   ] as const
   const lines = describeStatus({ ...status, peers: [...peers] })
-  assert.match(lines[0] ?? '', /^rollcall@ops {2}its mesh is not formed, says the agent/)
-  assert.ok(lines.includes('1 of 2 nodes are connected to each other'), lines.join('\n'))
+  assert.match(
+    lines[0] ?? '',
+    /^Controller rollcall@ops .*: not formed, 1 of 2 nodes connected; missing: c@10\.0\.0\.3$/,
+  )
 })

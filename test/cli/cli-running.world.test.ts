@@ -34,8 +34,11 @@ describe('rollcall status', () => {
   it('prints the peers, the sources and the last events of the running agent', async () => {
     const { code, stdout, stderr } = await run('status')
     assert.deepEqual([code, stderr], [0, ''])
-    assert.match(stdout, /^a@h {2}in its mesh, .*\n\nweb {2}formed\n {2}static {2}2 members, complete, \d+ s ago\n/)
-    assert.match(stdout, /\n1 of 1 other members are connected\n {2}connected {2}b@h\n/)
+    assert.match(
+      stdout,
+      /^Node a@h .*: ready, 1 of 1 peer connected\n\nweb {2}formed, .*\n {2}static {2}2 members, complete, \d+ s ago\n/,
+    )
+    assert.match(stdout, /\npeers\n {2}connected {2}b@h\n/)
     assert.match(stdout, / ago +nodeup {2}b@h: linked\n/)
   })
 

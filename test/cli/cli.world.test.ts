@@ -116,7 +116,7 @@ describe('rollcall look', () => {
     assert.deepEqual({ code, others }, { code: 3, others: [''] })
     const plan = await run('plan', 'gone', '--config', 'zone.yaml')
     assert.ok(plan.stdout.includes(`\n  ${first}\n`), plan.stdout)
-    assert.match(plan.stdout, /^note {8}it lists no other node \(NXDOMAIN for A gone\.test /m)
+    assert.match(plan.stdout, /^note {8}dns: it lists no other node \(NXDOMAIN for A gone\.test /m)
   })
 
   it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
@@ -150,7 +150,7 @@ describe('rollcall plan', () => {
     assert.match(stdout, /^app@10\.0\.0\.1, assuming no links/)
     assert.match(
       stdout,
-      /^web {2}not formed: 0 of 2 other members are connected, expected at least 1\n {2}static {2}complete, 3 members$/m,
+      /^web {2}not formed, 0 of 2 peers connected; missing: app@10\.0\.0\.2, app@10\.0\.0\.3\n {2}static {2}complete, 3 members$/m,
     )
     assert.match(stdout, /^connect {5}app@10\.0\.0\.2 {2}listed, and not connected yet$/m)
     assert.equal(code, 0)

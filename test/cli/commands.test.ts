@@ -18,6 +18,7 @@ import { token } from '../../cli/commands/token.ts'
 import { serveEpmd } from '../../beam/epmd/server.ts'
 import { startMember } from '../../beam/member.ts'
 import { parseConfig } from '../../core/config/config.ts'
+import { captureOutput } from '../support/capture-output.ts'
 import { soon } from '../support/until.ts'
 import { createFakeLog } from '../support/fakes.ts'
 
@@ -29,21 +30,7 @@ async function setUp(t: TestContext, config: object) {
   t.after(() => rm(folder, { recursive: true }))
   const file = join(folder, 'rollcall.yaml')
   await writeFile(file, JSON.stringify({ node: SELF, ...config }))
-  async function said(command: () => Promise<number>): Promise<[code: number, text: string]> {
-    const write = process.stdout.write.bind(process.stdout)
-    let text = ''
-    // The test runner sends its own messages as buffers.
-    const { mock } = t.mock.method(process.stdout, 'write', (chunk: string | Uint8Array) => {
-      if (typeof chunk !== 'string') return write(chunk)
-      text += chunk
-      return true
-    })
-    try {
-      return [await command(), text]
-    } finally {
-      mock.restore()
-    }
-  }
+  const said = (command: () => Promise<number>) => captureOutput(t, command)
   return { folder, file, common: { config: file, logLevel: 'silent' as const }, said }
 }
 
@@ -129,11 +116,8 @@ test('plan asks the node for its connections if no agent runs, and says why nobo
   const exec = { connect: ['false'], disconnect: ['false'], list: ['echo', two] }
   assert.match(await planWith({ exec }), /^\S+, the node says that 1 node is connected\n/)
   const wrong = { ...beam, cookie: 'another' }
-  assert.match(await planWith({ beam: wrong }), /no links, because neither its agent nor the node answers: .*cookie/)
-  assert.match(
-    await planWith({ beam: { ...wrong, mode: 'controller' } }),
-    /neither its agent nor a listed node answers/,
-  )
+  assert.match(await planWith({ beam: wrong }), /no links, because the node could not be asked: .*cookie/)
+  assert.match(await planWith({ beam: { ...wrong, mode: 'controller' } }), /no listed node could be asked/)
   assert.match(await planWith({ beam: { ...beam, mode: 'member' } }), /no links, because its agent does not run/)
 })
 

@@ -115,7 +115,7 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
       await shell.run('doctor', '--config', config),
       /√ a@127\.0\.0\.1 answers and accepts the cookie, over TLS/,
     )
-    assert.match(await shell.run('status', '--config', config), /^a@127\.0\.0\.1 {2}in its mesh/)
+    assert.match(await shell.run('status', '--config', config), /^Node a@127\.0\.0\.1 .*: ready, 1 of 1 peer/)
     assert.match(await shell.run('status', '--mesh', '--config', config), /^All 2 members are connected to each other/)
     await shell.run('leave', '--config', config)
     await linked(secured, false)

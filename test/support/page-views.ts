@@ -59,7 +59,7 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
   const events = createEvents(createFakeLog, () => NOW + time)
   let time = 0
   for (const node of links) events.emit({ type: 'nodeup', node, message: 'linked' })
-  events.emit({ type: 'formed', topology: 'shop', message: 'shop is formed, after 412 ms: this node is in its mesh' })
+  events.emit({ type: 'formed', topology: 'shop', message: 'shop is formed, after 412 ms' })
   time = 200_000
   for (const event of broken ? first.events : []) if (event.type !== 'member_listed') events.emit(event)
   for (const event of decided.events) if (event.type !== 'member_listed') events.emit(event)

@@ -120,7 +120,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
     const group = nodes.groupOf(node)
     const isJoined = () => nodes.isInMesh(node)
-    await nodes.settle(() => !isJoined() || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+    const untilListable = () => nodes.settle(() => !isJoined() || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+    await untilListable()
     // Another controller joins its nodes itself. After a netsplit it may see another mesh than this one, and it can hang.
     if (!watched.isOwned) await nodes.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
@@ -130,6 +131,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     )
     if (!watched.isOwned && hasUnseenPeer) throw decidedElsewhere(node)
     await joins.join(node)
+    // `list` has no node of a mesh that is not known yet. The agent would take this dial for a connection that was lost at once.
+    await untilListable()
   }
 
   /** Whether the mesh is all of the cluster that runs. One node alone is, only if every source has answered and no other node runs. */

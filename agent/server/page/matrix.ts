@@ -8,12 +8,13 @@ const MAX_GROUPS = 25
 
 /** Draws who is connected to whom, with a column for each member. */
 export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): Html {
-  const { missing, silent, alone, gaps } = faults
+  const { missing, gaps } = faults
   const names = [...missing.keys()]
   const places = new Map(names.map((node, index) => [node, index]))
   const isDense = names.length > MAX_ROWS
   const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => places.get(node) ?? 0))
-  const kindOf = (node: NodeName) => (alone.has(node) ? 'alone' : `${unasked.has(node)}${cells(missing.get(node))}`)
+  const kindOf = (node: NodeName) =>
+    faults.alone.has(node) ? 'alone' : `${faults.refusing.has(node)}${unasked.has(node)}${cells(missing.get(node))}`
   const groups = isDense
     ? [...Map.groupBy(names, kindOf).values()].toSorted((one, other) => other.length - one.length)
     : names.map((node) => [node])
@@ -21,7 +22,7 @@ export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): 
 
   function drawRow([node = '', ...others]: readonly NodeName[]): Html {
     const count = gaps.get(node) ?? 0
-    const text = silent.has(node) ? 'no answer' : alone.has(node) ? 'alone' : count > 0 && `${count} missing`
+    const text = labelFault(node, faults) ?? (count > 0 && `${count} missing`)
     const paths = {
       // Whether two nodes without a list are connected to each other is not known.
       unknown: cells(unasked.has(node) ? unasked : []),
@@ -43,6 +44,12 @@ export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): 
 <ol class="matrix${isDense && ' dense'}">${shown.map(drawRow)}</ol>
 <p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">not known</span>`}</p>
 ${more > 0 && html`<p class="soft">The search finds the ${describeCount(more, 'member')} without a row.</p>`}`
+}
+
+function labelFault(node: NodeName, { refusing, silent, alone }: MeshFaults): string | undefined {
+  if (refusing.has(node)) return 'refuses'
+  if (silent.has(node)) return 'no answer'
+  return alone.has(node) ? 'alone' : undefined
 }
 
 /** Draws the cells of these columns. Neighbours become one rectangle. */

@@ -97,7 +97,8 @@ ${nodes.map((row, index) => {
 <ol>${nodes.map((row, index) => html`<li><i>${index + 1}</i><div>${row.node}${describeRow(row, faults)}</div></li>`)}</ol></div>`
 }
 
-function describeRow(row: NodeReport, { silent, alone, missing, gaps }: MeshFaults): Html {
+function describeRow(row: NodeReport, { silent, refusing, alone, missing, gaps }: MeshFaults): Html {
+  if (refusing.has(row.node)) return html`<p class="bad">Refuses the connection</p>`
   if (alone.has(row.node)) return html`<p class="bad">Connected to no other node</p>`
   if (silent.has(row.node)) {
     return html`<p class="bad">Does not answer${'error' in row && row.error.code !== 'not_connected' && `: ${row.error.message}`}</p>`

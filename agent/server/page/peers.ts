@@ -1,7 +1,8 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
-import { isApart, type PeerCondition, type PeerReport } from '../../status/peer-states.ts'
+import { isApart, type PeerCondition, type PeerReport } from '../../loop/peer-states.ts'
+import { describeRemoval } from '../../status/plan-reasons.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
 
 // What needs a person comes first.
@@ -27,20 +28,29 @@ export function listPairs(peers: readonly PeerReport[], now: number): Html | und
 ${apart.length > MAX_OPEN && html`<p class="soft">${apart.length - MAX_OPEN} more: search for a name and <code>pair_apart</code>.</p>`}</section>`
 }
 
+/** Names the connected peers that their sources omit or report as leaving. Undefined if there is none. */
+export function listRemovals(peers: readonly PeerReport[], now: number): Html | undefined {
+  const pending = peers.filter(({ removal }) => removal !== undefined)
+  if (pending.length === 0) return undefined
+  return html`<section data-key="removals"><h2>Pending removals</h2>
+<ul class="rows">${pending.slice(0, MAX_OPEN).map((peer) => html`<li data-key="${peer.node}"><b class="wait">${peer.node}</b><p>${describeRemoval(peer, now)}</p></li>`)}</ul>
+${pending.length > MAX_OPEN && html`<p class="soft">${pending.length - MAX_OPEN} more: search for <code>removal</code>.</p>`}</section>`
+}
+
 /** Lists the peers whose name, state or last error has the words of `search`, each with its connections. */
 export function listFound(
   peers: readonly PeerReport[],
   { search, mesh, now }: { search: string; mesh: DrawnMesh | string; now: number },
 ): Html {
   const matches = matcherOf(search)
-  const found = peers.filter(({ node, state, lastError }) =>
-    matches([node, state, lastError?.code, lastError?.message]),
+  const found = peers.filter(({ node, state, lastError, removal }) =>
+    matches([node, state, lastError?.code, lastError?.message, removal && `removal ${removal.reason}`]),
   )
   const linksOf = (node: string) => (typeof mesh === 'string' ? undefined : describeLinks(node, mesh))
   const rows = found.slice(0, MAX_FOUND).map((peer) => {
     const { node, state, lastError } = peer
     const [, kind, title] = GROUPS.find(([condition]) => condition === state) ?? []
-    return html`<li data-key="${node}"><b class="${kind}">${node}</b>${describeAbsence(peer, now) ?? html` <span class="soft">${title}</span>`}${linksOf(node)}${lastError && html`<p>${lastError.message}</p>`}</li>`
+    return html`<li data-key="${node}"><b class="${kind}">${node}</b>${describeAbsence(peer, now) ?? html` <span class="soft">${title}</span>`}${linksOf(node)}${lastError && html`<p>${lastError.message}</p>`}${peer.removal && html`<p>${describeRemoval(peer, now)}</p>`}</li>`
   })
   return html`<p class="soft" role="status">${found.length} of ${peers.length} found${found.length > MAX_FOUND && `. These are the first ${MAX_FOUND}`}.</p><ul class="rows">${rows}</ul>`
 }

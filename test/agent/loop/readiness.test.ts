@@ -72,13 +72,22 @@ test('the first pod of a StatefulSet says why the next one does not start', asyn
   assert.match(events[0]?.message ?? '', /minPeers: 0\. .*podManagementPolicy: Parallel$/)
 })
 
+for (const host of ['ip-10-0-0-N.ec2.internal', 'web-N.example.com', '10-0-0-N.web.default.svc.cluster.local']) {
+  test(`hosts like ${host} get no advice about StatefulSets`, async (t) => {
+    const [first = '', second = ''] = [5, 7].map((number) => `app@${host.replace('N', String(number))}`)
+    const { clock, events } = await setUp(t, [first, second], { self: first, mesh: { connect: refuse } })
+    await clock.advance(2 * MINUTE)
+    assert.match(events[0]?.message ?? '', /minPeers: 0$/)
+  })
+}
+
 test('the event says after how long the mesh was formed', async (t) => {
   let isUp = false
   const connect = (node: string) => (isUp ? Promise.resolve() : refuse(node))
   const { clock, events } = await setUp(t, [SELF, B], { mesh: { connect } })
   isUp = true
   await clock.advance(MINUTE)
-  const [, ms] = /^web is formed, after (\d+) ms: this node is in its mesh$/.exec(events[0]?.message ?? '') ?? []
+  const [, ms] = /^web is formed, after (\d+) ms: 1 of 1 peer connected$/.exec(events[0]?.message ?? '') ?? []
   assert.ok(Number(ms) > 0 && Number(ms) <= MINUTE + 1_000, events[0]?.message)
 })
 
@@ -150,5 +159,11 @@ test('a node that does not answer is not ready, and must connect again first', a
 test('a node with one connected member is ready', async (t) => {
   const { agent, events } = await setUp(t, [SELF, B])
   assert.deepEqual(agent.missing(), [])
-  assert.match(events[0]?.message ?? '', /this node is in its mesh/)
+  assert.match(events[0]?.message ?? '', /1 of 1 peer connected$/)
+})
+
+test('the event that says formed names the peers that are missing', async (t) => {
+  const connect = (node: string) => (node === B ? Promise.resolve() : refuse(node))
+  const { events } = await setUp(t, [SELF, B, C], { mesh: { connect } })
+  assert.match(events[0]?.message ?? '', /1 of 2 peers connected; missing: c@10\.0\.0\.3 \(cookie_rejected\)$/)
 })

@@ -11,7 +11,12 @@ const textOf = (page: string) => page.replace(/(<[^>]*>|\s)+/g, ' ')
 
 test('the page of an agent tells whether its node is in the mesh, and which peers, sources and events to look at', async () => {
   const well = await read(viewOf({ count: 15 }))
-  for (const part of ['This node is in its mesh.', '14 of 14', '2 of 2', 'All 15 members are connected to each other.'])
+  for (const part of [
+    'This node is ready: 14 of 14 peers connected.',
+    '14 of 14',
+    '2 of 2',
+    'All 15 members are connected to each other.',
+  ])
     assert.ok(well.includes(part), part)
   assert.doesNotMatch(well, /class="(bad|wait)"/)
 
@@ -20,7 +25,7 @@ test('the page of an agent tells whether its node is in the mesh, and which peer
     '12 of 14',
     '1 of 2',
     '1 node does not answer. 19 connections are missing between the other 14 members.',
-    'last answer 4 min ago, 15 members',
+    'last answered 4 min ago; 15 members remembered',
     'expected an answer from http://127.0.0.1:8500, got ECONNREFUSED',
     'Refused until the configuration changes',
     '2 failed dials, the last 6 s ago',
@@ -32,16 +37,26 @@ test('the page of an agent tells whether its node is in the mesh, and which peer
 test('the page of a controller is about the mesh, with each node once', async () => {
   const view = viewOf({ count: 5, broken: true })
   const page = await read({ ...view, self: 'rollcall@ops', isController: true })
-  for (const part of ['The mesh is formed, without 1 node.', 'Nodes in the mesh</dt>', '<h2>Nodes</h2>'])
+  for (const part of [
+    'The mesh is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (cookie_rejected).',
+    'Nodes in the mesh</dt>',
+    '<h2>Nodes</h2>',
+  ])
     assert.ok(page.includes(part), part)
   assert.doesNotMatch(page, /This node|Peers/)
   const unformed = await read({ ...view, isController: true, missing: () => ['shop: 1 of 5 members are connected'] })
   assert.match(unformed, /The mesh is not formed\./)
 })
 
+test('the page does not count connections while the node does not answer', async () => {
+  const page = await read({ ...viewOf({ count: 5 }), isUp: () => false, missing: () => ['not_registered: it is down'] })
+  assert.match(page, /Peers connected<\/dt><dd class="bad">unknown/)
+  assert.match(page, /last known: formed, 4 of 4 peers connected/)
+})
+
 test('the page shows an error once, with the names of all peers that have it', async () => {
   const body = await read(viewOf({ count: 150, broken: true }))
-  assert.match(body, /in its mesh, but not connected to 22 peers\./)
+  assert.match(body, /127 of 149 peers connected; missing: (\S+ \(cookie_rejected\),? ){5}and 17 more\./)
   const peers = body.slice(body.indexOf('Peers of this node'), body.indexOf('<h2>Sources'))
   assert.equal(peers.match(/RELEASE_COOKIE/g)?.length, 1)
   assert.match(peers, /The same error with 10 more peers:.*shop@10\.0\.0\.26/s)
@@ -62,7 +77,7 @@ test('a peer that is reached over others counts as no fault', async () => {
   const [near, far] = [[...view.links()].slice(0, 5), [...view.links()].slice(5)]
   const hold = far.map((node) => ({ node, reason: 'not_chosen' as const }))
   const body = await read({ ...view, links: () => new Set(near), plan: () => ({ ...shown, connect: [], hold }) })
-  assert.match(body, /This node is in its mesh\..*5 of 5/s)
+  assert.match(body, /This node is ready: 5 of 5 peers connected\./)
 })
 
 test('the page shows how many nodes the guard keeps, and a single event', async () => {

@@ -3,10 +3,11 @@ import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import type { AgentPlan } from '../../../agent/loop/dialler.ts'
 import { createEvents } from '../../../agent/loop/events.ts'
+import { ageState } from '../../../agent/loop/state-file.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { renderMetrics } from '../../../runtime/exposition.ts'
 import { describeMetrics, metricsOf } from '../../../agent/status/metrics.ts'
-import { countPeers } from '../../../agent/status/peer-states.ts'
+import { countPeers } from '../../../agent/loop/peer-states.ts'
 import { VERSION } from '../../../runtime/version.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { type PlanInput } from '../../../core/plan/types.ts'
@@ -98,6 +99,45 @@ test('source_empty is 1, with a code, if a source lists no node', () => {
     '{topology="web",source="dns",code="dns_nxdomain"} 1',
     '{topology="web",source="ec2",code=""} 0',
   ])
+})
+
+test('source_empty depends on the number of members, whatever the source says about them', () => {
+  const emptyOf = (observation: ReturnType<typeof complete>) => {
+    const decided = plan(undefined, inputOf([observation]))
+    return valuesOf(describeMetrics(createFakeView({ plan: () => decided })), 'source_empty')[0]?.at(-1)
+  }
+  const reason = 'web was found as web.shop.test'
+  assert.equal(emptyOf({ ...complete('dns', 1_000, [B, C]), reason }), '0')
+  assert.equal(emptyOf({ ...complete('dns', 1_000, ['not a name']), reason }), '0')
+  assert.equal(emptyOf(complete('dns', 1_000, [])), '1')
+})
+
+test('source_members counts the last response, and not the nodes that the plan still remembers', () => {
+  const first = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C, 'not a name'])]))
+  const second = plan(first.state, inputOf([complete('dns', 1_500, [SELF, B, C])]))
+  const third = plan(second.state, inputOf([complete('dns', 1_900, [SELF, C])]))
+  const counts = [first, second, third].map((decided) =>
+    valuesOf(describeMetrics(createFakeView({ plan: () => decided })), 'source_members')[0]?.at(-1),
+  )
+  assert.deepEqual(counts, ['4', '3', '2'])
+  assert.equal(third.topologies.web?.sources['dns']?.members, 3)
+})
+
+test('after a restart a source is not up before its first lookup, and keeps the time of its last response', () => {
+  const input = inputOf([complete('dns', 1_000, [SELF, B])])
+  const restored = ageState(plan(undefined, input).state, input)
+  const text = describeMetrics(createFakeView({ plan: () => plan(restored, inputOf([])) }))
+  assert.equal(valuesOf(text, 'source_up')[0], '{topology="web",source="dns"} 0')
+  assert.equal(valuesOf(text, 'source_answered_timestamp_seconds')[0], '{topology="web",source="dns"} 1')
+})
+
+test('while the node does not answer, no metric claims that it is connected', () => {
+  const decided = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B]), complete('ec2', 1_000, [B])]))
+  const valuesWith = (isUp: boolean) => {
+    const text = describeMetrics(createFakeView({ plan: () => decided, links: () => new Set([B]), isUp: () => isUp }))
+    return ['formed', 'links', 'peers', 'source_up'].map((name) => valuesOf(text, name)[0]?.at(-1)).join()
+  }
+  assert.deepEqual([valuesWith(true), valuesWith(false)], ['1,1,1,1', '0,0,0,1'])
 })
 
 test('source_doubted is 1 for a doubted source', () => {

@@ -61,6 +61,7 @@ test('a person sees the peers without a connection first, and how long ago every
     version: '1.2.3',
     self: SELF,
     missing: ['web: 1 of 2'],
+    causes: [{ topology: 'web', message: '1 of 2' }],
     paused: true,
     topologies: {
       web: {
@@ -74,7 +75,7 @@ test('a person sees the peers without a connection first, and how long ago every
             members: 2,
             error: { code: 'x', message: 'no answer' },
           },
-          static: { outcome: 'complete', at: 995_000, members: 1, doubted: true },
+          static: { outcome: 'complete', at: 995_000, members: 3, listed: 1, doubted: true },
           new: { members: 0 },
         },
       },
@@ -86,16 +87,16 @@ test('a person sees the peers without a connection first, and how long ago every
     events: [{ at: 400_000, type: 'nodedown', node: C, message: 'its link is gone' }],
   })
   assert.deepEqual(lines, [
-    'a@10.0.0.1  not in its mesh, says the agent 1.2.3',
+    'Node a@10.0.0.1 (1.2.3): not ready, 1 of 2 peers connected; missing: c@10.0.0.3 (cookie_rejected)',
     'paused: the agent changes no connection until rollcall resume',
     '',
-    'web  not formed',
+    'web  not formed, 1 of 2 peers connected; missing: c@10.0.0.3 (cookie_rejected)',
     '  guard   2 of 4 members are omitted at once, so they are kept, for another 60 s',
-    '  dns     failed 1 s ago, 2 members from 5 min ago still count: no answer',
-    '  static  1 member, complete, 5 s ago: doubted, so it removes no node',
+    '  dns     failed 1 s ago, last answered 5 min ago; 2 members remembered: no answer',
+    '  static  1 member, complete, 5 s ago; 2 more remembered from earlier responses: doubted, so it removes no node',
     '  new     has not answered yet',
     '',
-    '1 of 2 other members are connected',
+    'peers',
     '  refused    c@10.0.0.3  3 dials failed, the last 2 min ago, next dial in 9 s: another cookie',
     '  connected  b@10.0.0.2',
     '',
@@ -111,6 +112,37 @@ test('the status says why the plan is out of date', () => {
   assert.ok(!('error' in shown(undefined)))
 })
 
+test('a topology named like an error code does not hide that error, and old connections are not counted', () => {
+  const error = { code: 'timeout', message: 'the node hangs' }
+  const view = { ...viewOf({ count: 3 }), trouble: () => error, missing: () => ['timeout: the node hangs'] }
+  const status = statusOf({ ...view, causes: () => [{ message: 'timeout: the node hangs' }] })
+  const lines = describeStatus({ ...status, topologies: { timeout: { formed: true, sources: {} } } })
+  assert.match(lines.join('\n'), /^.*not ready, connections unknown\n {2}timeout: the node hangs\n\n.*last known state/)
+})
+
+test('each topology counts its own peers, and says why it is not formed if none is missing', () => {
+  const topologies = { web: { formed: false, sources: {} }, jobs: { formed: false, sources: {} } }
+  const lines = describeStatus({
+    ...statusOf(viewOf({ count: 1 })),
+    missing: ['web: expected at least 2', 'jobs: none is connected'],
+    causes: [
+      { topology: 'web', message: 'expected at least 2' },
+      { topology: 'jobs', message: 'none is connected' },
+    ],
+    topologies,
+    peers: [
+      { node: B, state: 'connected', topologies: ['web'] },
+      { node: C, state: 'dialling', topologies: ['jobs'] },
+    ],
+  })
+  assert.deepEqual(lines.slice(2, 6), [
+    'web  not formed, 1 of 1 peer connected',
+    '  expected at least 2',
+    'jobs  not formed, 0 of 1 peer connected; missing: c@10.0.0.3',
+    '',
+  ])
+})
+
 test('peers that the mesh reaches over others are not missing', () => {
   const peers: AgentStatus['peers'] = [
     { node: B, state: 'connected' },
@@ -118,7 +150,7 @@ test('peers that the mesh reaches over others are not missing', () => {
   ]
   const status = { at: 0, version: '1.2.3', self: SELF, missing: [], topologies: {}, events: [] }
   const lines = describeStatus({ ...status, peers })
-  assert.ok(lines.includes('1 of 1 other members are connected; the mesh reaches 1 more over them'), lines.join('\n'))
+  assert.match(lines.join('\n'), /ready, 1 of 1 peer connected\n.*the mesh reaches 1 more over them/s)
   assert.ok(!lines.some((line) => line.includes(C)))
 })
 

@@ -20,6 +20,7 @@ import { parseConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { type Observation, up } from '../../../core/model/member.ts'
 import { plan as decide } from '../../../core/plan/plan.ts'
+import { type Notice, remarksOf } from '../../../core/model/notice.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { emptyState } from '../../../core/plan/state.ts'
 import { freePort } from '../../support/free-ports.ts'
@@ -123,11 +124,21 @@ test('the check says of each source whether it listed all nodes, some, or none',
   const describe = (observation: Observation) => {
     const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations: [observation] }
     const decided = decide(undefined, { self: SELF, now: 1_000, links: [], topologies: { web } })
-    const [result] = describeSources({ web }, decided)
-    return [result?.status, result?.message]
+    const results = describeSources({ web }, decided).filter(({ message }) => message.startsWith('web/dns'))
+    return results.flatMap(({ status, message }) => [status, message])
   }
   assert.deepEqual(describe({ ...head, outcome: 'complete', members }), ['ok', 'web/dns lists 2 members'])
-  assert.equal(describe({ ...head, outcome: 'complete', members, code: 'forbidden' })[0], 'warning')
+  assert.equal(describe({ ...head, outcome: 'complete', members, code: 'forbidden' })[2], 'warning')
+  const notices: Notice[] = [
+    { kind: 'info', message: 'web was found as web.shop.test' },
+    { kind: 'warning', code: 'address_without_node', message: 'No node runs at 10.0.0.9.' },
+  ]
+  assert.deepEqual(describe({ ...head, outcome: 'complete', members, ...remarksOf(notices) }), [
+    'ok',
+    'web/dns lists 2 members: web was found as web.shop.test',
+    'warning',
+    'web/dns: No node runs at 10.0.0.9.',
+  ])
   const part = { ...head, outcome: 'partial' as const, members, reason: 'the first page' }
   assert.deepEqual(describe(part), ['warning', 'web/dns lists 2 members, and not all: the first page'])
   // A source that only listens can never know all.
@@ -145,7 +156,7 @@ test('the check tells an agent that has died from one that was never started', a
   const raw = { node: SELF, topologies: { web: { sources: [] } } }
   const context = { config: { ...parseConfig(raw, { file: '', env: {} }), node: SELF }, file: '', env: {} }
   const codeOf = async () => {
-    const cause = new RollcallError('agent_unreachable', `expected an agent, got ECONNREFUSED from ${control}`)
+    const cause = new RollcallError('agent_unreachable', 'No agent answers.', { cause: { code: 'ECONNREFUSED' } })
     const [result] = await checkAgent({ ...context, log: createFakeLog(), running: undefined }, { control, cause })
     return result?.code
   }
@@ -179,7 +190,7 @@ test('the check tells an agent that takes orders from one that does not, and rea
   const state = join(folder, 'state.json')
   const raw = { node: SELF, topologies: { web: { sources: [] } }, agent: { state } }
   const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
-  const running = { version: '1.2.3', missing: [] } as unknown as AgentStatus
+  const running = { version: '1.2.3', missing: [], topologies: {}, peers: [] } as unknown as AgentStatus
   const check = async (control: string) => {
     const context = { config, file: '', env: {}, log: createFakeLog(), running }
     return (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])

@@ -42,7 +42,10 @@ describe('rollcall plan beside nodes that something else has connected', {
 
   it('has nothing to do without an agent: it asks the node, or for a controller all nodes', async () => {
     const sidecar = await run(['plan', '--config', 'sidecar.yaml'])
-    assert.match(sidecar.stdout, /, the node says that 2 nodes are connected\nweb {2}formed\n.*\nnothing to do\n$/)
+    assert.match(
+      sidecar.stdout,
+      /, the node says that 2 nodes are connected\nweb {2}formed, 2 of 2 peers connected\n.*\nnothing to do\n$/,
+    )
     const controller = await run(['plan', '--config', 'controller.yaml'])
     assert.match(
       controller.stdout,
@@ -55,7 +58,10 @@ describe('rollcall plan beside nodes that something else has connected', {
     const agent = startCli(['agent', '--config', 'sidecar.yaml'], { cwd: folder.path, env })
     await agent.says(/"type":"formed"/)
     const { stdout } = await run(['plan', '--config', 'sidecar.yaml'])
-    assert.match(stdout, /, its agent says that 2 nodes are connected\nweb {2}formed\n.*\nnothing to do\n$/)
+    assert.match(
+      stdout,
+      /, its agent says that 2 nodes are connected\nweb {2}formed, 2 of 2 peers connected\n.*\nnothing to do\n$/,
+    )
     agent.child.kill('SIGTERM')
     await agent.ended
   })
@@ -68,11 +74,11 @@ describe('rollcall plan beside nodes that something else has connected', {
 
   it('says so if nobody answers, and look needs no cookie', async () => {
     for (const [config, who] of [
-      ['sidecar.yaml', 'the node'],
-      ['controller.yaml', 'a listed node'],
+      ['sidecar.yaml', 'the node could not be asked'],
+      ['controller.yaml', 'no listed node could be asked'],
     ] as const) {
       const { stdout } = await run(['plan', '--config', config], { RELEASE_COOKIE: 'another' })
-      assert.match(stdout, new RegExp(`assuming no links, because neither its agent nor ${who} answers: .* the cookie`))
+      assert.match(stdout, new RegExp(`assuming no links, because ${who}: .* the cookie`))
       const looked = await run(['look', '--config', config], {})
       assert.deepEqual([looked.code, looked.stderr], [0, ''])
     }

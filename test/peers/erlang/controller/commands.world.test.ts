@@ -37,7 +37,10 @@ agent: { control: control.sock }`,
 
   it('plan says what would be connected, and connects nothing', async () => {
     const { code, stdout } = await run('plan')
-    assert.match(stdout, /^rollcall@\S+, the nodes say that 0 nodes are connected to each other\nweb {2}not formed: /)
+    assert.match(
+      stdout,
+      /^rollcall@\S+, the nodes say that 0 nodes are connected to each other\nweb {2}not formed, 0 of 3 /,
+    )
     assert.equal(stdout.match(/^connect /gm)?.length, 3)
     assert.equal(code, 0)
     for (const peer of peers) assert.equal(await peer.evaluate('nodes(connected)'), '[]')
@@ -47,7 +50,10 @@ agent: { control: control.sock }`,
     assert.equal((await run('once')).code, 0)
     for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '2')
     const { stdout } = await run('plan')
-    assert.match(stdout, /the nodes say that 3 nodes are connected to each other\nweb {2}formed\n.*\nnothing to do\n$/)
+    assert.match(
+      stdout,
+      /the nodes say that 3 nodes are connected to each other\nweb {2}formed, 3 of 3 nodes connected\n.*\nnothing to do\n$/,
+    )
   })
 
   it('plan asks the agent if one runs, and leave is refused', async () => {

@@ -1,8 +1,8 @@
 import { needsPerson } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { HoldReason } from '../../core/plan/types.ts'
-import { knownNodes } from '../../core/plan/state.ts'
-import type { AgentPlan, DialFailure } from '../loop/dialler.ts'
+import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
+import { knownNodes, type State } from '../../core/plan/state.ts'
+import type { AgentPlan, DialFailure } from './dialler.ts'
 
 /**
  * The state of a member other than this node:
@@ -42,7 +42,16 @@ export interface PeerReport {
   until?: number
   /** Why the last dial failed. Absent for a connected peer. */
   lastError?: DialFailure
+  /** Set for a connected peer that its sources omit or report as leaving. */
+  removal?: PendingRemoval
+  /** The topologies that it belongs to. Absent if there is only one. */
+  topologies?: string[]
 }
+
+/** Why a node is disconnected now, or why it still stays, and if that is known until when, in ms since the Unix epoch. */
+export type PendingRemoval =
+  | { step: 'disconnect'; reason: DisconnectReason }
+  | { step: 'hold'; reason: HoldReason; until?: number }
 
 /** The members in the plan's state with their condition, sorted by name. Empty without a plan. */
 export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): PeerReport[] {
@@ -54,13 +63,47 @@ export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName
     if (state === undefined) continue
     states.set(node, { state, ...(until !== undefined && { until }), ...(lastError && { lastError }) })
   }
+  const removals = new Map<NodeName, PendingRemoval>()
+  for (const { node, reason } of plan.disconnect) removals.set(node, { step: 'disconnect', reason })
+  for (const { node, reason, until } of plan.hold) {
+    const isAboutDial = reason !== 'policy' && Object.hasOwn(HELD, reason)
+    if (!isAboutDial) removals.set(node, { step: 'hold', reason, ...(until !== undefined && { until }) })
+  }
   const { self, topologies } = plan.state
   const known = new Set(knownNodes(...Object.values(topologies)))
   known.delete(self)
+  const memberships = membershipsIn(plan.state)
   return [...known].sort().map((node) => {
-    if (links.has(node)) return { node, state: 'connected' }
-    return { node, state: 'leaving', ...states.get(node) }
+    const [removal, own] = [removals.get(node), memberships?.get(node)]
+    const about = { node, ...(own && { topologies: own }) }
+    if (links.has(node)) return { ...about, state: 'connected', ...(removal && { removal }) }
+    return { ...about, state: 'leaving', ...states.get(node) }
   })
+}
+
+/** The topologies of each node. Undefined if there is only one. */
+function membershipsIn({ topologies }: State): Map<NodeName, string[]> | undefined {
+  if (Object.keys(topologies).length < 2) return undefined
+  const memberships = new Map<NodeName, string[]>()
+  for (const [name, topology] of Object.entries(topologies)) {
+    for (const node of knownNodes(topology)) memberships.set(node, [...(memberships.get(node) ?? []), name])
+  }
+  return memberships
+}
+
+/** The peers that belong to a topology. */
+export function peersIn(topology: string, peers: readonly PeerReport[]): PeerReport[] {
+  return peers.filter(({ topologies }) => topologies?.includes(topology) ?? true)
+}
+
+/** Whether a peer is or should be connected. One that has left should not, nor one that a partial mesh reaches over others. */
+export function isExpected({ state }: PeerReport): boolean {
+  return state !== 'not_chosen' && state !== 'leaving'
+}
+
+/** Whether a peer should be connected and is not. */
+export function isMissing(peer: PeerReport): boolean {
+  return peer.state !== 'connected' && isExpected(peer)
 }
 
 /** Whether a peer is one of two nodes that cannot connect to each other. Its last error names both. */

@@ -1,0 +1,106 @@
+import { listNames } from '../../core/common/excerpt.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { PlanEvent, PlanTopology } from '../../core/plan/types.ts'
+import type { AgentPlan, DialFailure } from '../../agent/loop/dialler.ts'
+import { describeTopology } from '../../agent/loop/formation.ts'
+import type { PeerReport } from '../../agent/loop/peer-states.ts'
+import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeReason, type StepReason } from '../../agent/status/plan-reasons.ts'
+import type { KnownLinks } from './known-links.ts'
+import { describeOutcome } from './look.ts'
+
+/** What a plan was made from. */
+export interface PlanSummary {
+  readonly self: NodeName
+  readonly isController: boolean
+  readonly now: number
+  readonly known: KnownLinks
+  readonly peers: readonly PeerReport[]
+  readonly topologies: Record<string, PlanTopology>
+  /** The agent's state file, if the plan continues from it. */
+  readonly stateFile: string | undefined
+}
+
+interface Step {
+  readonly node: NodeName
+  readonly reason: StepReason
+  readonly until?: number
+  readonly lastError?: DialFailure
+}
+
+/** Describes a plan for a person: the connections, each topology with its sources, then a line for each step. */
+export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
+  const { self, isController, peers, known, topologies: asked, stateFile } = summary
+  const topologies = Object.entries(asked).flatMap(([topology, { policy, observations }]) => {
+    const formed = plan.topologies[topology]?.formed === true
+    const threshold = formed || policy.minPeers === undefined ? '' : `; minPeers is ${policy.minPeers}`
+    return [
+      `${topology}  ${describeTopology(topology, { formed, peers, isController })}${threshold}`,
+      ...observations.map((observation) => `  ${describeOutcome(observation)}`),
+    ]
+  })
+  const steps = describeSteps(plan, summary)
+  const notes = [
+    // The lines of the sources have their failures.
+    ...plan.events.filter(({ type }) => type !== 'member_listed' && type !== 'source_failed').map(describeNote),
+    ...describeOddNodes(known).map(({ message }) => message),
+  ]
+  return [
+    `${self}, ${describeLinks(summary, plan.groups?.length ?? 1)}`,
+    ...(stateFile === undefined ? [] : [`continuing from ${stateFile}, which is not changed`]),
+    ...topologies,
+    ...(steps.length === 0 ? ['nothing to do'] : steps),
+    ...notes.map((note) => line('note', note)),
+  ]
+}
+
+/** The message of an event says "it", so its node or source comes first. */
+function describeNote({ source, node = source, message }: PlanEvent): string {
+  return node === undefined ? message : `${node}: ${message}`
+}
+
+function describeLinks({ isController, known: { links, by, unknown } }: PlanSummary, groups: number): string {
+  const among = groups > 1 ? ` within ${groups} groups` : ' to each other'
+  const count = `${links.length} ${links.length === 1 ? 'node is' : 'nodes are'}`
+  if (by !== undefined) return `${by} that ${count} connected${isController ? among : ''}`
+  if (links.length > 0) return `assuming links to ${links.join()}`
+  return `assuming no links, because ${unknown ?? '--connected lists none'}`
+}
+
+function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
+  const { self, now, topologies } = summary
+  function describeStep(action: string, step: Step): string {
+    const why = plan.paused && step.reason === 'round_full' ? 'the agent is paused' : describeReason(step, now)
+    return line(action, `${step.node}  ${why}${step.lastError === undefined ? '' : `: ${step.lastError.message}`}`)
+  }
+  const failed = Object.values(topologies).flatMap(({ observations }) =>
+    observations.flatMap(({ source, outcome }) => (outcome === 'failed' ? source : [])),
+  )
+  return [
+    ...(plan.paused ? [line('paused', 'the agent changes no connection until rollcall resume')] : []),
+    ...plan.connect.map((step) => describeStep('connect', step)),
+    ...plan.disconnect.map((step) => describeStep('disconnect', step)),
+    ...plan.hold.map((step) => describeStep('hold', step)),
+    ...(plan.leave ? [line('leave', `${self}  it was asked to leave, must stay out, or is no longer listed`)] : []),
+    ...(failed.length > 0
+      ? [line('unknown', `${listNames([...new Set(failed)])} failed, so this plan may lack nodes to connect`)]
+      : describeUnnoticed(plan, summary)),
+  ]
+}
+
+/** Names the connected members that the agent takes for listed, and this lookup does not list. The list or the config has just changed. */
+function describeUnnoticed({ disconnect, hold }: AgentPlan, { peers, topologies }: PlanSummary): string[] {
+  const observations = Object.values(topologies).flatMap((topology) => topology.observations)
+  // A partial or truncated response says nothing about the nodes that it lacks.
+  if (observations.some(({ outcome, members, most }) => outcome !== 'complete' || members.length === most)) return []
+  const explained = new Set(
+    [...observations.flatMap(({ members = [] }) => members), ...disconnect, ...hold].map(({ node }) => node),
+  )
+  return peers
+    .filter(({ node, state }) => state === 'connected' && !explained.has(node))
+    .map(({ node }) => line('unlisted', `${node}  connected, but this lookup does not list it`))
+}
+
+function line(action: string, text: string): string {
+  return `${action.padEnd(10)}  ${text}`
+}

@@ -1,0 +1,69 @@
+// What `rollcall plan` takes from a running agent. It uses only reports that every released agent has, so that a new version can be tried beside an
+// old agent.
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { AgentPlan } from '../../agent/loop/dialler.ts'
+import { type PeerReport, peersOf } from '../../agent/loop/peer-states.ts'
+import type { AgentStatus } from '../../agent/status/status.ts'
+import { type AgentPlace, readReport } from '../shared/running-agent.ts'
+import type { KnownLinks } from './known-links.ts'
+
+/** The last plan of the running agent, and its view of each peer. */
+export interface RunningAgent {
+  readonly plan: Omit<AgentPlan, 'state'>
+  readonly peers: readonly PeerReport[]
+  readonly known: KnownLinks
+}
+
+type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { links: NodeName[] }
+
+/** Asks the running agent. Undefined if none answers, or if its plan is out of date. */
+export async function askAgent(place: AgentPlace): Promise<RunningAgent | undefined> {
+  const [plan, status] = await Promise.all([
+    readReport<PlanReport>('/v1/plan', place).catch(() => undefined),
+    // The first release has no such report.
+    readReport<AgentStatus>('/v1/status', place).catch(() => undefined),
+  ])
+  if (plan === undefined || plan.error !== undefined) return undefined
+  const steps = [...plan.connect, ...plan.hold]
+  const failures = new Map(steps.flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])))
+  const odd = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
+  return { plan, peers: status?.peers ?? [], known: { links: plan.links, by: 'its agent says', failures, ...odd } }
+}
+
+/**
+ * Replaces the steps for the nodes that the agent knows with the agent's own. A node that only this lookup lists keeps its step: the config may be
+ * newer than the agent.
+ */
+export function withAgentSteps(own: AgentPlan, agent: RunningAgent): { plan: AgentPlan; peers: PeerReport[] } {
+  const { plan: running, known } = agent
+  const topologies = Object.keys(own.topologies)
+  const isElsewhere = (peer: PeerReport) => peer.topologies?.every((name) => !topologies.includes(name)) ?? false
+  const elsewhere = new Set(agent.peers.filter(isElsewhere).map(({ node }) => node))
+  const decided = new Set(
+    [...agent.peers, ...running.connect, ...running.disconnect, ...running.hold].map(({ node }) => node),
+  )
+
+  function merge<Step extends { node: NodeName }>(theirs: readonly Step[], ours: readonly Step[]): Step[] {
+    const added = running.leave ? [] : ours.filter(({ node }) => !decided.has(node) || elsewhere.has(node))
+    return [...theirs.filter(({ node }) => !elsewhere.has(node)), ...added]
+  }
+
+  const reports = Object.entries(own.topologies).map(([name, report]) => {
+    const { formed, guard } = Object.hasOwn(running.topologies, name) ? (running.topologies[name] ?? report) : report
+    return [name, { ...report, formed, ...(guard && { guard }) }]
+  })
+  const plan: AgentPlan = {
+    ...own,
+    connect: merge(running.connect, own.connect),
+    disconnect: merge(running.disconnect, own.disconnect),
+    hold: merge(running.hold, own.hold),
+    leave: running.leave,
+    topologies: Object.fromEntries(reports),
+    ...(running.groups && { groups: running.groups }),
+    ...(running.paused && { paused: true }),
+  }
+  const theirs = agent.peers.filter((peer) => !isElsewhere(peer))
+  const counted = new Set(theirs.map(({ node }) => node))
+  const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node))
+  return { plan, peers: [...theirs, ...ours] }
+}
