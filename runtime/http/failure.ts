@@ -1,6 +1,7 @@
 import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import { firstLine } from '../../core/common/excerpt.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
+import type { Proxy, ProxyFetch } from './proxy.ts'
 
 /** What was expected, and what to check if no server answers. */
 export interface NoAnswerOptions {
@@ -30,6 +31,16 @@ const UNTRUSTED = /^(UNABLE_TO_|CERT_|DEPTH_ZERO_|SELF_SIGNED_|INVALID_CA|INVALI
 const CLOSED = /^(ECONNRESET|UND_ERR_SOCKET)$/
 // The server answered the beginning of TLS with plain text.
 const PLAIN = /^(ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
+
+/** The proxy that `fetch` uses for a URL. Undefined if it uses none, or does not say. Throws `config` if the proxy's URL is invalid. */
+export function proxyOf(fetch: ProxyFetch, target: string): Proxy | undefined {
+  return fetch.proxyFor?.(target)
+}
+
+/** The words that follow a server in a message about a request through this proxy. Empty without one. */
+export function through(proxy: Proxy | undefined): string {
+  return proxy ? ` through ${proxy.name}` : ''
+}
 
 /**
  * Makes the error for a request that `fetch` could not complete: `tls_untrusted`, `tls_expired` or `tls_wrong_host` if the server's

@@ -1,19 +1,13 @@
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { isIP, type Socket } from 'node:net'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { RollcallError } from '../../core/common/error.ts'
 import { readCa } from './ca.ts'
-import {
-  createTunnels,
-  type Proxy,
-  type ProxyEnvironment,
-  proxyError,
-  proxyFor,
-  type ProxyRequest,
-  requestOf,
-} from './proxy.ts'
+import { limitConnect } from './connect-limit.ts'
+import { through } from './failure.ts'
+import { createProxyAgent, type Opening } from './proxy-agent.ts'
+import { type Proxy, type ProxyEnvironment, proxyFor } from './proxy.ts'
 
 /** Connections that are kept open, with a `fetch` that uses them. */
 export interface Connections {
@@ -21,11 +15,10 @@ export interface Connections {
   close(): void
 }
 
+type RequestHead = Opening & { readonly method: string; readonly headers: Readonly<Record<string, string>> }
+
 // Detects a dead server during a long poll or a watch. The system's default is two hours.
 const TCP_KEEPALIVE_MS = 15_000
-// A server that does not answer in this time cannot be reached now. Without it, the system would send the next packet after 1, 2, 4 and
-// 8 s, and the end of an outage would be noticed late.
-const CONNECT_MS = 2_000
 // An answer with one of these statuses has no body, and `new Response` refuses a body for it.
 const EMPTY = new Set([204, 205, 304])
 
@@ -57,32 +50,38 @@ export function createConnections(ca: string | undefined, env: ProxyEnvironment 
     https: new HttpsAgent({ ...trusted, keepAlive: true }),
   }
 
-  const tunnels = new Map<string, HttpsAgent>()
+  const proxyAgents = new Map<string, HttpAgent>()
 
-  function tunnelsOf(proxy: Proxy): HttpsAgent {
-    const known = tunnels.get(proxy.url.href) ?? createTunnels(proxy, { ...trusted, keepAlive: true })
-    tunnels.set(proxy.url.href, known)
+  function agentOf(proxy: Proxy, { protocol }: URL): HttpAgent {
+    const key = `${protocol} ${proxy.url.href}`
+    const known = proxyAgents.get(key) ?? createProxyAgent(proxy, protocol, { ...trusted, keepAlive: true })
+    proxyAgents.set(key, known)
     return known
   }
 
-  function begin(url: URL, options: ProxyRequest, proxy: Proxy | undefined): ClientRequest {
-    const isTls = url.protocol === 'https:'
-    if (proxy && !isTls)
-      return requestOf(proxy, { ...options, path: url.href, headers: { ...options.headers, Host: url.host } })
-    const agent = proxy ? tunnelsOf(proxy) : isTls ? agents.https : agents.http
-    return (isTls ? httpsRequest : httpRequest)(url, { ...options, agent })
+  function begin(url: URL, options: RequestHead, proxy: Proxy | undefined): ClientRequest {
+    if (url.protocol === 'https:')
+      return httpsRequest(url, { ...options, agent: proxy ? agentOf(proxy, url) : agents.https })
+    if (proxy === undefined) return httpRequest(url, { ...options, agent: agents.http })
+    // RFC 9112, section 3.2.2: a proxy gets the whole URL, without credentials and fragment.
+    const path = `${url.origin}${url.pathname}${url.search}`
+    const headers = { ...options.headers, ...proxy.headers }
+    return httpRequest(url, { ...options, path, headers, agent: agentOf(proxy, url) })
   }
 
   async function ask(url: URL, { method = 'GET', headers, body, signal }: RequestInit): Promise<Response> {
     const proxy = proxyFor(url, env)
-    const options = { method, headers: Object.fromEntries(new Headers(headers)), ...(signal && { signal }) }
+    const options = {
+      method,
+      headers: Object.fromEntries(new Headers(headers)),
+      ...(signal && { signal, opening: signal }),
+    }
     return await new Promise((resolve, reject) => {
       const asked = begin(url, options, proxy)
       let isAnswered = false
       asked.on('socket', (socket) => {
         socket.setKeepAlive(true, TCP_KEEPALIVE_MS)
-        // A tunnel is connected already, and has a limit of its own.
-        if (socket.connecting && !('encrypted' in socket && proxy)) limitConnect(socket, proxy?.url ?? url)
+        if (socket.connecting && proxy === undefined) limitConnect(socket, url)
       })
       asked.on('response', (answer) => {
         isAnswered = true
@@ -91,7 +90,7 @@ export function createConnections(ca: string | undefined, env: ProxyEnvironment 
         } catch (cause) {
           // An error that is thrown in this listener would end the process.
           answer.destroy()
-          reject(new RollcallError('bad_answer', oddAnswer(url, answer), { cause }))
+          reject(new RollcallError('bad_answer', oddAnswer(`${url.host}${through(proxy)}`, answer), { cause }))
         }
       })
       asked.on('error', (cause: NodeJS.ErrnoException) => {
@@ -99,8 +98,6 @@ export function createConnections(ca: string | undefined, env: ProxyEnvironment 
         // of the answer is an error of its body, and reaches the reader there.
         const isStale = asked.reusedSocket && cause.code === 'ECONNRESET' && !isAnswered && !signal?.aborted
         if (isStale) resolve(ask(url, { method, headers, body, signal } as RequestInit))
-        else if (proxy && /^(connect|getaddrinfo)$/.test(cause.syscall ?? ''))
-          reject(proxyError(proxy, url.host, cause.code ?? cause.message, cause))
         else reject(cause)
       })
       asked.end(body ?? undefined)
@@ -110,18 +107,9 @@ export function createConnections(ca: string | undefined, env: ProxyEnvironment 
   return {
     fetch: (input, init = {}) => ask(new URL(input instanceof Request ? input.url : input), init),
     close() {
-      for (const agent of [...Object.values(agents), ...tunnels.values()]) agent.destroy()
+      for (const agent of [...Object.values(agents), ...proxyAgents.values()]) agent.destroy()
     },
   }
-}
-
-/** Destroys a socket that is not connected within `CONNECT_MS` after its name was resolved. */
-function limitConnect(socket: Socket, { hostname }: URL): void {
-  const fail = () => socket.destroy(Object.assign(new Error('no connection'), { code: 'ETIMEDOUT' }))
-  const begin = () => void socket.setTimeout(CONNECT_MS, fail)
-  if (isIP(hostname.replaceAll(/[[\]]/g, '')) === 0) socket.once('lookup', begin)
-  else begin()
-  socket.once('connect', () => socket.setTimeout(0, fail))
 }
 
 /** Makes a `Response`. Throws if HTTP does not allow the status or a header. */
@@ -144,6 +132,6 @@ function inflate(answer: IncomingMessage): Readable {
   return pipeline(answer, createGunzip(), () => undefined)
 }
 
-function oddAnswer({ host }: URL, { statusCode }: IncomingMessage): string {
-  return `[http] expected a valid answer from ${host}, got the status ${statusCode}: is it the right server?`
+function oddAnswer(server: string, { statusCode }: IncomingMessage): string {
+  return `[http] expected a valid answer from ${server}, got the status ${statusCode}: is it the right server?`
 }

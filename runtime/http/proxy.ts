@@ -1,25 +1,28 @@
-import { type ClientRequest, request as httpRequest, type RequestOptions } from 'node:http'
-import { Agent, type AgentOptions, request as httpsRequest } from 'node:https'
-import { BlockList, isIP } from 'node:net'
-import { unescape } from 'node:querystring'
-import { connect, type ConnectionOptions } from 'node:tls'
+// Chooses the proxy for a request from the environment, by the rules of curl where docs/sources.md names no difference.
 import { RollcallError } from '../../core/common/error.ts'
+import { basicCredentials } from './credentials.ts'
 
 /** The proxy for a request. */
 export interface Proxy {
   readonly url: URL
-  /** The variable that names it, for messages. */
+  /** The variable that names it. */
   readonly variable: string
+  /** How messages name it, without its credentials: `the proxy proxy.internal:3128 (HTTPS_PROXY)`. */
+  readonly name: string
+  /** The header with its credentials, if it has any. */
+  readonly headers: Readonly<Record<string, string>>
+  /** Its credentials, which messages must not quote from a response. */
+  readonly secrets: readonly string[]
 }
+
+/** A `fetch` that may say which proxy it uses for a URL, so that errors can name it. */
+export type ProxyFetch = typeof fetch & { readonly proxyFor?: (target: string) => Proxy | undefined }
 
 /** The variables of the environment that say which proxy to use. */
 export type ProxyEnvironment = Readonly<Record<string, string | undefined>>
 
-// How long a proxy may take to open a tunnel. It waits for the other server meanwhile.
-const TUNNEL_MS = 10_000
-
 // This machine and its link, where metadata services are. The last two are those of EC2 and EKS.
-const OWN = blockList(['127.0.0.0/8', '::1/128', '169.254.0.0/16', 'fe80::/10', 'fd00:ec2::/32'])
+const OWN = ['127.0.0.0/8', '::1/128', '169.254.0.0/16', 'fe80::/10', 'fd00:ec2::/32']
 // A name without a dot, and the names of services and of the metadata of Google. No proxy elsewhere can find them.
 const OWN_NAME = /^[^.]+$|\.localhost$|\.svc(\.|$)|^metadata\.google\.internal$/
 
@@ -33,67 +36,30 @@ export function proxyFor(target: URL, env: ProxyEnvironment): Proxy | undefined 
   if (variable === undefined || isDirect(target, env)) return undefined
   const written = env[variable] ?? ''
   const address = /^\w+:\/\//.test(written) ? written : `http://${written}`
-  if (URL.canParse(address) && /^https?:/.test(address)) return { url: new URL(address), variable }
-  throw new RollcallError('config', `[proxy] ${variable}: expected an address like http://proxy:3128, got another text`)
-}
-
-/** The options of a request, with its headers by name. */
-export type ProxyRequest = Omit<RequestOptions, 'headers'> & { readonly headers: Readonly<Record<string, string>> }
-
-/** Sends a request to the proxy itself. Its `path` is the whole address of another server, or its host and port. */
-export function requestOf({ url }: Proxy, { headers, ...options }: ProxyRequest): ClientRequest {
-  const { protocol, port, username, password } = url
-  const credentials = Buffer.from(`${unescape(username)}:${unescape(password)}`).toString('base64')
-  const isTls = protocol === 'https:'
-  return (isTls ? httpsRequest : httpRequest)({
-    ...options,
-    host: bare(url.hostname),
-    port: port || (isTls ? 443 : 80),
-    headers: { ...headers, ...(username && { 'Proxy-Authorization': `Basic ${credentials}` }) },
-  })
-}
-
-/**
- * Makes an agent that reaches https:// servers through a tunnel of the proxy: RFC 9110, section 9.3.6. The agents of Node can do that since
- * versions 22.21 and 24.5.
- */
-export function createTunnels(proxy: Proxy, options: AgentOptions): Agent {
-  const agent = new Agent(options)
-  agent.createConnection = (given: ConnectionOptions, done) => {
-    const { host = '', port } = given
-    const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
-    const asked = requestOf(proxy, {
-      method: 'CONNECT',
-      path,
-      headers: { Host: path },
-      agent: false,
-      timeout: TUNNEL_MS,
-    })
-    asked.once('connect', ({ statusCode, statusMessage = '' }, socket) => {
-      if (statusCode === 200) {
-        done?.(null, connect({ ...given, path: undefined, socket }))
-        return
-      }
-      socket.destroy()
-      done?.(proxyError(proxy, path, `${statusCode} ${statusMessage}`.trim()), socket)
-    })
-    asked.once('timeout', () => asked.destroy(proxyError(proxy, path, `no tunnel within ${TUNNEL_MS} ms`)))
-    asked.once('error', (error) => done?.(error, undefined as never))
-    asked.end()
-    return undefined
+  const url = URL.canParse(address) && /^https?:/i.test(address) ? new URL(address) : undefined
+  if (url === undefined) {
+    const message = `[proxy] ${variable}: expected an address like http://proxy:3128, got another text`
+    throw new RollcallError('config', message)
   }
-  return agent
+  // The parser has then taken the beginning of the credentials for the host, and messages would show it.
+  if (`${url.pathname}${url.search}${url.hash}`.includes('@')) {
+    const message = `[proxy] The credentials in ${variable} contain /, ? or #. Write these as %2F, %3F and %23.`
+    throw new RollcallError('config', message)
+  }
+  return { url, variable, name: `the proxy ${url.host} (${variable})`, ...credentialsOf(url) }
 }
 
-/** Makes the error for a proxy that does not lead to a server. */
-export function proxyError({ variable, url }: Proxy, target: string, got: string, cause?: unknown): RollcallError {
-  const expected = `[proxy] expected ${url.host} to lead to ${target}, got ${got}`
-  return new RollcallError('proxy_failed', `${expected}: check ${variable}, or name the host in NO_PROXY`, { cause })
+function credentialsOf(url: URL): Pick<Proxy, 'headers' | 'secrets'> {
+  const encoded = basicCredentials(url)
+  if (encoded === undefined) return { headers: {}, secrets: [] }
+  // A token may stand alone, in the place of the user.
+  const [user = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
+  return { headers: { 'Proxy-Authorization': `Basic ${encoded}` }, secrets: [encoded, password.join(':') || user] }
 }
 
 function isDirect({ hostname, port, protocol }: URL, env: ProxyEnvironment): boolean {
-  const host = bare(hostname)
-  if (host === bare(env['KUBERNETES_SERVICE_HOST'] ?? '')) return true
+  const host = comparable(hostname)
+  if (host === comparable(env['KUBERNETES_SERVICE_HOST'] ?? '')) return true
   if (isIP(host) === 0 ? OWN_NAME.test(host) : contains(OWN, host)) return true
   const ports = port || (protocol === 'https:' ? '443' : '80')
   return (env['no_proxy'] || env['NO_PROXY'] || '').split(/[\s,]+/).some((entry) => isNamed(host, ports, entry))
@@ -104,27 +70,33 @@ function isNamed(host: string, port: string, entry: string): boolean {
   if (entry === '' || entry === '*') return entry === '*'
   const [, written = entry, only = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? []
   if (only !== port) return false
-  const wanted = bare(written).toLowerCase()
+  const wanted = comparable(written)
   if (isIP(host) === 0) return `.${host}`.endsWith(`.${wanted.replace(/^\*?\./, '')}`)
-  return isIP(wanted.replace(/\/\d+$/, '')) !== 0 && contains(blockList([wanted]), host)
+  return isIP(wanted.replace(/\/\d+$/, '')) !== 0 && contains([wanted], host)
 }
 
-function blockList(entries: readonly string[]): BlockList {
-  const list = new BlockList()
+function contains(entries: readonly string[], host: string): boolean {
+  const list = new (process.getBuiltinModule('node:net').BlockList)()
   for (const entry of entries) {
     const [address = '', length] = entry.split('/')
     const family = isIP(address) === 6 ? 'ipv6' : 'ipv4'
     const longest = family === 'ipv6' ? 128 : 32
     list.addSubnet(address, Math.min(Number(length ?? longest), longest), family)
   }
-  return list
+  return list.check(host, isIP(host) === 6 ? 'ipv6' : 'ipv4')
 }
 
-function contains(list: BlockList, address: string): boolean {
-  return list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4')
+function isIP(text: string): number {
+  // An import would stop a bundle of `rollcall/functions` for a browser.
+  return process.getBuiltinModule('node:net').isIP(text)
+}
+
+/** A host without what does not matter in a comparison: brackets, capitals and a final dot. */
+function comparable(host: string): string {
+  return bare(host).toLowerCase().replace(/\.$/, '')
 }
 
 /** Removes the brackets around an IPv6 address. */
-function bare(host: string): string {
+export function bare(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')
 }

@@ -4,7 +4,7 @@ import { parseJson } from '../../core/common/json.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import { readBody } from './body.ts'
 import type { Clock } from '../clock.ts'
-import { noAnswer } from './failure.ts'
+import { noAnswer, proxyOf, through } from './failure.ts'
 import { withDeadline } from '../with-timeout.ts'
 
 // No refusal of an API is longer. To look for secrets in 32 MiB would take seconds.
@@ -44,7 +44,7 @@ export interface HttpContext {
 /** An answer of any status, with its whole body. */
 export interface HttpAnswer {
   readonly part: string
-  /** The URL for messages. */
+  /** The URL for messages, with the proxy that the request went through. */
   readonly target: string
   readonly status: number
   readonly headers: Headers
@@ -60,8 +60,11 @@ export interface HttpAnswer {
  * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link noAnswer}, or the reason of the signal if it was
  * aborted.
  */
-export async function send(request: HttpRequest, context: HttpContext): Promise<HttpAnswer> {
-  const { part, target, shown = target, timeoutMs, clock } = request
+export async function send(given: HttpRequest, context: HttpContext): Promise<HttpAnswer> {
+  const { part, target, timeoutMs, clock } = given
+  const proxy = proxyOf(context.fetch, target)
+  const shown = `${given.shown ?? target}${through(proxy)}`
+  const request = { ...given, shown, secrets: [...secretsIn(given), ...(proxy?.secrets ?? [])] }
   const expected = `[${part}] expected an answer of ${shown}`
   try {
     const deadline = { ms: timeoutMs, signal: context.signal, clock, expected }
@@ -69,7 +72,7 @@ export async function send(request: HttpRequest, context: HttpContext): Promise<
   } catch (cause) {
     context.signal.throwIfAborted()
     if (cause instanceof RollcallError) throw cause
-    throw noAnswer(cause, { expected, secrets: secretsIn(request) })
+    throw noAnswer(cause, { expected, secrets: request.secrets })
   }
 }
 
@@ -100,14 +103,18 @@ export function refusal(
   const got = [status, detail, status < 400 && location !== null && `to ${location.split('?', 1)[0]}`]
     .filter(Boolean)
     .join(' ')
-  const message = `[${part}] expected 200 from ${target}, got ${got}: ${advice[status] ?? 'check url'}`
+  const usual = status === 407 ? "check the proxy's user and password" : 'check url'
+  const message = `[${part}] expected 200 from ${target}, got ${got}: ${advice[status] ?? usual}`
   return new AnyCodeError(code, message, {
     retryAfterMs: retryAfter(headers.get('retry-after'), receivedAt),
   })
 }
 
-async function exchange(request: HttpRequest, { fetch, signal, now }: HttpContext): Promise<HttpAnswer> {
-  const { part, target, shown = target, method = 'GET', body, maxBytes } = request
+async function exchange(
+  request: HttpRequest & { shown: string; secrets: string[] },
+  { fetch, signal, now }: HttpContext,
+): Promise<HttpAnswer> {
+  const { part, target, shown, secrets, method = 'GET', body, maxBytes } = request
   const type = body !== undefined && { 'Content-Type': 'application/json' }
   const headers = { Accept: 'application/json', ...type, ...request.headers }
   const sentAt = now()
@@ -126,7 +133,7 @@ async function exchange(request: HttpRequest, { fetch, signal, now }: HttpContex
   const answered = new TextDecoder().decode(bytes)
   // Messages quote the beginning of an answer that is an error, or no JSON. Some servers and proxies send the request back in it.
   const isJson = response.status === 200 && /^\s*[{[]/.test(answered)
-  const text = isJson ? answered : withoutSecrets(answered.slice(0, MAX_QUOTED), secretsIn(request), '(token)')
+  const text = isJson ? answered : withoutSecrets(answered.slice(0, MAX_QUOTED), secrets, '(token)')
   return { part, target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
 }
 

@@ -1,5 +1,6 @@
 import { RollcallError } from '../../core/common/error.ts'
 import { readBody } from '../../runtime/http/body.ts'
+import { proxyOf, through } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 
@@ -35,18 +36,20 @@ export async function openMetadata({ part, env }: MetadataOptions, context: Sour
     throw noMetadata(part, 'AWS_EC2_METADATA_DISABLED')
   }
   const base = env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] || (isIpv6(env) ? IPV6 : IPV4)
+  const via = through(proxyOf(context.fetch, base))
+  const fail = (got: string, options?: { cause: unknown }) => noMetadata(part, `${got}${via}`, options)
   const token = await ask('/latest/api/token', {
     method: 'PUT',
     headers: { 'x-aws-ec2-metadata-token-ttl-seconds': TOKEN_TTL_S },
   })
-  if (token.status !== 200 || !/^[!-~]+$/.test(token.text)) throw noMetadata(part, `${token.status} to PUT for a token`)
+  if (token.status !== 200 || !/^[!-~]+$/.test(token.text)) throw fail(`${token.status} to PUT for a token`)
 
   return async (path) => {
     const headers = { 'x-aws-ec2-metadata-token': token.text }
     const { status, text } = await ask(`/latest/meta-data/${path}`, { headers })
     if (status === 404) return undefined
     if (status === 200) return text
-    throw noMetadata(part, `${status} to GET ${path}`)
+    throw fail(`${status} to GET ${path}`)
   }
 
   async function ask(path: string, request: RequestInit): Promise<{ status: number; text: string }> {
@@ -58,9 +61,9 @@ export async function openMetadata({ part, env }: MetadataOptions, context: Sour
       } catch (cause) {
         if (context.signal.aborted && !isOverdue(context.signal)) throw context.signal.reason
         const { code, name } = ((cause as Error).cause ?? cause) as { code?: string; name: string }
-        throw noMetadata(part, signal.aborted ? 'none in time' : (code ?? name), { cause })
+        throw fail(signal.aborted ? 'none in time' : (code ?? name), { cause })
       }
-      throw noMetadata(part, `more than ${MAX_BYTES} bytes`)
+      throw fail(`more than ${MAX_BYTES} bytes`)
     })
   }
 }

@@ -41,6 +41,7 @@ const CODES: readonly [code: ErrorCode, pattern: RegExp, advice: string][] = [
   ['no_service', /^(ServiceNotFound|NamespaceNotFound)/, 'check namespace, service and region'],
 ]
 const STATUS_ADVICE = 'this is an error at AWS; rollcall tries again'
+const PROXY_ADVICE = "check the proxy's user and password"
 
 /**
  * Makes an error with a stable code from what the SDK threw: `throttled` (with the time to wait), `no_credentials`, `credentials_refused`,
@@ -48,7 +49,7 @@ const STATUS_ADVICE = 'this is an error at AWS; rollcall tries again'
  */
 export function explain(
   thrown: unknown,
-  { part, expected, now }: { part: string; expected: string; now: number },
+  { part, via = '', expected, now }: { part: string; via?: string; expected: string; now: number },
 ): RollcallError {
   const error = (thrown ?? {}) as SdkError
   const status = error.$metadata?.httpStatusCode
@@ -62,10 +63,10 @@ export function explain(
   }
   const got = line(error)
   if (error.$fault !== undefined || (status !== undefined && status !== 200)) {
-    const message = `${expected}, got ${[status, got].filter(Boolean).join(' ')}: ${STATUS_ADVICE}`
+    const message = `${expected}, got ${[status, got].filter(Boolean).join(' ')}: ${status === 407 ? PROXY_ADVICE : STATUS_ADVICE}`
     return new RollcallError(`http_${status ?? 0}`, message, { cause: thrown, retryAfterMs: wantedMs })
   }
-  const message = `[${part}] expected an answer that can be read, got ${got}: is endpoint one of AWS?`
+  const message = `[${part}] expected an answer${via} that can be read, got ${got}: is endpoint one of AWS?`
   return new RollcallError('bad_answer', message, { cause: thrown })
 }
 

@@ -2,7 +2,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, factOf } from '../../core/common/excerpt.ts'
 import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { noAnswer } from '../../runtime/http/failure.ts'
+import { noAnswer, proxyOf, through } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 import { openMetadata } from './metadata.ts'
@@ -75,9 +75,12 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
   const { part, env, open } = given
   let client: Client | undefined
   let [region, clockOffset]: [string | undefined, number] = [undefined, 0]
+  // Names the proxy of the last request. Only the SDK knows the URLs of a call.
+  let via = ''
 
   return async ({ operation, send }, options, context) => {
     const { signal } = context
+    via = ''
     try {
       signal.throwIfAborted()
       region ??= await regionOf(options, given, context)
@@ -86,7 +89,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
       if (signal.aborted) throw endOf(signal, `${expectation(operation)} within ${options.timeout} ms`)
-      const error = explain(cause, { part, expected: expectation(operation), now: context.now() })
+      const error = explain(cause, { part, via, expected: expectation(operation), now: context.now() })
       if (error.code === 'credentials_refused') {
         // The client learned from the refusal how wrong the local clock is.
         clockOffset = client?.config.systemClockOffset ?? 0
@@ -97,7 +100,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
   }
 
   function expectation(operation: string): string {
-    return `[${part}] expected an answer to ${operation}${region === undefined ? '' : ` in ${region}`}`
+    return `[${part}] expected an answer to ${operation}${region === undefined ? '' : ` in ${region}`}${via}`
   }
 
   async function opened(region: string, { endpoint, timeout }: AwsOptions, { fetch }: SourceContext): Promise<Client> {
@@ -109,7 +112,12 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       // The next look is the next attempt. Retries would triple the calls while AWS throttles them.
       maxAttempts: 1,
       systemClockOffset: clockOffset,
-      requestHandler: createRequestHandler({ part, fetch, timeoutMs: timeout }),
+      requestHandler: createRequestHandler({
+        part,
+        fetch,
+        timeoutMs: timeout,
+        onRequest: (words) => void (via = words),
+      }),
     })
   }
 }
@@ -148,13 +156,17 @@ interface HandlerOptions {
   readonly fetch: SourceContext['fetch']
   /** How long one answer may take, in ms. The SDK gives no signal to its requests for credentials. */
   readonly timeoutMs: number
+  /** Gets the words that name the proxy of each request; empty if it has none. */
+  readonly onRequest: (via: string) => void
 }
 
 /** Sends the signed requests of the SDK with `fetch`, and limits the size of the answers. The SDK's own handlers have no limit. */
-function createRequestHandler({ part, fetch, timeoutMs }: HandlerOptions): RequestHandler {
+function createRequestHandler({ part, fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
   async function answerTo(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
     const { method, protocol, hostname, port, path, headers, body } = request
     const target = `${protocol}//${hostname}${port === undefined ? '' : `:${port}`}`
+    const via = through(proxyOf(fetch, target))
+    onRequest(via)
     // fetch sets these two headers itself, and on some hosts it refuses them.
     const { host: _host, 'content-length': _length, ...own } = headers
     try {
@@ -170,12 +182,12 @@ function createRequestHandler({ part, fetch, timeoutMs }: HandlerOptions): Reque
       }
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
-      const [expected, advice] = [`[${part}] expected an answer of ${target}`, 'can it be reached from here?']
+      const [expected, advice] = [`[${part}] expected an answer of ${target}${via}`, 'can it be reached from here?']
       if (!signal.aborted) throw noAnswer(cause, { expected, advice })
       if (!isOverdue(signal)) throw cause
       throw new RollcallError('timeout', `${expected} within ${timeoutMs} ms, got none: ${advice}`, { cause })
     }
-    throw new RollcallError('bad_answer', `[${part}] expected at most ${MAX_BYTES} bytes of ${target}, got more`)
+    throw new RollcallError('bad_answer', `[${part}] expected at most ${MAX_BYTES} bytes of ${target}${via}, got more`)
   }
 
   return {

@@ -11,7 +11,8 @@ import {
 } from '../../core/sources/dns.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { retryAfter } from '../../runtime/http/request.ts'
-import { noAnswer } from '../../runtime/http/failure.ts'
+import { basicCredentials } from '../../runtime/http/credentials.ts'
+import { noAnswer, proxyOf, through } from '../../runtime/http/failure.ts'
 import { decodeMessage, encodeQuestion, malformed, timeout } from './message.ts'
 import type { SourceContext } from '../source.ts'
 
@@ -27,7 +28,7 @@ export async function askOverHttps(
   question: DnsQuestion,
   { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
 ): Promise<DnsAnswer> {
-  const name = nameOfServer(server)
+  const name = nameOfServer(server) + through(proxyOf(fetch, server))
   let url = server
   try {
     const request = requestTo(server)
@@ -50,13 +51,13 @@ export async function askOverHttps(
     return { ...answer, holdsMs: holdOf(answer, response.headers) }
   } catch (error) {
     if (error instanceof RollcallError) throw error
-    if (signal.aborted) throw timeout(question, server)
+    if (signal.aborted) throw timeout(question, name)
     const { code, message } = noAnswer(error, {
       expected: `[dns] expected an answer from ${name}`,
       advice: 'does a server listen there?',
     })
     // The error of Deno has the whole address.
-    const shown = message.replaceAll(url, name)
+    const shown = message.replaceAll(url, nameOfServer(server))
     throw new AnyCodeError(code === 'unreachable' ? 'dns_unreachable' : code, shown, { cause: error })
   }
 }
@@ -64,13 +65,11 @@ export async function askOverHttps(
 /** Puts the credentials of an address into a header, because `fetch` refuses an address that has them. */
 function requestTo(server: string): { url: string; headers: Record<string, string> } {
   const url = new URL(server)
-  const { username, password } = url
-  if (username + password === '') return { url: url.href, headers: {} }
+  const credentials = basicCredentials(url)
+  if (credentials === undefined) return { url: url.href, headers: {} }
   url.username = ''
   url.password = ''
-  // Each `%` with two digits is one byte of the UTF-8 text. A password may also have a `%` of its own.
-  const bytes = `${username}:${password}`.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)))
-  return { url: url.href, headers: { authorization: `Basic ${btoa(bytes)}` } }
+  return { url: url.href, headers: { authorization: `Basic ${credentials}` } }
 }
 
 /**
@@ -85,6 +84,6 @@ function holdOf({ holdsMs }: DnsAnswer, headers: Headers): number | undefined {
 
 function refusedByHttp(server: string, { status, headers }: Response, now: number): RollcallError {
   const retryAfterMs = retryAfter(headers.get('retry-after'), now)
-  const part = status === 401 || status === 403 ? 'token or password' : 'path'
+  const part = [401, 403, 407].includes(status) ? 'token or password' : 'path'
   return dnsError('dns_http', `HTTP 200 from ${server}, got ${status}: is its ${part} right?`, { retryAfterMs })
 }

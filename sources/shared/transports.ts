@@ -1,3 +1,4 @@
+import { type ProxyFetch, proxyFor } from '../../runtime/http/proxy.ts'
 import { dnsTransports } from './dns-transports.ts'
 import type { SourceContext } from '../source.ts'
 
@@ -5,23 +6,31 @@ const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
 // Their own `fetch` uses the proxies of the environment.
 const isNode = !('bun' in process.versions || 'deno' in process.versions)
 
+const proxied = trusting()
+
+async function fetchAny(...[input, init]: Parameters<typeof fetch>): Promise<Response> {
+  // A source of the user may need redirects, which only the global `fetch` follows.
+  const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
+  return isPlain ? await fetch(input, init) : await proxied(input, init)
+}
+
 /** What a host with sockets and files gives its sources. Only some configs need these modules, so they are loaded on first use. */
 export const transports: Required<Pick<SourceContext, 'fetch' | 'exchange' | 'resolvConf' | 'fetchTrusting'>> = {
-  async fetch(input, init) {
-    // A source of the user may need redirects, which only the global `fetch` follows.
-    const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
-    return isPlain ? await fetch(input, init) : await proxied(input, init)
-  },
+  fetch: isNode ? namingProxy(fetchAny) : fetchAny,
   ...dnsTransports,
   fetchTrusting: trusting,
 }
 
-const proxied = trusting()
-
 function trusting(caFile?: string): typeof fetch {
   let made: Promise<typeof fetch> | undefined
-  return async (...given) => {
+  return namingProxy(async (...given) => {
     made ??= import('../../runtime/http/node-fetch.ts').then(({ fetchTrusting }) => fetchTrusting(caFile))
     return await (await made)(...given)
-  }
+  })
+}
+
+function namingProxy(own: typeof fetch): ProxyFetch {
+  // The request itself reports a URL that is invalid.
+  const choose = (target: string) => (URL.canParse(target) ? proxyFor(new URL(target), process.env) : undefined)
+  return Object.assign(own, { proxyFor: choose })
 }

@@ -9,6 +9,8 @@ import { proxyFor } from '../../../runtime/http/proxy.ts'
 import { transports } from '../../../sources/shared/transports.ts'
 import { setVariable } from '../../support/environment.ts'
 import { serveLoopback } from '../../support/loopback.ts'
+import { serveProxy } from '../../support/proxy-server.ts'
+import { until } from '../../support/until.ts'
 import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
 
 const ENV = { HTTP_PROXY: 'http://plain:3128', HTTPS_PROXY: 'secure:3128' }
@@ -49,6 +51,29 @@ describe('the proxy of the environment', () => {
     }
     assert.equal(through('https://a.test', { ...ENV, NO_PROXY: '*' }), 'direct')
     assert.equal(through('https://a.test', { ...ENV, NO_PROXY: 'a.test', no_proxy: 'b.test' }), 'secure:3128')
+  })
+
+  it('does not depend on a final dot in the host or in NO_PROXY', () => {
+    for (const host of ['a.test', 'a.test.', 'x.a.test.']) {
+      for (const NO_PROXY of ['a.test', 'a.test.', '.a.test.', 'A.TEST.:443']) {
+        assert.equal(through(`https://${host}/`, { ...ENV, NO_PROXY }), 'direct', `${host} ${NO_PROXY}`)
+      }
+    }
+    assert.equal(through('https://localhost./'), 'direct')
+    assert.equal(through('https://xa.test./', { ...ENV, NO_PROXY: 'a.test., .' }), 'secure:3128')
+  })
+
+  it('may have its scheme in capitals', () => {
+    assert.equal(through('https://a.test', { HTTPS_PROXY: 'HTTP://Proxy:3128' }), 'proxy:3128')
+  })
+
+  it('is refused if a part of its password would be taken for its port', () => {
+    for (const password of ['4711/x', '4711?x', '4711#x']) {
+      assert.throws(() => through('https://a.test', { HTTPS_PROXY: `http://me:${password}@proxy:3128` }), {
+        code: 'config',
+        message: '[proxy] The credentials in HTTPS_PROXY contain /, ? or #. Write these as %2F, %3F and %23.',
+      })
+    }
   })
 
   it('must be an HTTP proxy, and an error does not show its address', () => {
@@ -117,7 +142,7 @@ describe('a request through a proxy', () => {
     })
     setVariable(t, 'HTTP_PROXY', url('p%40ss%'))
     const target = `${server.url.replace('127.0.0.1', 'api.test')}/servers?page=2`
-    assert.equal(await textOf(target, transports.fetch), `200 /servers?page=2 api.test Basic ${btoa('me:p@ss%')}`)
+    assert.equal(await textOf(target, transports.fetch), '200 /servers?page=2 api.test Basic (token)')
     assert.deepEqual(asked, [`GET ${target}`])
     assert.match(await textOf(server.url, transports.fetch), /^200 \/ 127\.0\.0\.1 undefined$/)
     assert.equal(asked.length, 1)
@@ -136,6 +161,25 @@ describe('a request through a proxy', () => {
     await assert.rejects(textOf(target, transports.fetch), { code: 'tls_untrusted' })
     const other = target.replace('elsewhere.test', 'api.test')
     await assert.rejects(textOf(other, trusting), { code: 'tls_wrong_host' })
+  })
+
+  it('has neither the credentials nor the fragment of its URL in the request line', async (t) => {
+    const proxy = await serveProxy(t, { handle: ({ headers }, response) => void response.end(headers.authorization) })
+    setVariable(t, 'http_proxy', proxy.url)
+    const response = await fetchTrusting()('http://me:word@api.test/list?page=1#top')
+    assert.equal(await response.text(), `Basic ${btoa('me:word')}`)
+    assert.deepEqual(proxy.requests, ['GET http://api.test/list?page=1'])
+  })
+
+  it('that is aborted while the proxy opens the tunnel ends at once, and closes its connection', async (t) => {
+    const proxy = await serveProxy(t, {})
+    setVariable(t, 'https_proxy', proxy.url)
+    const stop = new AbortController()
+    const asking = fetchTrusting()('https://api.test', { signal: stop.signal })
+    await until('the request for a tunnel', () => proxy.requests.length === 1)
+    stop.abort()
+    await assert.rejects(asking, { name: 'AbortError' })
+    await until('the connection to close', () => proxy.sockets.every(({ destroyed }) => destroyed))
   })
 
   it('that the proxy refuses, or that does not reach it, fails and names the variable', async (t) => {
