@@ -1,9 +1,8 @@
-import { readFile } from 'node:fs/promises'
 import { isIP, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from 'node:tls'
 import { RollcallError } from '../core/common/error.ts'
-import { decodePem } from '../runtime/decode.ts'
+import { readPem } from '../runtime/pem-file.ts'
 import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
 import { causeOf } from './socket.ts'
 import { certificateRefused } from './tls-refusal.ts'
@@ -92,20 +91,15 @@ export function createTlsAcceptor(files: TlsFiles): (socket: Socket, timeoutMs: 
 /** Reads the files. Destroys the waiting socket if one of them cannot be read. */
 async function readPems(socket: Duplex, files: TlsFiles): Promise<Pem> {
   try {
-    const [ca, cert, key] = await Promise.all([readPem(files.ca), readPem(files.cert), readPem(files.key)])
+    const [ca, cert, key] = await Promise.all([
+      readPem(files.ca, 'certificate'),
+      readPem(files.cert, 'certificate'),
+      readPem(files.key, 'key'),
+    ])
     return { ca, cert, key }
   } catch (error) {
     socket.destroy()
     throw error
-  }
-}
-
-async function readPem(path: string | undefined): Promise<string | undefined> {
-  if (path === undefined) return undefined
-  try {
-    return decodePem(await readFile(path))
-  } catch (cause) {
-    throw new RollcallError('tls_file', `[tls] expected a PEM file at ${path}, got ${causeOf(cause)}`, { cause })
   }
 }
 
