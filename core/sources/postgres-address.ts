@@ -37,6 +37,15 @@ export function urlOf({ credentials, rest }: PostgresAddress, host: string): str
   return `postgres://${encoded}${credentials.slice(-1)}${host}${encodePercent(rest)}`
 }
 
+/** The parameters of an address, decoded as the client does it. */
+export function parametersOf({ rest }: PostgresAddress): [name: string, value: string][] {
+  const [, query = ''] = /\?(.*)/.exec(encodePercent(rest)) ?? []
+  return query.split('&').map((pair) => {
+    const [name = '', ...value] = pair.replaceAll('+', ' ').split('=').map(decodeURIComponent)
+    return [name, value.join('=')]
+  })
+}
+
 /** Encodes each `%` that encodes nothing. With such a `%` anywhere, the client would take all others as text. */
 function encodePercent(text: string): string {
   // The client takes `%20` for a space also beside a `%` that encodes nothing.

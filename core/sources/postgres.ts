@@ -2,7 +2,7 @@ import * as z from 'zod/mini'
 import { name } from '../schema/fields.ts'
 import { caFile, postgresUrl } from './base-url.ts'
 import { heartbeat } from './gossip.ts'
-import { readingsOf, urlOf } from './postgres-address.ts'
+import { parametersOf, readingsOf, urlOf } from './postgres-address.ts'
 
 /** Options of the `postgres` source after parsing; `heartbeat` in ms. */
 export type PostgresOptions = z.infer<typeof postgresOptionsSchema>
@@ -33,32 +33,69 @@ export function mistakeIn(url: string): string | undefined {
 export interface PostgresServer {
   /** `host:port`, or `host`. Empty if the address leaves it to PGHOST or names a Unix socket. */
   readonly host: string
-  /** The address with this host alone. It has the password. */
+  /** The address with this host alone, to be tried first. It has the password. */
   readonly url: string
-  /** The same with TLS and any certificate, to be tried first as in libpq. Absent if the address says whether to use TLS. */
-  readonly tlsUrl?: string
+  /** The same with TLS off if `url` has it on, and the reverse. Present if the mode is `prefer` or `allow`, which accept both. */
+  readonly fallbackUrl?: string
   /** Whether the connection uses TLS and verifies the certificate. */
   readonly isVerified: boolean
+  /** The PEM files of the connection. Without `ca` it trusts the public CAs. */
+  readonly files: {
+    readonly ca?: string | undefined
+    readonly cert?: string | undefined
+    readonly key?: string | undefined
+  }
+  /** Whether it also trusts the CAs of the operating system: `sslrootcert=system`. */
+  readonly trustsSystem: boolean
 }
 
-// These modes of libpq encrypt without a full check of the certificate. The client checks it in all of them, and warns that it will not for
-// ever. So it gets the mode that means what it does.
-const WEAK_MODE = /[?&]sslmode=(allow|prefer|require|verify-ca)\b/
+// The parameters that rollcall appends to an address. The last one of two equal parameters counts.
+const PLAIN = 'sslmode=disable'
+// With `uselibpqcompat=true` the client does not know this mode.
+const ENCRYPTED = 'sslmode=no-verify&uselibpqcompat=false'
+const VERIFIED = 'sslmode=verify-full'
+// The client verifies the certificate in these modes, but warns that a later version will not.
+const CHANGING_MODES = new Set(['allow', 'prefer', 'require', 'verify-ca'])
 
-/** Splits the address of a database into its servers, in the order of the hosts. With `caFile` the connection always uses TLS. */
-export function serversOf({ url, caFile }: Pick<PostgresOptions, 'url' | 'caFile'>): PostgresServer[] {
+/**
+ * Splits the address of a database into its servers, in the order of the hosts. `defaultMode` is the value of PGSSLMODE. With `caFile` the
+ * connection always uses TLS. The modes are those of libpq, except that `require` and `verify-ca` verify like `verify-full`:
+ * https://www.postgresql.org/docs/current/libpq-ssl.html
+ */
+export function serversOf(
+  { url, caFile }: Pick<PostgresOptions, 'url' | 'caFile'>,
+  defaultMode?: string,
+): PostgresServer[] {
   return readingsOf(url).flatMap((address) => {
     const { hosts, rest } = address
-    const isAsWritten = caFile === undefined && (!WEAK_MODE.test(rest) || rest.includes('uselibpqcompat=true'))
-    // The last one of two equal parameters counts.
-    const tls = isAsWritten ? '' : `${rest.includes('?') ? '&' : '?'}sslmode=verify-full`
-    const ca = caFile === undefined ? '' : `&sslrootcert=${encodeURIComponent(caFile)}`
-    const isVerified = tls !== '' || rest.includes('sslmode=verify-full')
-    const isOpen = tls === '' && !/[?&]ssl/.test(rest)
+    const parameters = parametersOf(address)
+    const { sslmode, sslrootcert, sslcert, sslkey } = Object.fromEntries(parameters)
+    const trustsSystem = caFile === undefined && sslrootcert === 'system'
+    const ca = caFile ?? (trustsSystem ? '' : undefined)
+    const [first, second] =
+      ca === undefined ? attemptsOf(parameters, defaultMode) : [`${VERIFIED}&sslrootcert=${encodeURIComponent(ca)}`]
+    const isVerified = first?.startsWith(VERIFIED) ?? sslmode === 'verify-full'
+    const files = { ca: (ca ?? sslrootcert) || undefined, cert: sslcert || undefined, key: sslkey || undefined }
     return hosts.split(',').map((host) => {
-      const url = `${urlOf(address, host)}${tls}${ca}`
-      const tlsUrl = `${url}${rest.includes('?') ? '&' : '?'}sslmode=no-verify`
-      return { host, url, isVerified, ...(isOpen && { tlsUrl }) }
+      const own = urlOf(address, host)
+      const adding = (more: string) => `${own}${rest.includes('?') ? '&' : '?'}${more}`
+      const urls = { url: first ? adding(first) : own, ...(second && { fallbackUrl: adding(second) }) }
+      return { host, ...urls, isVerified, files, trustsSystem }
     })
   })
+}
+
+/** The parameters to append for each attempt to connect. Empty if the client does the right thing with the address as it is. */
+function attemptsOf(parameters: readonly [string, string][], defaultMode: string | undefined): string[] {
+  const { ssl, sslmode, sslrootcert, sslcert, sslkey, sslnegotiation, uselibpqcompat } = Object.fromEntries(parameters)
+  const isUnsaid = !(ssl || sslrootcert || sslcert || sslkey) && sslnegotiation !== 'direct'
+  const mode = sslmode || (isUnsaid ? defaultMode || 'prefer' : undefined)
+  // Whoever names a CA wants it checked, and an attempt without TLS would get around that.
+  if (mode === 'prefer' && !sslrootcert) return [ENCRYPTED, PLAIN]
+  if (mode === 'allow' && !sslrootcert) return [PLAIN, ENCRYPTED]
+  const isChanging = parameters.some(([name, value]) => name === 'sslmode' && CHANGING_MODES.has(value))
+  if (isChanging && uselibpqcompat !== 'true') return [VERIFIED]
+  // The client takes any other word under `ssl` for its TLS options, and then throws outside of any promise. Ecto writes `ssl=false`.
+  if (!ssl || /^(true|1|0|no-verify)$/.test(ssl) || sslmode || sslrootcert || sslcert || sslkey) return []
+  return [ssl === 'false' ? PLAIN : VERIFIED]
 }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
 import type { Client, DatabaseError } from 'pg'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
@@ -6,6 +7,7 @@ import { cleanError, secretsOf } from '../../core/schema/redact.ts'
 import { mistakeIn, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
 import { readCa } from '../../runtime/http/ca.ts'
 import { noAnswer } from '../../runtime/http/failure.ts'
+import { readPem } from '../../runtime/pem-file.ts'
 import { loadPostgres } from '../optional/postgres.ts'
 
 /** An open connection to a server that accepts writes. */
@@ -29,6 +31,12 @@ export interface ConnectOptions {
   readonly signal: AbortSignal
 }
 
+/** An error of the client or of the server. */
+type PostgresFailure = Partial<DatabaseError & NodeJS.ErrnoException> & {
+  /** How the connection ran, if it failed while it was opened. `declined`: the server answered the request for TLS with no. */
+  readonly transport?: 'plain' | 'tls' | 'declined'
+}
+
 // Detects a dead server while nothing is sent. The system's default is two hours.
 const TCP_KEEPALIVE_MS = 15_000
 
@@ -39,6 +47,11 @@ const ADVICE: readonly (readonly [string, string])[] = [
   ['42501', 'give the user this right'],
   ['53300', 'raise max_connections at the server'],
 ]
+
+// The client gives its two timeouts no code and no field, only these messages.
+const TIMEOUTS = new Set(['timeout expired', 'Query read timeout'])
+// A TLS handshake that failed, and a refusal by pg_hba.conf or by a pooler. A wrong password (28P01) is not sent again without TLS.
+const MAY_WORK_WITHOUT_TLS = /^(ERR_SSL_.*|EPROTO|ECONNRESET|28000|08P01)$/
 
 /**
  * Connects to the first server of the address that accepts writes. The client is loaded on first use. Rejects with `config`, `no_package`,
@@ -54,12 +67,12 @@ export async function connectPostgres(
   const load = await loadPostgres(given.part)
   if (options.caFile !== undefined) await readCa(options.caFile)
   const failures: RollcallError[] = []
-  const servers = serversOf(options)
+  const servers = serversOf(options, process.env['PGSSLMODE'])
   const connectMs = given.timeoutMs / servers.length
   for (const server of servers) {
     given.signal.throwIfAborted()
     try {
-      return await connectSafely(server, load, { ...given, connectMs })
+      return await connectEitherWay(server, load, { ...given, connectMs })
     } catch (cause) {
       failures.push(explain(cause, { part: given.part, host: server.host, url: options.url }))
     }
@@ -69,26 +82,31 @@ export async function connectPostgres(
   throw new AnyCodeError(first.code, joinMessages(failures.map(({ message }) => message)), { cause: first })
 }
 
-/** Connects with TLS if the server can, and without it if neither the address nor PGSSLMODE asks for TLS. */
-async function connectSafely(
-  { tlsUrl, ...server }: PostgresServer,
+/** Connects with `url`, and with `fallbackUrl` if the server may accept the other transport. */
+async function connectEitherWay(
+  server: PostgresServer,
   ...given: [typeof Client, ConnectOptions & { connectMs: number }]
 ): Promise<PostgresConnection> {
-  if (tlsUrl === undefined || process.env['PGSSLMODE']) return await connectTo(server, ...given)
   try {
-    return await connectTo({ ...server, url: tlsUrl }, ...given)
-  } catch (error) {
-    // The server has no TLS, no common version of it, or refuses this user over TLS.
-    if (!/SSL|TLS/.test((error as Error).message)) throw error
     return await connectTo(server, ...given)
+  } catch (first) {
+    const { transport, severity, code = '' } = first as PostgresFailure
+    const isRefusal = severity !== undefined
+    const mayHelp = transport === 'plain' ? isRefusal : transport === 'declined' || MAY_WORK_WITHOUT_TLS.test(code)
+    if (server.fallbackUrl === undefined || !mayHelp) throw first
+    return await connectTo({ ...server, url: server.fallbackUrl }, ...given).catch((second: PostgresFailure) => {
+      // That the other transport is closed would hide the real cause, such as a wrong password.
+      throw isRefusal && (second.transport === 'declined' || isNotAdmitted(second)) ? first : second
+    })
   }
 }
 
 async function connectTo(
-  { url, host }: PostgresServer,
+  server: PostgresServer,
   PostgresClient: typeof Client,
   { part, timeoutMs, signal, connectMs }: ConnectOptions & { connectMs: number },
 ): Promise<PostgresConnection> {
+  const { url, host } = server
   const client = new PostgresClient({
     connectionString: url,
     connectionTimeoutMillis: connectMs,
@@ -97,6 +115,8 @@ async function connectTo(
     keepAliveInitialDelayMillis: TCP_KEEPALIVE_MS,
     fallback_application_name: 'rollcall',
   })
+  if (typeof client.ssl === 'object') await loadPems(client.ssl, server)
+  signal.throwIfAborted()
   let isOpen = true
   const socket = () => client.connection.stream as Socket
   const destroy = () => void socket().destroy()
@@ -125,8 +145,28 @@ async function connectTo(
   } catch (error) {
     close()
     destroy()
-    throw error
+    const isDeclined =
+      (error as PostgresFailure).code === undefined && !('encrypted' in socket()) && socket().bytesRead > 0
+    const transport = client.ssl ? (isDeclined ? 'declined' : 'tls') : 'plain'
+    throw Object.assign(error as Error, { transport })
   }
+}
+
+/** Replaces the files in the client's TLS options. The client reads them byte for byte, and takes no options beside an address. */
+async function loadPems(options: ConnectionOptions, { files, trustsSystem }: PostgresServer): Promise<void> {
+  if (files.cert) options.cert = await readPem(files.cert, 'certificate')
+  if (files.key) options.key = await readPem(files.key, 'key')
+  if (files.ca && options.rejectUnauthorized !== false) options.ca = await readPem(files.ca, 'certificate')
+  const tls = process.getBuiltinModule('node:tls')
+  // Node.js can read the store of the system since 22.15.
+  if (trustsSystem && 'getCACertificates' in tls) {
+    options.ca = [...tls.getCACertificates('default'), ...tls.getCACertificates('system')]
+  }
+}
+
+/** Whether no line of pg_hba.conf admits the connection. The message would say so only in the language of the server. */
+function isNotAdmitted({ code, routine }: PostgresFailure): boolean {
+  return code === '28000' && routine === 'ClientAuthentication'
 }
 
 /**
@@ -137,22 +177,28 @@ export function explain(
   { part, host, url }: { part: string; host: string; url: string },
 ): RollcallError {
   if (cause instanceof RollcallError) return cause
-  const { message, severity, code = '' } = cause as DatabaseError
+  const { message = '', severity, code = '', syscall, path, transport } = cause as PostgresFailure
   // Logs print the cause too.
   cleanError(cause, secretsOf(url))
   const server = host === '' ? 'the PostgreSQL server' : `PostgreSQL at ${host}`
   const expected = `[${part}] expected an answer of ${server}`
   if (severity !== undefined) {
     const [, found = 'look at the log of the server'] = ADVICE.find(([start]) => code.startsWith(start)) ?? []
-    // PostgreSQL 13 and older say `SSL off`.
-    const advice = /, (no encryption|SSL off)$/.test(message) ? 'it wants TLS: set sslmode=require or caFile' : found
+    const advice =
+      transport === 'plain' && isNotAdmitted(cause as PostgresFailure)
+        ? 'it wants TLS: set sslmode=require or caFile'
+        : found
     const got = firstLine((cause as DatabaseError).message)
     return new RollcallError('postgres_refused', `${expected}, got ${got} (${code}): ${advice}`, { cause })
   }
-  if (/timeout/.test(message)) {
+  if (syscall === 'open') {
+    const advice = 'Check sslrootcert, sslcert and sslkey in url.'
+    return new RollcallError('tls_file', `[${part}] Cannot read ${path} (${code}). ${advice}`, { cause })
+  }
+  if (TIMEOUTS.has(message)) {
     return new RollcallError('timeout', `${expected}, got none in time: can it be reached from here?`, { cause })
   }
-  if (/SSL connection/.test(message)) {
+  if (transport === 'declined') {
     const advice = 'turn on ssl at the server, or remove sslmode and caFile'
     return new RollcallError('unreachable', `${expected} over TLS, got a refusal: ${advice}`, { cause })
   }

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { Client } from 'pg'
 import { parseConfig } from '../../../core/config/config.ts'
-import { connectPostgres } from '../../../sources/postgres/connection.ts'
+import { connectPostgres, explain } from '../../../sources/postgres/connection.ts'
 import { mistakeIn, serversOf } from '../../../core/sources/postgres.ts'
 
 /** What the client of PostgreSQL makes of the address of the first server. */
@@ -91,4 +91,12 @@ describe('the address of a database', () => {
       message: /^\[registry\] expected %40, .* more than one @: check url$/,
     })
   })
+})
+
+it('a word in the name of a host does not change the error for it', () => {
+  const cause = Object.assign(new Error('getaddrinfo ENOTFOUND timeout.test'), { code: 'ENOTFOUND' })
+  assert.equal(
+    explain(cause, { part: 'postgres', host: 'timeout.test', url: 'postgres://timeout.test' }).code,
+    'unreachable',
+  )
 })
