@@ -1,3 +1,4 @@
+import { printableJson } from '../core/common/excerpt.ts'
 import { LOG_LEVELS } from '../core/config/served.ts'
 import type { Log, LogLevel } from './log.ts'
 
@@ -9,8 +10,9 @@ export function createConsoleLog(least: (typeof LOG_LEVELS)[number]): Log {
   const write = (level: LogLevel) => {
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(least)) return () => undefined
     return (fields: object, message: string) => {
+      const line = JSON.stringify({ time: new Date(), severity: level, level, message, ...fields }, errorsAsText)
       // oxlint-disable-next-line no-console -- this log is the only place that uses it
-      console[level](JSON.stringify({ time: new Date(), severity: level, level, message, ...fields }, errorsAsText))
+      console[level](printableJson(line))
     }
   }
   return { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') }

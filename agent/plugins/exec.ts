@@ -1,5 +1,6 @@
 import { type ExecOptions, execOptionsSchema } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { printable } from '../../core/common/excerpt.ts'
 import { up } from '../../core/model/member.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
@@ -44,7 +45,7 @@ function jsonEntries(text: string): unknown[] {
   } catch (cause) {
     // Elixir and Erlang print a list of atoms.
     if (/^\[[^[\]{};]*\]$/.test(text)) return readList(text)
-    throw badOutput(`valid JSON, as the output starts with [ or {, got ${(cause as Error).message}`, cause)
+    throw badOutput(`valid JSON, as the output starts with [ or {, got ${printable((cause as Error).message)}`, cause)
   }
   const entries = Array.isArray(parsed) ? parsed : (parsed as { members?: unknown }).members
   if (!Array.isArray(entries)) throw badOutput('JSON with a list, or with one under members, got none')

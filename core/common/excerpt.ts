@@ -3,6 +3,8 @@ const MAX_NAMES = 5
 const MAX_CHARACTERS = 80
 // The end of a text after its last word boundary. Dots, colons and slashes are no boundary: half an address would be another address.
 const LAST_WORD = /[^\s"',;(){}[\]<>|]*$/
+// Control characters, direction marks, line separators, and all that takes no space. They can hide text, reorder it, or control a terminal.
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{DI}]/gu
 
 /**
  * Describes an outside value in a few words for a message: on one line, with at most `max` characters of a text. Never throws, however deep
@@ -55,6 +57,19 @@ export function firstLine(text: string, max = 200): string {
   return shorten(line.replace(/[^ -~]/g, '?'), max)
 }
 
+/** Replaces each control or invisible character of a line by `?`. Joiners and variation selectors stay: some languages and emoji need them. */
+export function printable(line: string): string {
+  return line.replace(UNPRINTABLE, (character) => (/\p{Join_C}|\p{VS}/u.test(character) ? character : '?'))
+}
+
+/** Writes the control and invisible characters in JSON as `\u202e`. The value stays the same, and the text is safe to show. */
+export function printableJson(json: string): string {
+  // `JSON.stringify` has escaped those below the space, except in its own indentation.
+  if (!/[^\0-~]/.test(json)) return json
+  const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return json.replace(UNPRINTABLE, (character) => (character < ' ' ? character : character.replace(/[^]/g, escaped)))
+}
+
 /** Returns the fact in a rollcall message, without its part and its advice, for use in another message that has both. */
 export function factOf(message: string): string {
   const sentence = message.replace(/^\[[^\s\]]+\] /, '')
@@ -81,5 +96,5 @@ export function hideCredentials(text: string): string {
 
 /** Quotes a text, shortened and without what may be secret in an address: credentials, query and fragment. */
 function quote(text: string, max: number): string {
-  return JSON.stringify(shorten(hideCredentials(text).replace(/(:\/\/[^?#\s]*[?#]).+/, '$1…'), max))
+  return printableJson(JSON.stringify(shorten(hideCredentials(text).replace(/(:\/\/[^?#\s]*[?#]).+/, '$1…'), max)))
 }
