@@ -1,3 +1,4 @@
+import { printable, printableJson } from '../../core/common/excerpt.ts'
 import type { Config } from '../../core/config/config.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 
@@ -11,7 +12,9 @@ export function createLog(
   least: Config['log']['level'],
   terminal: { isTTY?: boolean; write(text: string): unknown } = openStderr(),
 ): Log {
-  const lineOf = terminal.isTTY ? humanLine : jsonLine
+  const lineOf = terminal.isTTY
+    ? humanLine
+    : (...given: Parameters<typeof jsonLine>) => printableJson(jsonLine(...given))
   const at = (level: LogLevel) => (fields: object, message: string) => {
     if (LEVELS[level] >= LEVELS[least]) terminal.write(`${lineOf(level, fields, message)}\n`)
   }
@@ -62,5 +65,5 @@ function humanLine(level: LogLevel, fields: object, msg: string): string {
   const details = Object.entries({ ...rest, ...(err && { error: err.message }) })
   const text = details.map(([key, value]) => `${key}=${typeof value === 'string' ? value : JSON.stringify(value)}`)
   // The text may come from a source or a peer. Its control characters must not reach the terminal.
-  return `${time.slice(11, 23)} ${level.padEnd(5)} ${msg}  ${text.join(' ')}`.replace(/\p{Cc}/gu, '?')
+  return printable(`${time.slice(11, 23)} ${level.padEnd(5)} ${msg}  ${text.join(' ')}`)
 }

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { printableJson } from '../../core/common/excerpt.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
 import { printLines } from '../shared/print.ts'
@@ -10,7 +11,7 @@ export async function events(given: CommonOptions): Promise<number> {
   const { config } = await openAsNode(given)
   const response = await requestReport('/v1/events', { config, file: given.config })
   for await (const line of linesOf(response)) {
-    if (given.json) process.stdout.write(`${line}\n`)
+    if (given.json) process.stdout.write(`${printableJson(line)}\n`)
     else printLines([describeLine(JSON.parse(line) as RecentEvent)])
   }
   return 0

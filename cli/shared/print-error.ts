@@ -11,6 +11,7 @@ export function explain(error: unknown, { debug = false }: { debug?: boolean | u
     return WRONG_USE.has(error.code) ? 2 : 1
   }
   const { message, stack } = error instanceof Error ? error : new Error(String(error))
-  process.stderr.write(debug ? `${stack}\n` : `[rollcall] a bug: ${message}; --debug shows where, please report it\n`)
+  const text = debug ? String(stack) : `[rollcall] a bug: ${message}; --debug shows where, please report it`
+  printLines(text.split('\n'), process.stderr)
   return 1
 }

@@ -1,6 +1,7 @@
 import { parseAccept } from 'hono/utils/accept'
 import { NEVER_MS } from '../../core/plan/plan.ts'
 import type { Plan } from '../../core/plan/types.ts'
+import { printable } from '../../core/common/excerpt.ts'
 import type { Member } from '../../core/model/member.ts'
 
 /** The headers of an answer as text. */
@@ -21,7 +22,7 @@ export function prefersText(accept = ''): boolean {
 
 /** Makes one line of an answer as text. White space in a word becomes a single space, so no word can begin another line. */
 export function lineOf(...words: readonly (string | undefined)[]): string {
-  return `${words.join(' ').replace(/\s+/g, ' ').trimEnd()}\n`
+  return `${printable(words.join(' ').replace(/\s+/g, ' ').trimEnd())}\n`
 }
 
 /** Makes the line of a member. */

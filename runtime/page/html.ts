@@ -1,3 +1,5 @@
+import { printable } from '../../core/common/excerpt.ts'
+
 const SOURCE = Symbol('html')
 
 /** Text that is HTML already. Only {@link html} makes it: its key is a symbol, which no JSON from outside can have. */
@@ -15,9 +17,14 @@ export function html({ raw }: TemplateStringsArray, ...parts: Content[]): Html {
 /** Gives HTML as text, for a response. */
 export function sourceOf(part: Content): string {
   if (part === undefined || part === false) return ''
-  if (typeof part === 'string') return part.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
+  if (typeof part === 'string') return escaped(part)
   if (typeof part === 'number') return String(part)
   return SOURCE in part ? part[SOURCE] : part.map(sourceOf).join('')
+}
+
+/** A direction mark in a text would reorder what follows it on the page. Line breaks and tabs stay, for `<pre>`. */
+function escaped(text: string): string {
+  return text.replace(/[^\t\n -~]+/g, printable).replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
 }
 
 /** Puts a number before a noun: `1 member`, `2 members`. */
