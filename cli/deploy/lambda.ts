@@ -6,6 +6,7 @@ import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
 import { parseYaml } from '../../agent/config/yaml.ts'
+import { checkSources, type DeployedSource } from './lambda-limits.ts'
 import { mappingOf, type RawConfig, requireServable, servedPart, variablesOf } from './served.ts'
 
 /** The value of a registry's `table` for the table that the stack makes and names. */
@@ -24,12 +25,8 @@ export interface Deployment {
   readonly longestAskMs: number
   /** Whether callers need no token (`auth: none`). */
   readonly isOpen: boolean
-}
-
-/** One source, as it is in the file. */
-export interface DeployedSource {
-  readonly kind: string
-  readonly options: Readonly<Record<string, unknown>>
+  /** What the config asks for that cannot work on Lambda, if the rest of it can. */
+  readonly warnings?: readonly string[]
 }
 
 /** The origin of a config: its file and its variables. */
@@ -54,7 +51,7 @@ const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
 
 /**
  * Reads a rollcall.yaml (or JSON) for Lambda. It leaves out the parts that only an agent reads, for example the cookie. Throws `config` if
- * the function would refuse the config, if the config has no `auth`, or if it is too large for Lambda.
+ * the function would refuse the config, if the config has no `auth`, if it is too large for Lambda, or if none of its sources can work there.
  */
 export function readDeployment(text: string, { file, env }: DeploymentOrigin): Deployment {
   const raw = servedPart(mappingOf(parseYaml(text, file), file))
@@ -66,11 +63,11 @@ export function readDeployment(text: string, { file, env }: DeploymentOrigin): D
 
 /**
  * Reads the rollcall.yaml of a controller that Lambda calls on a schedule. Throws `config` if the handler would refuse it, if it needs files beside
- * the bundle, or if its cookie is written out.
+ * the bundle, if its cookie is written out, or if none of its sources can work there.
  */
 export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
   const { agent: _agent, auth: _auth, ...raw } = mappingOf(parseYaml(text, file), file)
-  const { cookie, cookieFile, tls } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  const { cookie, cookieFile, tls, boot } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
   const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
   const parsed = parseScheduledConfig(raw, { file, env: { ...STAND_INS, ...env, ...anyCookie } })
@@ -89,7 +86,10 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
       throw refused(file, 'a source that reads no file', `${kind}: ${advice}`)
     }
   }
-  return deploymentOf(raw, parsed, file)
+  const deployment = deploymentOf(raw, parsed, file)
+  if (boot === undefined) return deployment
+  const warning = `${file}: Nodes cannot call a controller on Lambda while they boot. Remove boot, or run rollcall agent.`
+  return { ...deployment, warnings: [...(deployment.warnings ?? []), warning] }
 }
 
 function deploymentOf(raw: RawConfig, parsed: ServedConfig, file: string): Deployment {
@@ -100,6 +100,7 @@ function deploymentOf(raw: RawConfig, parsed: ServedConfig, file: string): Deplo
   }
   const asked = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
+  const warnings = checkSources(sources, file)
   return {
     config,
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),
@@ -107,6 +108,7 @@ function deploymentOf(raw: RawConfig, parsed: ServedConfig, file: string): Deplo
     tables: tablesOf(sources, file),
     longestAskMs: Math.max(0, ...asked.map(({ options: { timeout } }) => (typeof timeout === 'number' ? timeout : 0))),
     isOpen: parsed.auth === 'none',
+    ...(warnings.length > 0 && { warnings }),
   }
 }
 

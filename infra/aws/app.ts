@@ -10,7 +10,8 @@ import { createStack } from './stack.ts'
 
 // The program that `cdk` runs. Its options are CDK context, on the command line or in cdk.json:
 // `-c config=rollcall.yaml -c name=rollcall -c alarmTopic=arn:… -c concurrency=10`.
-// With `-c subnets=subnet-… -c securityGroups=sg-…` it deploys the controller in the place of the function.
+// With `-c subnets=subnet-… -c securityGroups=sg-…` it deploys the controller in the place of the function, and `-c ipv6=true` lets that
+// reach nodes over IPv6.
 const code = mkdtempSync(join(tmpdir(), 'rollcall-aws-'))
 try {
   await synthesize()
@@ -41,5 +42,8 @@ async function synthesize(): Promise<void> {
     concurrency: concurrency === undefined ? undefined : Number(concurrency),
   })
   if (deployment.isOpen) Annotations.of(stack).addWarningV2('rollcall:open', `auth: none in ${file}: anybody can call`)
+  for (const [index, warning] of deployment.warnings?.entries() ?? []) {
+    Annotations.of(stack).addWarningV2(`rollcall:config-${index}`, warning)
+  }
   app.synth()
 }

@@ -184,6 +184,58 @@ describe('the permissions of the function', () => {
   })
 })
 
+describe('a source that cannot work on Lambda', () => {
+  const scheduled = (sources: string[], more = '') => {
+    const config = `distribution: { beam: { mode: controller, cookie: "\${COOKIE}"${more} } }
+topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join(', ')}] } }`
+    return readScheduled(config, { file: 'rollcall.yaml', env: {} })
+  }
+  const obstacles = {
+    'kubernetes: { service: app, basename: app }': /The kubernetes source cannot work on Lambda\. It has no server/,
+    'kubernetes: { service: app, basename: app, namespace: a, server: "https://k8s.test" }': /needs a token file/,
+    'kubernetes: { service: app, basename: app, server: "http://k8s.test" }': /Set namespace/,
+    'consul: { service: app, basename: app }': /No Consul agent/,
+    'rancher: { basename: app }': /metadata service/,
+    'ec2: { basename: app, tags: { stage: null } }': /The tag "stage"/,
+  }
+
+  test('is refused if it is the only one, and gets a warning beside one that works', () => {
+    for (const [source, message] of Object.entries(obstacles)) {
+      assert.throws(() => scheduled([source]), { code: 'config', message })
+      assert.match(String(scheduled([source, DNS]).warnings), message)
+    }
+    assert.throws(() => read(['ec2: { basename: app, tags: { stage: null } }']), /The tag "stage"/)
+    assert.throws(() => read([DNS.replace(' }', ', server: "https://a.test", caFile: ca.pem }')]), /the file ca\.pem/)
+  })
+
+  test('is accepted with the options that it needs there', () => {
+    const sources = [
+      'kubernetes: { service: app, basename: app, namespace: a, server: "http://k8s.test" }',
+      'consul: { service: app, basename: app, url: "http://consul.test" }',
+      EC2,
+    ]
+    assert.equal(scheduled(sources).warnings, undefined)
+    assert.equal(read([DNS.replace(' }', ', server: "https://a.test", caFile: /etc/ca.pem }')]).warnings, undefined)
+  })
+
+  test('is warned about together with boot, which nodes cannot call there', () => {
+    const { warnings } = scheduled([DNS, 'rancher: { basename: app }'], ', boot: boot@10.0.0.1')
+    assert.match(String(warnings), /The rancher source .* Remove boot/)
+  })
+})
+
+test('the option ipv6 is true or false, and needs a network', () => {
+  const network = { subnets: 'subnet-1', securityGroups: 'sg-1' }
+  const ipv6Of = (options: Record<string, string | boolean>) =>
+    readNetwork((key) => options[key])?.ipv6AllowedForDualStack
+  assert.deepEqual(
+    ['true', true, 'false', false].map((ipv6) => ipv6Of({ ...network, ipv6 })),
+    [true, true, undefined, undefined],
+  )
+  assert.throws(() => ipv6Of({ ...network, ipv6: 'yes' }), /ipv6: expected true or false, got yes/)
+  assert.throws(() => ipv6Of({ ipv6: true }), /Set subnets and securityGroups/)
+})
+
 test('the network of a controller needs the ids of both subnets and security groups', () => {
   const networkOf = (options: Record<string, string | string[]>) => readNetwork((key) => options[key])
   assert.equal(networkOf({}), undefined)
@@ -412,6 +464,16 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
     assert.deepEqual(resources(made, 'AWS::Lambda::Url'), [])
     assert.match(JSON.stringify(statements(made)), /DescribeInstances.*rollcall\/COOKIE.*CreateNetworkInterface/)
     assert.doesNotMatch(JSON.stringify(made), /hunter2/)
+  })
+
+  test('lets a controller reach IPv6 nodes if its network says so', () => {
+    const network = {
+      subnetIds: ['subnet-0123456789abcdef0'],
+      securityGroupIds: ['sg-0123456789abcdef0'],
+      ipv6AllowedForDualStack: true,
+    }
+    const { VpcConfig } = only(template(read([DNS]), { network }), 'AWS::Lambda::Function')
+    assert.equal((VpcConfig as Record<string, unknown>).Ipv6AllowedForDualStack, true)
   })
 
   test('has sources that pass the type check', async () => {

@@ -1,0 +1,47 @@
+// Finds the sources that are valid in a config, but fail at every lookup in the Lambda stack. It reads the options as they are written: the value
+// of a variable is known only at run time.
+import { RollcallError } from '../../core/common/error.ts'
+
+/** One source, as it is in the file. */
+export interface DeployedSource {
+  readonly kind: string
+  readonly options: Readonly<Record<string, unknown>>
+}
+
+/**
+ * Returns a warning for each source that cannot work on Lambda. Throws `config` if no other source is left. With another source the deployment
+ * still connects or lists nodes, so it is not refused.
+ */
+export function checkSources(sources: readonly DeployedSource[], file: string): string[] {
+  const warnings = sources.flatMap((source) => {
+    const obstacle = obstacleOf(source)
+    return obstacle === undefined ? [] : `${file}: The ${source.kind} source cannot work on Lambda. ${obstacle}`
+  })
+  if (warnings.length === 0 || warnings.length < sources.length) return warnings
+  throw new RollcallError('config', `[config] ${warnings[0]}`)
+}
+
+function obstacleOf({ kind, options }: DeployedSource): string | undefined {
+  const { server, namespace, url, tags, caFile } = options
+  if (kind === 'kubernetes') return kubernetesObstacle(server, namespace)
+  if (kind === 'consul' && url === undefined) return 'No Consul agent runs beside the function. Set url.'
+  if (kind === 'rancher' && url === undefined) return "Only Rancher's containers have its metadata service. Set url."
+  const [tag] = Object.entries(tags ?? {}).find(([, value]) => value === null) ?? []
+  if (kind === 'ec2' && tag !== undefined) {
+    return `The tag "${tag}" takes its value from this instance, and Lambda is not an EC2 instance. Give the tag a value.`
+  }
+  // An absolute path can name one of the CA files that Lambda itself has.
+  if (typeof caFile === 'string' && !/^[/$]/.test(caFile)) {
+    return `The stack does not deploy the file ${caFile}. Remove caFile, or deploy a handler of your own: see docs/lambda.md.`
+  }
+  return undefined
+}
+
+function kubernetesObstacle(server: unknown, namespace: unknown): string | undefined {
+  const advice = 'Run the controller in the cluster, or set server to an http:// proxy of the API, and namespace.'
+  if (server === undefined) return `It has no server, and Lambda is not a pod. ${advice}`
+  if (typeof server === 'string' && server.startsWith('https:')) {
+    return `An https:// server needs a token file and a CA file, which the stack does not deploy. ${advice}`
+  }
+  return namespace === undefined ? 'Only a pod has a default namespace. Set namespace.' : undefined
+}
