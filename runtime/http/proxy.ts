@@ -31,9 +31,17 @@ const OWN_NAME = /^[^.]+$|\.localhost$|\.svc(\.|$)|^metadata\.google\.internal$/
  * machine, its link and the API server of its own cluster are always asked directly. Throws `config` for an address that is no HTTP proxy.
  */
 export function proxyFor(target: URL, env: ProxyEnvironment): Proxy | undefined {
-  const names = target.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy', 'HTTP_PROXY']
-  const variable = names.find((name) => env[name])
-  if (variable === undefined || isDirect(target, env)) return undefined
+  const variable = proxyVariable(target.protocol === 'https:', env)
+  return variable === undefined || isDirect(target, env) ? undefined : proxyIn(variable, env)
+}
+
+/** The variable that names the proxy for https:// servers, or for http:// ones. Undefined if none is set. */
+export function proxyVariable(isTls: boolean, env: ProxyEnvironment): string | undefined {
+  return (isTls ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy', 'HTTP_PROXY']).find((name) => env[name])
+}
+
+/** Reads the proxy in a variable. Throws `config` if it is no HTTP proxy. */
+export function proxyIn(variable: string, env: ProxyEnvironment): Proxy {
   const written = env[variable] ?? ''
   const address = /^\w+:\/\//.test(written) ? written : `http://${written}`
   const url = URL.canParse(address) && /^https?:/i.test(address) ? new URL(address) : undefined

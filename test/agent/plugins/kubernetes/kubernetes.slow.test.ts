@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, type TestContext, test } from 'node:test'
+import { rootCertificates } from 'node:tls'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { gzipSync } from 'node:zlib'
@@ -1129,14 +1130,16 @@ describe('the credentials', limits, () => {
   })
 
   test('of a pod are found where Kubernetes puts them, with brackets around the IPv6 address of a server', async (t) => {
-    const ca = '-----BEGIN CERTIFICATE-----\n'
+    const ca = `${rootCertificates[0]}\n`
     const path = await serviceAccount(t, { token: 'secret\n', 'ca.crt': ca, namespace: 'web\n' })
     const options = kubernetesOptionsSchema.parse({ service: 'app' })
     const at = (host: string) => ({
       env: { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: '443' },
       serviceAccount: path,
     })
-    assert.deepEqual(await findTarget(options, at('10.96.0.1')), { url: 'https://10.96.0.1:443', token: 'secret', ca })
+    const { ca: found = '', ...target } = await findTarget(options, at('10.96.0.1'))
+    assert.deepEqual(target, { url: 'https://10.96.0.1:443', token: 'secret' })
+    assert.equal(found.replaceAll('\n', ''), ca.replaceAll('\n', ''))
     assert.equal((await findTarget(options, at('fd00::1'))).url, 'https://[fd00::1]:443')
     assert.equal(await findNamespace(options, at('10.96.0.1')), 'web')
   })
