@@ -9,6 +9,7 @@ import { MeterProvider, PeriodicExportingMetricReader, type PushMetricExporter }
 import { describeError } from '../../core/common/error.ts'
 import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
 import { systemClock } from '../../runtime/clock.ts'
+import { proxyIn, proxyVariable } from '../../runtime/http/proxy.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { type ExportOptions, metricsOf } from './metrics.ts'
@@ -67,7 +68,10 @@ function createExporter(log: Log): PushMetricExporter {
           const advice = 'check OTEL_EXPORTER_OTLP_ENDPOINT, which needs the port for HTTP, usually 4318'
           // A collector may repeat the headers.
           const got = withoutSecrets(describeError(error).message, secretsOf(process.env))
-          log.warn({}, `[otlp] expected the collector to take the metrics, got ${got}: ${advice}`)
+          log.warn(
+            {},
+            `[otlp] expected the collector to take the metrics, got ${got}: ${advice}${proxyNote(process.env)}`,
+          )
         }
         if (error === undefined && isFailing) log.info({}, 'the collector takes the metrics again')
         isFailing = error !== undefined
@@ -78,5 +82,18 @@ function createExporter(log: Log): PushMetricExporter {
     selectAggregationTemporality: (type) => exporter.selectAggregationTemporality(type),
     forceFlush: () => exporter.forceFlush(),
     shutdown: () => exporter.shutdown(),
+  }
+}
+
+/** A sentence that names the exporter's proxy; empty if it has none. The exporter leaves proxies to Node.js, which has its own rules for NO_PROXY. */
+function proxyNote(env: NodeJS.ProcessEnv): string {
+  const endpoint = env['OTEL_EXPORTER_OTLP_METRICS_ENDPOINT'] || env['OTEL_EXPORTER_OTLP_ENDPOINT'] || ''
+  const variable = proxyVariable(/^https:/i.test(endpoint), env)
+  // This flag came with the proxy support of Node.js, in 22.21 and 24.5.
+  if (variable === undefined || !process.allowedNodeEnvironmentFlags.has('--use-env-proxy')) return ''
+  try {
+    return `. Unless NO_PROXY lists the collector, the request went through ${proxyIn(variable, env).name}.`
+  } catch (error) {
+    return `. ${describeError(error).message}`
   }
 }

@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { startCli, temporaryFolder } from '../../support/cli-process.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { serveProxy } from '../../support/proxy-server.ts'
 
 // Reads a request with the definitions of OpenTelemetry itself, and prints it as JSON.
 const READER = `
@@ -86,4 +87,18 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
   const metrics = new Map(scopeMetrics[0]?.metrics.map((metric) => [metric.name, metric]))
   assert.equal(metrics.get('rollcall_formed')?.gauge?.dataPoints[0]?.asDouble, 1)
   assert.equal(metrics.get('rollcall_events_total')?.sum?.aggregationTemporality, 'AGGREGATION_TEMPORALITY_DELTA')
+})
+
+test('a failed export names the proxy that it went through, without its password', { timeout: 60_000 }, async (t) => {
+  const proxy = await serveProxy(t, { handle: (_request, response) => void response.writeHead(403).end() })
+  const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
+  t.after(() => folder.remove())
+  const env = {
+    OTEL_EXPORTER_OTLP_ENDPOINT: 'http://collector.test:4318',
+    OTEL_METRIC_EXPORT_INTERVAL: '500',
+    HTTP_PROXY: `http://me:correct-horse@${proxy.host}`,
+  }
+  const [line] = await startCli(['agent'], { cwd: folder.path, env }).says(/expected the collector to take .*\n/)
+  assert.ok(line.includes(`through the proxy ${proxy.host} (HTTP_PROXY)`) && !line.includes('correct-horse'), line)
+  assert.match(String(proxy.requests[0]), /^POST http:\/\/collector\.test:4318\/v1\/metrics/)
 })
