@@ -92,11 +92,6 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: the first reference may have any number',
   },
   {
-    wrong:
-      'runtime/http/node-fetch.ts createConnections.begin: return ([isTls => true] ? httpsRequest : httpRequest)(url, { ...options, agent })',
-    why: 'equivalent on Node: the agent in the options decides whether the connection uses TLS',
-  },
-  {
     wrong: 'agent/plugins/gossip/source.ts createListener: let wasHearing = [true => false]',
     why: 'equivalent: the first heartbeat sets it before anything reads it',
   },

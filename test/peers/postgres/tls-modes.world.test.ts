@@ -133,6 +133,14 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
     assert.match(other, /tls_wrong_host/)
   })
 
+  test('a client certificate and its key count without their line breaks', async () => {
+    const { key, certificates } = certificateFiles()
+    const file = join(folder.path, 'client.pem')
+    const pems = await Promise.all([certificates.good, key].map((each) => readFile(each, 'utf8')))
+    await writeFile(file, pems.join('').replaceAll('\n', ' '))
+    assert.equal(await transportOf(`${both.url}?sslmode=prefer&sslcert=${file}&sslkey=${file}`), 'tls')
+  })
+
   test('a CA file counts without its line breaks, and one that cannot be used is named', async () => {
     const { ca, otherCa } = certificateFiles()
     const file = join(folder.path, 'ca file.pem')
