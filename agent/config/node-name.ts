@@ -3,6 +3,7 @@ import { type Config, isController } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
+import { unfilledIn } from '../../core/config/text/placeholders.ts'
 import { describeSlip } from '../../core/config/text/invisible-characters.ts'
 import { expectedName, readName } from '../../core/model/parse-name.ts'
 
@@ -26,7 +27,7 @@ export function findSelf(config: AgentConfig, env: Environment): NodeName | unde
   const name = readName(written)
   if (name !== undefined) return name
   const expected = expectedName(written, 'expected a node name like app@10.0.0.1')
-  const slip = describeSlip(written)
+  const slip = unfilledIn(written) ?? describeSlip(written)
   const cause = slip === undefined ? '' : `: there is ${slip}`
   throw new RollcallError('config', `[config] ${variable}: ${expected}, got ${JSON.stringify(written)}${cause}`)
 }

@@ -33,7 +33,9 @@ async function readBytes(file: string): Promise<Uint8Array> {
 const QUOTED: Partial<Record<ErrorCode, string>> = {
   BAD_DIRECTIVE: 'an unknown directive (%)',
   BAD_DQ_ESCAPE: 'an unknown escape (\\): use single quotes, which have no escapes',
+  MULTIPLE_DOCS: 'a second document (---): a config is one document',
   TAG_RESOLVE_FAILED: 'an unknown tag (!): put text in quotes',
+  UNEXPECTED_TOKEN: 'unexpected characters: check the indentation, the brackets and the quotes',
 }
 
 const UNQUOTED_AT = 'YAML reserves @ at the start of a key or value. Put it in quotes, as in "@acme/rollcall-nomad": {}'
@@ -55,8 +57,7 @@ export function parseYaml(written: string, file: string): unknown {
   const [mistake] = [...document.errors, ...document.warnings]
   if (mistake === undefined) return withoutShared(valuesOf(document.contents, { placeAt, fail }))
   if (mistake.code === 'BAD_SCALAR_START' && text[mistake.pos[0]] === '@') return fail(mistake.pos[0], UNQUOTED_AT)
-  // In these messages the text of the file follows the colon. Cut it off.
-  const what = QUOTED[mistake.code] ?? mistake.message.replace(/(stream|characters|documents)[:;] .*/s, '$1')
+  const what = QUOTED[mistake.code] ?? mistake.message
   const slip = slipNear(text, mistake.pos[0])
   return fail(mistake.pos[0], slip === undefined ? what : `${what}: there is ${slip}`)
 }

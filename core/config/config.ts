@@ -6,6 +6,7 @@ import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
+import { nearest } from '../schema/did-you-mean.ts'
 import { quoteName } from '../common/excerpt.ts'
 import { memberSchema, portNumber } from '../model/member-schema.ts'
 import {
@@ -311,6 +312,6 @@ function unknownSource(word: string, name: string, known: readonly string[]): st
   if (isSourcePath(`./${name}`)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
   const unknown = unknownName(word, name, known)
   // No built-in source has one of these characters, and most package names do.
-  if (unknown.endsWith('?') || !/^@|\w[/-]\w/.test(name)) return unknown
+  if (nearest(name, known) !== undefined || !/^@|\w[/-]\w/.test(name)) return unknown
   return `${unknown}. A plugin is a file like ./my-source.mjs, or an npm package named @scope/name or rollcall-name, without a version`
 }

@@ -150,12 +150,12 @@ export function servedShape(
   const sourceEntrySchema = z.partial(
     z.strictObject(sources, {
       error: (issue) =>
-        issue.code === 'unrecognized_keys'
-          ? unknown('source', issue.keys[0] ?? '', Object.keys(sources))
-          : 'expected a kind of source and its options',
+        issue.code === 'unrecognized_keys' ? unknown('source', issue.keys[0] ?? '', Object.keys(sources)) : undefined,
     }),
   )
-  const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others])
+  const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others], {
+    error: 'expected none or a kind of source and its options',
+  })
   const topologySchema = z.strictObject({
     interval: z._default(intervalSchema, 5_000),
     sources: z.array(sourceSchema),

@@ -1,12 +1,11 @@
 import * as z from 'zod/mini'
-import { GOT } from './errors.ts'
+import type { OwnSentence } from './errors.ts'
 
 const UNITS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/
 const INTERVAL = /^(never|\d+(\.\d+)?(ms|s|m|h))$/
 // A bare number is seconds to some readers and milliseconds to others.
 const BARE = /^\d+(\.\d+)?$/
-const NO_UNIT = `${GOT} has no unit: ${GOT}s or ${GOT}ms?`
 const EXPECTED = 'expected a duration like 250ms, 5s, 2m or 1h'
 
 /** Parses `250ms`, `5s`, `2m` or `1h` into ms; undefined for anything else. */
@@ -41,7 +40,7 @@ export const intervalSchema = written(
 
 /** Returns what is wrong with a text that is not a duration: `5 has no unit: 5s or 5ms?`. */
 export function durationMistake(text: string): string {
-  return BARE.test(text) ? NO_UNIT.replaceAll(GOT, text) : `${EXPECTED}, got ${JSON.stringify(text)}`
+  return BARE.test(text) ? noUnit(text) : `${EXPECTED}, got ${JSON.stringify(text)}`
 }
 
 /**
@@ -49,11 +48,25 @@ export function durationMistake(text: string): string {
  * `leastMs` it was probably meant as seconds, and is refused.
  */
 function written(form: RegExp, expected: string, leastMs: number, ...checks: z.core.$ZodCheck<string>[]) {
-  const error = ({ input }: { input?: unknown }) =>
-    typeof input !== 'object' && BARE.test(input as string) ? NO_UNIT : expected
-  const withUnit = z.transform((given) => (typeof given === 'number' && given >= leastMs ? `${given}ms` : given))
-  const text = z.string({ error }).check(z.regex(form, { error }), ...checks)
+  const withUnit = z.transform((given, { issues }) => {
+    if (typeof given === 'number' && given >= leastMs) return `${given}ms`
+    if (typeof given !== 'object' && BARE.test(given as string)) {
+      issues.push({
+        code: 'custom',
+        input: given,
+        message: noUnit(given),
+        params: { explain: noUnit } satisfies OwnSentence,
+      })
+    }
+    return given
+  })
+  const text = z.string(expected).check(z.regex(form, expected), ...checks)
   return z.pipe(withUnit, z.pipe(text, z.transform(msOf)))
+}
+
+function noUnit(written: unknown): string {
+  const amount = String(written)
+  return `${amount} has no unit: ${amount}s or ${amount}ms?`
 }
 
 /** Converts a text that a schema has accepted to ms. Only `never` is not a duration: it becomes 0. */

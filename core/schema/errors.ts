@@ -25,12 +25,41 @@ const ADDRESS = /url$|server$|endpoint/
 // An address with credentials. They may have any characters, and may have lost their host: `https://me:half-of-a-password`.
 const CREDENTIALS = /@|:(?!\/|\d+\b)/
 
-/** A placeholder in a message for the written value, where `got …` at the end would not read well. */
-export const GOT = '<got>'
+/** The kind of a mistake, in the terms of zod. It has no part of the value. */
+export interface ConfigIssue {
+  readonly code: z.core.$ZodIssue['code']
+  /** The type that the option takes, if the value has another one. */
+  readonly expected?: string | undefined
+}
 
-/** Makes the error for one mistake: `[config] <file>: <path>: <sentence>`. It has the path, for `locatedError`. */
-export function configError(file: string, path: ConfigPath, sentence: string): RollcallError {
-  return Object.assign(new RollcallError('config', `[config] ${file}: ${sentenceAt(path, sentence)}`), { path })
+/** The fields of an error about one place in a config. */
+export interface ConfigMistake {
+  readonly path: ConfigPath
+  /** The message without the file and the path. */
+  readonly sentence: string
+  /** What the schema found. Absent for a mistake that another check found. */
+  readonly issue?: ConfigIssue | undefined
+}
+
+/** The `params` of an issue that writes its whole sentence, where `got …` at the end would not read well. */
+export interface OwnSentence {
+  /** Gets the value as it is written, with each `${NAME}`. */
+  readonly explain?: (written: unknown) => string
+}
+
+/** Makes the error for one mistake: `[config] <file>: <path>: <sentence>`. */
+export function configError(
+  file: string,
+  path: ConfigPath,
+  sentence: string,
+  issue?: ConfigIssue,
+): RollcallError & ConfigMistake {
+  return Object.assign(new RollcallError('config', configMessage(file, path, sentence)), { path, sentence, issue })
+}
+
+/** Writes an error or a warning about the option at `path`. `where` is the file, with the line if it is known. */
+export function configMessage(where: string, path: ConfigPath, sentence: string): string {
+  return `[config] ${where}: ${sentenceAt(path, sentence)}`
 }
 
 /** Joins `<path>: <sentence>`. An empty path is left out. */
@@ -43,11 +72,16 @@ export function describeGot(raw: unknown, path: ConfigPath): string {
   const value = valueAt(raw, path)
   const variable = variableOf(value)
   if (variable !== undefined) return `got another value from the environment variable ${variable}`
-  const isOne = value !== undefined && typeof value !== 'object'
-  const isAddress = ADDRESS.test(path.at(-1) as string)
+  return isHidden(value, path) ? `got ${KINDS[typeof value]} that is not shown here` : `got ${excerpt(value)}`
+}
+
+/** Whether messages leave out this value of the option at `path`. */
+export function isHidden(value: unknown, path: ConfigPath): boolean {
+  if (value === undefined || typeof value === 'object') return false
   // A file that is only text may be a cookie file.
-  const isHidden = isOne && (path.length === 0 || isSecret(path) || (isAddress && CREDENTIALS.test(value as string)))
-  return isHidden ? `got ${KINDS[typeof value]} that is not shown here` : `got ${excerpt(value)}`
+  return (
+    path.length === 0 || isSecret(path) || (ADDRESS.test(path.at(-1) as string) && CREDENTIALS.test(value as string))
+  )
 }
 
 /** Returns the value at `path`. A text in the place of a list stands for each of its entries. */
@@ -77,13 +111,19 @@ export function isDatabaseUrl(path: ConfigPath): boolean {
 export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
   const inner = issues.flatMap(innermost)
   const mistake = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
-  const { path = [], message = '' } = mistake ?? {}
-  if (mistake?.code === 'unrecognized_keys') return configError(file, [...path, ...mistake.keys.slice(0, 1)], message)
-  const sentence = message.includes(GOT)
-    ? message.replaceAll(GOT, () => String(valueAt(raw, path)))
-    : `${message}, ${describeGot(raw, path)}`
-  return configError(file, path, sentence)
+  const { path = [], message = '', code = 'custom', expected, params } = (mistake ?? {}) as AnyIssue
+  const issue = { code, expected }
+  if (mistake?.code === 'unrecognized_keys')
+    return configError(file, [...path, ...mistake.keys.slice(0, 1)], message, issue)
+  return configError(
+    file,
+    path,
+    params?.explain?.(valueAt(raw, path)) ?? `${message}, ${describeGot(raw, path)}`,
+    issue,
+  )
 }
+
+type AnyIssue = Partial<ConfigIssue & { path: ConfigPath; message: string; params: OwnSentence }>
 
 /**
  * The error map for zod: says what a schema without a message of its own expected. Every sentence begins with `expected`, except for
@@ -92,11 +132,9 @@ export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[],
 export function expectation(issue: z.core.$ZodRawIssue): string {
   switch (issue.code) {
     case 'invalid_type':
-      return `expected ${KINDS[issue.expected] ?? issue.expected}`
     case 'invalid_value':
-      return `expected ${alternatives(issue.values.map(String))}`
     case 'invalid_union':
-      return `expected ${alternatives(issue.errors.flatMap(([first]) => first?.message.replace(/^expected /, '') ?? []))}`
+      return `expected ${alternatives(allowedBy(issue))}`
     case 'too_small':
       if (issue.origin === 'string') return 'expected some text'
       return issue.origin === 'array' ? 'expected at least one entry' : `expected at least ${issue.minimum}`
@@ -109,6 +147,13 @@ export function expectation(issue: z.core.$ZodRawIssue): string {
     default:
       return 'expected something else'
   }
+}
+
+/** The type or the values that a schema takes, if the issue is about them. */
+function allowedBy(issue: z.core.$ZodRawIssue | z.core.$ZodIssue | undefined): string[] {
+  if (issue?.code === 'invalid_union') return issue.errors.flatMap(([first]) => allowedBy(first))
+  if (issue?.code === 'invalid_value') return issue.values.map(String)
+  return issue?.code === 'invalid_type' ? [KINDS[issue.expected] ?? issue.expected] : []
 }
 
 /** Returns `unknown key graze, did you mean grace?`, or the list of known names if none is similar. */

@@ -20,7 +20,5 @@ export function isPlugin(kind: string): boolean {
 
 /** The schema of a source that is a plugin. The plugin validates its options itself, except for `name`. */
 export const customSourceSchema = z
-  .record(z.string().check(z.regex(PLUGIN)), z.nullable(z.looseObject({ name })), {
-    error: 'expected a kind of source and its options',
-  })
+  .record(z.string().check(z.regex(PLUGIN)), z.nullable(z.looseObject({ name })))
   .check(z.refine((entry) => Object.keys(entry).length === 1))

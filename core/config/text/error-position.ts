@@ -1,47 +1,47 @@
-import { type ConfigPath, isSecret, valueAt } from '../../schema/errors.ts'
+import { type ConfigMistake, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
 import { RollcallError } from '../../common/error.ts'
-import { quoteName } from '../../common/excerpt.ts'
+import { hideCredentials, quoteName } from '../../common/excerpt.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describeSlip } from './invisible-characters.ts'
-import { placeOf } from './positions.ts'
+import { unfilledIn } from './placeholders.ts'
+import { fileAt, placeOf } from './positions.ts'
 
 /**
  * Adds to the error of an option where it is written, and what in its text looks right and is not: `there is a zero-width space before the 1`.
  * `raw` is the config as written. Any other error stays as it is.
  */
 export function locatedError(error: unknown, raw: unknown, { file, env }: ConfigOrigin): unknown {
-  const { path } = (error ?? {}) as { path?: ConfigPath }
-  if (!(error instanceof RollcallError) || path === undefined) return error
-  const isKey = error.message.includes(': unknown ')
-  const place = placeOf(raw, path, isKey ? 'key' : 'value')
-  const begin = `[config] ${file}`
-  const where = place === undefined ? begin : `${begin}, line ${place.line}, column ${place.column}`
-  const slip = slipAt(raw, path, { message: error.message, isKey, env })
-  const sentence = error.message.slice(begin.length)
-  error.message = `${where}${sentence}${slip === undefined ? '' : `${sentence.endsWith('?') ? ' T' : ': t'}here is ${slip}`}`
+  if (!isMistake(error)) return error
+  const { path, sentence, issue } = error
+  const place = placeOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
+  const slip = slipAt(raw, error, env)
+  const hint = slip === undefined ? '' : `${/[.?]$/.test(sentence) ? ' T' : ': t'}here is ${slip}`
+  error.message = hideCredentials(configMessage(fileAt(file, place), path, sentence + hint))
   return error
 }
 
-interface Mistake {
-  readonly message: string
-  /** Whether the key is wrong, not its value. */
-  readonly isKey: boolean
-  readonly env: ConfigOrigin['env']
+/** Whether an error is about one place in a config. */
+export function isMistake(error: unknown): error is RollcallError & ConfigMistake {
+  return error instanceof RollcallError && 'sentence' in error
 }
 
-function slipAt(raw: unknown, path: ConfigPath, { message, isKey, env }: Mistake): string | undefined {
+function slipAt(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOrigin['env']): string | undefined {
+  const { code, expected } = issue ?? {}
   // A text of the wrong length may have any characters.
-  if (/expected at (most|least)/.test(message)) return undefined
+  if (code === 'too_big' || code === 'too_small') return undefined
+  const isKey = code === 'unrecognized_keys'
   const wrong = isKey ? path.at(-1) : valueAt(raw, path)
   const above = isKey ? emptyKeyBefore(wrong, valueAt(raw, path.slice(0, -1))) : undefined
   const [first = wrong] = typeof wrong === 'object' ? Object.keys(wrong ?? {}) : []
   if (typeof first !== 'string') return undefined
-  if (message.includes('expected a list') && /^-\w/.test(first)) return 'no space after the dash'
-  if (/: unknown |expected a mapping/.test(message) && /^[\w.-]+:(?![/:])[!-~]/.test(first))
-    return 'no space after the colon'
+  if (expected === 'array' && /^-\w/.test(first)) return 'no space after the dash'
+  const needsMap = isKey || expected === 'object' || expected === 'record'
+  if (needsMap && /^[\w.-]+:(?![/:])[!-~]/.test(first)) return 'no space after the colon'
   if (above !== undefined) return `too little space before it to be under ${quoteName(above)}`
   if (first !== wrong) return undefined
-  return describeSlip(first, isSecret(path) || message.includes('not shown here')) ?? slipInVariables(first, env)
+  return (
+    unfilledIn(first) ?? describeSlip(first, isSecret(path) || isHidden(first, path)) ?? slipInVariables(first, env)
+  )
 }
 
 /** The key before another one in a mapping, if it has nothing under it. */
@@ -55,8 +55,7 @@ function slipInVariables(text: string, env: ConfigOrigin['env']): string | undef
   const variables = Array.from(text.matchAll(/\$\{(\w+)/g), ([, name = '']) => name)
   const [slip] = variables.flatMap((name) => {
     const found = env[name]
-    const odd = typeof found === 'string' ? describeSlip(found, true) : undefined
-    return odd === undefined ? [] : `${odd.replace(/(?<!inside)$/, ' of')} ${name}`
+    return (typeof found === 'string' ? describeSlip(found, true, name) : undefined) ?? []
   })
   return slip
 }

@@ -1,5 +1,3 @@
-import { unfilledIn } from './placeholders.ts'
-
 // What looks right in an editor and is not. The first form that a character has names it.
 const NAMES: readonly (readonly [RegExp, string])[] = [
   [/ /, 'a space'],
@@ -36,16 +34,15 @@ export function findSlip(text: string): Slip | undefined {
   return { index, what }
 }
 
-/** Says what in a text looks right and is not: `a zero-width space before the 1`. Of a secret it repeats nothing. */
-export function describeSlip(text: string, isSecret = false): string | undefined {
-  const unfilled = unfilledIn(text)
-  if (unfilled !== undefined) return unfilled
-  if (QUOTED.test(text)) return 'a quote at each end'
+/** Says what in a text looks right and is not: `a zero-width space before the 1`. Of a secret it repeats nothing. `variable` is where the text comes from. */
+export function describeSlip(text: string, isSecret = false, variable?: string): string | undefined {
+  const [inside, of] = variable === undefined ? ['inside', ''] : [`inside ${variable}`, ` of ${variable}`]
+  if (QUOTED.test(text)) return `a quote at each end${of}`
   const slip = findSlip(text)
   if (slip === undefined) return undefined
   const { index, what } = slip
   const [next] = /[!-~]/.exec(text.slice(index)) ?? []
-  if (next === undefined) return `${what} at the end`
+  if (next === undefined) return `${what} at the end${of}`
   if (!isSecret) return `${what} before the ${next}`
-  return index === 0 ? `${what} at the start` : `${what} inside`
+  return index === 0 ? `${what} at the start${of}` : `${what} ${inside}`
 }

@@ -27,3 +27,8 @@ export function placeOf(raw: unknown, path: ConfigPath, part: 'value' | 'key' = 
   }
   return place
 }
+
+/** Names a file, with a place in it if that is known. */
+export function fileAt(file: string, place: TextPlace | undefined): string {
+  return place === undefined ? file : `${file}, line ${place.line}, column ${place.column}`
+}

@@ -1,4 +1,5 @@
 import { describeSlip } from './invisible-characters.ts'
+import { unfilledIn } from './placeholders.ts'
 import { visible } from '../../model/parse-name.ts'
 
 const BLANK = '[\\t\\p{Zs}\\p{DI}]'
@@ -27,5 +28,5 @@ export function repairPasted(text: string): string {
 export function slipNear(text: string, offset: number): string | undefined {
   const [line = ''] = text.slice(text.lastIndexOf('\n', offset - 1) + 1).split('\n', 1)
   if (line.startsWith('```')) return 'a code fence'
-  return NO_SPACE.test(line) ? 'no space after the colon' : describeSlip(line.trim(), true)
+  return NO_SPACE.test(line) ? 'no space after the colon' : (unfilledIn(line.trim()) ?? describeSlip(line.trim(), true))
 }

@@ -68,9 +68,9 @@ describe('a config file', () => {
     const wrong = 'expected YAML or JSON, got a mistake in '
     const cases = {
       'a: "hunter2': `${wrong}line 1, column 12: Missing closing "quote`,
-      'a: |hunter2\n  b': `${wrong}line 1, column 5: Block scalar header includes extra characters`,
+      'a: |hunter2\n  b': `${wrong}line 1, column 5: unexpected characters: check the indentation, the brackets and the quotes`,
       'a: 1\na: 2': `${wrong}line 2, column 1: Map keys must be unique`,
-      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: Source contains multiple documents`,
+      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: a second document (---): a config is one document`,
       'a: !hunter2': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
       'a: !b!hunter2 c': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
       'a: "\\Uhunter2"': `${wrong}line 1, column 5: an unknown escape (\\): use single quotes, which have no escapes`,
