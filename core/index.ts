@@ -5,6 +5,7 @@ import type { WrittenPolicy } from './model/policy.ts'
 import type { State } from './plan/state.ts'
 
 export { type Config, parseConfig } from './config/config.ts'
+export type { ConfigWarning } from './config/warnings.ts'
 export { AnyCodeError as RollcallError, describeError, type ErrorCode } from './common/error.ts'
 export { type Member, type MemberUpdate, type Observation, up } from './model/member.ts'
 export type { MeshShape } from './model/mesh-shape.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type Config, controllerOf, parseConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { readCookieFile } from './cookie-file.ts'
-import { readYaml } from './yaml.ts'
+import { fieldsOf, readYaml } from './yaml.ts'
 
 /** Reads and validates a config file in YAML or JSON. `env` has the values for `${NAME}`. Throws `config` if the file has a mistake. */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
@@ -25,10 +25,6 @@ export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise
       ? { ...fieldsOf(written), distribution: { ...fieldsOf(distribution), beam: { ...beam, cookie: 'not needed' } } }
       : written
   return parseConfig(raw, { file, env })
-}
-
-function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
 }
 
 /** Reads a config file as it is written, without its values for `${NAME}`. Throws `config` if there is none, or if it has a syntax error. */

@@ -2,7 +2,6 @@ import type { Config, SourceConfig } from '../../core/config/config.ts'
 import type { StaticOptions } from '../../core/config/served.ts'
 import type { EpmdSourceOptions } from '../../core/sources/epmd.ts'
 import { type PostgresOptions, serversOf } from '../../core/sources/postgres.ts'
-import { unfilledIn } from '../../core/config/text/placeholders.ts'
 import { describeSlip } from '../../core/config/text/invisible-characters.ts'
 import { hostOf, isLoopback, type NodeName } from '../../core/model/node-name.ts'
 
@@ -25,7 +24,7 @@ function oddSecrets({ distribution, topologies }: Config): string[] {
     sources.map(({ id, options }) => [`the secret of ${topology}/${id}`, options.secret] as const),
   )
   return [...Object.entries(cookie), ...sources].flatMap(([whose, secret]) => {
-    const slip = typeof secret === 'string' ? (unfilledIn(secret) ?? describeSlip(secret, true)) : undefined
+    const slip = typeof secret === 'string' ? describeSlip(secret, true) : undefined
     return slip === undefined ? [] : `${whose} has ${slip}, which is a part of it: do all nodes have the same?`
   })
 }

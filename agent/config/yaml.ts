@@ -55,16 +55,28 @@ export function parseYaml(written: string, file: string): unknown {
   // Pretty errors quote the lines around a mistake, and warnings on stderr quote keys.
   const document = parseDocument(text, { lineCounter, prettyErrors: false, logLevel: 'error', uniqueKeys: false })
   const [mistake] = [...document.errors, ...document.warnings]
-  if (mistake === undefined) return withoutShared(valuesOf(document.contents, { placeAt, fail }))
+  if (mistake === undefined) return tidied(valuesOf(document.contents, { placeAt, fail }))
   if (mistake.code === 'BAD_SCALAR_START' && text[mistake.pos[0]] === '@') return fail(mistake.pos[0], UNQUOTED_AT)
   const what = QUOTED[mistake.code] ?? mistake.message
   const slip = slipNear(text, mistake.pos[0])
   return fail(mistake.pos[0], slip === undefined ? what : `${what}: there is ${slip}`)
 }
 
-/** Removes the keys at the top that begin with `x-`, as in Compose: they only hold parts that others share. Changes `config`. */
-function withoutShared(config: unknown): unknown {
-  if (typeof config !== 'object' || config === null) return config
-  for (const key of Object.keys(config)) if (key.startsWith('x-')) delete (config as Record<string, unknown>)[key]
+/**
+ * Removes the keys at the top that begin with `x-`, as in Compose: they only hold parts that others share. A section whose lines are all comments
+ * becomes one without options, if each of them has a default. Changes `config`.
+ */
+function tidied(config: unknown): unknown {
+  const top = fieldsOf(config)
+  for (const key of Object.keys(top)) if (key.startsWith('x-')) delete top[key]
+  for (const key of ['agent', 'log']) if (top[key] === null) top[key] = {}
+  for (const topology of Object.values(fieldsOf(top['topologies'])).map(fieldsOf)) {
+    if (topology['policy'] === null) topology['policy'] = {}
+  }
   return config
+}
+
+/** The entries of a map or a list. Any other value has none. */
+export function fieldsOf(value: unknown): Record<string, unknown> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
 }

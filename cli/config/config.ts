@@ -1,12 +1,11 @@
 import { stringify } from 'yaml'
-import { awsSources } from '../../core/sources/aws-sources.ts'
 import { type Config, configSchema, isController, parseConfig } from '../../core/config/config.ts'
 import { type ConfigPath, configError, isSecret } from '../../core/schema/errors.ts'
 import { hideCredentials } from '../../core/common/excerpt.ts'
-import { servedSources } from '../../core/config/served.ts'
+import type { ConfigWarning } from '../../core/config/warnings.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { nameOfServer } from '../../core/sources/dns.ts'
-import { isPlugin } from '../../core/sources/custom.ts'
+import { isInPlugin, withoutNames } from '../../core/schema/option-path.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from './schema-rules.ts'
@@ -14,10 +13,11 @@ import { readWritten, withCookie } from '../../agent/config/read.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
+import { functionSources, functionWarnings } from './function-warnings.ts'
 import { configJsonSchema } from './schema.ts'
 
 const HIDDEN = '(hidden)'
-const FUNCTION_SOURCES = Object.keys({ ...servedSources, ...awsSources })
+const FUNCTION_SOURCES = Object.keys(functionSources)
 
 // These parts of a config have defaults even if the file has no such part.
 const PARTS = ['policy', 'agent', 'log']
@@ -26,26 +26,40 @@ type Mapping = Record<string, unknown>
 
 /**
  * Prints the config as rollcall understands it: with the variables replaced, every default filled in and the secrets hidden. With `json`, it
- * prints what a function takes as ROLLCALL_CONFIG.
+ * prints what a function takes as ROLLCALL_CONFIG. Warnings go to stderr.
  */
 export async function config({ config: file, json }: CommonOptions): Promise<number> {
   const raw = await readWritten(file)
-  if (json) printJson(configForFunction(raw, file))
-  else
-    printLines(
-      stringify(understoodConfig(raw, { file, env: withCookie(process.env) }), { lineWidth: 0 })
-        .trimEnd()
-        .split('\n'),
-    )
+  if (json) {
+    const served = configForFunction(raw, file)
+    printJson(served)
+    printWarnings(functionWarnings(served, raw, file))
+    return 0
+  }
+  const origin = { file, env: withCookie(process.env) }
+  const parsed = parseConfig(raw, origin)
+  printLines(
+    stringify(understoodConfig(raw, origin, parsed), { lineWidth: 0 })
+      .trimEnd()
+      .split('\n'),
+  )
+  printWarnings(parsed.warnings ?? [])
   return 0
+}
+
+function printWarnings(warnings: readonly ConfigWarning[]): void {
+  printLines(
+    warnings.map(({ message }) => `warning: ${message}`),
+    process.stderr,
+  )
 }
 
 /** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` for a mistake. */
 export function understoodConfig(
   raw: unknown,
   origin: { file: string; env: Readonly<Record<string, string | undefined>> },
+  config = parseConfig(raw, origin),
 ): unknown {
-  const config = parseConfig(raw, origin)
   const node = findSelf(config, origin.env)
   const given = interpolate(raw, origin) as Mapping
   // Gives the values of variables their types.
@@ -79,20 +93,25 @@ function withDefaults(value: unknown, schema: JsonSchema | boolean | undefined):
   })
   const entries = [...Object.entries(value), ...defaults] as [string, unknown][]
   return Object.fromEntries(
-    entries.map(([key, each]) => [key, withDefaults(each, (properties[key] ?? others) as JsonSchema | undefined)]),
+    entries.map(([key, each]) => [
+      key,
+      withDefaults(each, (Object.hasOwn(properties, key) ? properties[key] : others) as JsonSchema | undefined),
+    ]),
   )
 }
 
 function hideSecrets(value: unknown, path: ConfigPath): unknown {
   if (typeof value !== 'object' || value === null) {
-    const isOfPlugin = path[2] === 'sources' && isPlugin(String(path[4]))
+    const isOfPlugin = isInPlugin(path)
     // A plugin without options. Its name may have a word like `secret` in it.
     if (isOfPlugin && path.length === 5) return value
     if (isSecretOption(path)) return HIDDEN
     // Unlike most built-in sources, a plugin may take a URL with credentials or a token in it.
     if (isOfPlugin && typeof value === 'string') return hideCredentials(value).replace(/(:\/\/[^?\s]*\?).+/, '$1…')
     // The query of this address may have a token.
-    return path.at(-2) === 'dns' && path.at(-1) === 'server' ? nameOfServer(String(value)) : value
+    if (path.at(-2) === 'dns' && path.at(-1) === 'server') return nameOfServer(String(value))
+    // In `https://me:7/x@host`, what reads as a port and a path may be a password.
+    return typeof value === 'string' && /^https?:\/\/[^/]*:\d+\/.*@/.test(value) ? hideCredentials(value) : value
   }
   if (Array.isArray(value)) return value.map((entry, index) => hideSecrets(entry, [...path, index]))
   return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, hideSecrets(entry, [...path, key])]))
@@ -107,7 +126,11 @@ export function configForFunction(raw: unknown, file: string): Mapping {
   if (typeof topologies !== 'object' || topologies === null) {
     throw configError(file, ['topologies'], 'expected a mapping of topologies, got none')
   }
-  for (const [topology, { sources = [] }] of Object.entries(topologies) as [string, { sources?: unknown[] }][]) {
+  for (const [topology, options] of Object.entries(topologies)) {
+    const { sources = [] } = (options ?? { sources: null }) as Mapping
+    if (!Array.isArray(sources)) {
+      throw configError(file, ['topologies', topology, 'sources'], 'write the sources as a list, as in sources: [none]')
+    }
     for (const [index, source] of sources.entries()) {
       const [kind = 'none'] = typeof source === 'object' && source !== null ? Object.keys(source) : []
       if (FUNCTION_SOURCES.includes(kind)) continue
@@ -133,7 +156,7 @@ function requireReferences(value: unknown, path: ConfigPath, file: string): void
     return
   }
   // Most headers may be read by everybody: the name says whether one is a secret.
-  const isSecretHere = path.at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
+  const isSecretHere = withoutNames(path).at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
   // A default inside the reference would be a written secret too. A header has a word before it: Bearer ${TOKEN}.
   if (!isSecretHere || /^([\w-]+[ =])?\$\{\w+(:-)?\}$/.test(String(value))) return
   const sentence =

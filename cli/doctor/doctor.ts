@@ -113,6 +113,7 @@ function describeConfig(config: Config & { node: NodeName }, file: string): Chec
         ? `the agent is ${node}, and no node of the mesh`
         : `this node is ${node}, which is a ${kind} name (${flag})`,
     ),
+    ...(config.warnings ?? []).map(({ code, message }) => warned(message, code)),
     ...exposureOf(config, node).map((cause) => warned(cause, 'exposed')),
   ]
 }

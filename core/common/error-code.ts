@@ -39,6 +39,12 @@ export type ErrorCode =
   | 'own_name'
   // The agent and its node
   | 'config'
+  | 'duration_without_unit'
+  | 'unfilled_template'
+  | 'value_trimmed'
+  | 'empty_secret'
+  | 'invalid_utf8'
+  | 'reserved_name'
   | 'usage'
   | 'not_formed'
   | 'agent_already_running'

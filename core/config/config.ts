@@ -27,7 +27,9 @@ import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
 import { postgresOptionsSchema } from '../sources/postgres.ts'
 import { customSourceSchema, isPlugin, isSourcePath } from '../sources/custom.ts'
 import { rancherOptionsSchema } from '../sources/rancher.ts'
-import { requireUsable } from './text/placeholders.ts'
+import { fileAt, placeOf } from './text/positions.ts'
+import { requireUsable, valueWarnings } from './text/value-checks.ts'
+import { createWarn, durationWarnings, type Warn } from './warnings.ts'
 
 export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './served.ts'
 
@@ -221,19 +223,27 @@ export const configSchema = z.strictObject({
 
 /**
  * Validates the content of the config `file`, with `${NAME}` replaced from `env`. Throws `config` with the file, the path in it and what
- * was expected.
+ * was expected. What loads and is probably a mistake is in `warnings`.
  */
 export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
   try {
-    return understand(raw, origin)
+    const values = { ...origin, raw, given: interpolate(raw, origin) }
+    requireUsable(values)
+    const config = understand(raw, values.given, origin)
+    const warn = warnIn(raw, origin.file)
+    const warnings = [...durationWarnings(configSchema, raw, warn), ...valueWarnings(values, warn)]
+    return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
     throw locatedError(error, raw, origin)
   }
 }
 
-function understand(raw: unknown, origin: ConfigOrigin): Config {
-  const written = interpolate(raw, origin)
-  requireUsable(written, origin.file)
+/** Makes warnings with the line of their option in `file`, whose content is `raw`. */
+export function warnIn(raw: unknown, file: string): Warn {
+  return createWarn((path) => fileAt(file, placeOf(raw, path)))
+}
+
+function understand(raw: unknown, written: unknown, origin: ConfigOrigin): Config {
   const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
   requireShortControl(rest.agent, origin.file)
   const configs = topologyConfigs(topologies, origin.file, allSources)

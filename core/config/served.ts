@@ -13,6 +13,7 @@ import { dnsOptionsSchema } from '../sources/dns.ts'
 import { httpOptionsSchema } from '../sources/http.ts'
 import { registryOptionsSchema } from '../sources/registry.ts'
 import { isInCalendar, UNTIL } from './token-expiry.ts'
+import { type ConfigWarning, createWarn, durationWarnings } from './warnings.ts'
 
 /** The log levels, from the most output to none. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
@@ -25,6 +26,8 @@ export interface ServedConfig {
   /** The origins of the pages that may call the function from a browser. */
   cors?: string[] | undefined
   log: { level: (typeof LOG_LEVELS)[number] }
+  /** What loads, and is probably a mistake. An agent and a function log each one when they start. @default none */
+  warnings?: readonly ConfigWarning[] | undefined
 }
 
 /** One topology of the config after parsing. */
@@ -179,6 +182,11 @@ export function servedShape(
 // One config file may serve agents and functions. A function does not check the keys that only agents read.
 const unread = z.optional(z.unknown())
 
+/** Makes the schema of the config of a function that can query `sources`. */
+export function servedSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
+  return z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
+}
+
 /**
  * Validates the part of a config that a function uses, for a host that can query `sources`. Throws `config`, like `parseConfig`, which also
  * reads the keys for agents.
@@ -188,9 +196,20 @@ export function parseServedConfig(
   origin: ConfigOrigin,
   sources: Readonly<Record<string, z.ZodMiniType>> = servedSources,
 ): ServedConfig {
-  const schema = z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
+  const schema = servedSchema(sources)
   const { topologies, auth, cors, log } = validate(raw, { ...origin, schema })
-  return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
+  const warnings = durationWarnings(
+    schema,
+    raw,
+    createWarn(() => origin.file),
+  )
+  return {
+    topologies: topologyConfigs(topologies, origin.file, sources),
+    auth,
+    ...(cors && { cors }),
+    log,
+    ...(warnings[0] && { warnings }),
+  }
 }
 
 /** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the path in it and what was expected. */

@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import type { OwnSentence } from './errors.ts'
+import type { ConfigPath, OwnSentence } from './errors.ts'
 
 const UNITS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/
@@ -7,6 +7,8 @@ const INTERVAL = /^(never|\d+(\.\d+)?(ms|s|m|h))$/
 // A bare number is seconds to some readers and milliseconds to others.
 const BARE = /^\d+(\.\d+)?$/
 const EXPECTED = 'expected a duration like 250ms, 5s, 2m or 1h'
+// The schemas that read a plain number as ms.
+const takingNumbers = new WeakSet()
 
 /** Parses `250ms`, `5s`, `2m` or `1h` into ms; undefined for anything else. */
 export function parseDuration(text: string): number | undefined {
@@ -48,20 +50,43 @@ export function durationMistake(text: string): string {
  * `leastMs` it was probably meant as seconds, and is refused.
  */
 function written(form: RegExp, expected: string, leastMs: number, ...checks: z.core.$ZodCheck<string>[]) {
-  const withUnit = z.transform((given, { issues }) => {
-    if (typeof given === 'number' && given >= leastMs) return `${given}ms`
-    if (typeof given !== 'object' && BARE.test(given as string)) {
-      issues.push({
-        code: 'custom',
-        input: given,
-        message: noUnit(given),
+  const withUnit = z
+    .transform((given) => (typeof given === 'number' && given >= leastMs ? `${given}ms` : given))
+    .check(
+      z.refine((given) => typeof given === 'object' || !BARE.test(given as string), {
+        error: ({ input }) => noUnit(input),
         params: { explain: noUnit } satisfies OwnSentence,
-      })
-    }
-    return given
-  })
+      }),
+    )
+  takingNumbers.add(withUnit)
   const text = z.string(expected).check(z.regex(form, expected), ...checks)
   return z.pipe(withUnit, z.pipe(text, z.transform(msOf)))
+}
+
+/** The schemas inside a schema of zod. Each kind of schema has some of them. */
+interface InnerSchemas {
+  readonly shape?: Readonly<Record<string, unknown>>
+  readonly options?: readonly unknown[]
+  readonly innerType?: unknown
+  readonly in?: unknown
+  readonly out?: unknown
+  readonly element?: unknown
+  readonly valueType?: unknown
+}
+
+/**
+ * Lists the durations in `value` that are plain numbers, except 0, which is the same in each unit. It follows the schema, because a key does not
+ * tell: the `ttl` of `gossip` counts hops, and a parameter of a query may be called `timeout`.
+ */
+export function bareDurations(schema: unknown, value: unknown, path: ConfigPath = []): ConfigPath[] {
+  const def = (schema as z.core.$ZodType | undefined)?._zod?.def as InnerSchemas | undefined
+  if (!def || !value || typeof value === 'string') return []
+  if (takingNumbers.has(schema as object)) return typeof value === 'number' ? [path] : []
+  const { shape, element, valueType = element, options = [def.innerType, def.in, def.out] } = def
+  if (!shape && !valueType) return options.flatMap((each) => bareDurations(each, value, path))
+  return Object.entries(value).flatMap(([key, entry]) =>
+    bareDurations(valueType ?? shape?.[key], entry, [...path, element ? Number(key) : key]),
+  )
 }
 
 function noUnit(written: unknown): string {

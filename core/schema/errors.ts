@@ -2,9 +2,9 @@ import type * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt, quoteName } from '../common/excerpt.ts'
 import { nearest } from './did-you-mean.ts'
+import { type ConfigPath, withoutNames } from './option-path.ts'
 
-/** A place in the config: keys and list positions. */
-export type ConfigPath = readonly PropertyKey[]
+export type { ConfigPath }
 
 const KINDS: Record<string, string> = {
   string: 'text',
@@ -20,7 +20,7 @@ const COUNTED: Record<string, string> = { string: ' characters', array: ' entrie
 // Messages never show the values of these keys: more people read logs than the config. The arguments of a program may have a password.
 const SECRET = /cookie|token|secret|passw|pwd|authoriz|api.?key|headers|^exec$/i
 // The address of a database has a password.
-const DATABASE = /(postgres|registry)\.url$/
+const DATABASE = /^(postgres|registry)$/
 const ADDRESS = /url$|server$|endpoint/
 // An address with credentials. They may have any characters, and may have lost their host: `https://me:half-of-a-password`.
 const CREDENTIALS = /@|:(?!\/|\d+\b)/
@@ -99,12 +99,12 @@ export function variableOf(value: unknown): string | undefined {
 
 /** Whether the value at `path` is or contains a secret, judged by the names of the keys. */
 export function isSecret(path: ConfigPath): boolean {
-  return isDatabaseUrl(path) || path.some((key) => SECRET.test(key as string))
+  return isDatabaseUrl(path) || withoutNames(path).some((key) => SECRET.test(key as string))
 }
 
 /** Whether the value at `path` is the address of a database. */
 export function isDatabaseUrl(path: ConfigPath): boolean {
-  return DATABASE.test(path.join('.'))
+  return path.at(-1) === 'url' && DATABASE.test(withoutNames(path).at(-2) as string)
 }
 
 /** Makes the error for the most likely mistake. An unknown key comes first, since it is often a misspelt required key. */
@@ -163,7 +163,7 @@ export function unknownName(word: string, name: string, known: readonly string[]
 }
 
 /** Returns the issues inside a union's value, if one branch accepted the type of the value. */
-function innermost(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
+export function innermost(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
   if (issue.code !== 'invalid_union') return [issue]
   const branch = issue.errors.find(([first]) => first !== undefined && tookTheKind(first))
   return branch?.flatMap((inside) => innermost({ ...inside, path: [...issue.path, ...inside.path] })) ?? [issue]

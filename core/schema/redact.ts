@@ -1,4 +1,5 @@
 import { type ConfigPath, isDatabaseUrl, isSecret } from './errors.ts'
+import { withoutNames } from './option-path.ts'
 
 // Programs quote a secret in parts: up to a slash, or with some characters encoded. So every 8 characters of it are hidden. A shorter part may
 // be a word of a message, as in `another-token`, and a secret of less than 5 characters too.
@@ -9,10 +10,11 @@ const PASSWORDS = /[?&]\w*password=([^&#]*)/g
 const MIN_ARGUMENT = 8
 
 /**
- * Whether the option at `path` is a secret itself. It judges by the nearest key, because a topology may be called token-service. Every header
+ * Whether the option at `path` is a secret itself. It judges by the nearest key: the `url` under `token` is none. Every header
  * and every argument of a program may be one, and in a query many APIs call it only `key`. The path of a file is none.
  */
-export function isSecretOption(path: ConfigPath): boolean {
+export function isSecretOption(written: ConfigPath): boolean {
+  const path = withoutNames(written)
   const keys = path.filter((key) => typeof key === 'string')
   const [key = '', parent] = keys.toReversed()
   if (isProgram(path)) return Number(path.at(-1)) > 0

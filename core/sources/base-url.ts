@@ -1,9 +1,9 @@
 import * as z from 'zod/mini'
 import { text } from '../schema/fields.ts'
 
-// Messages show this address, so it must have no credentials. These may have a slash: in `https://me:7/x@host` the @ ends them, and only without a
-// colon before it the @ is one of a path. A query would end up in the middle of the full URL.
-const BASE_URL = /^https?:\/\/(\[[^\s\]]+\]|[^\s/?#@:[\]\\]+)(:\d+(\/[^\s?#@]*)?|\/[^\s?#]*)?$/
+// Messages show this address, so it must have no credentials. An @ after the first slash belongs to the path. In
+// `https://me:7/x@host` it may also end a password, so messages leave out what is before it. A query would end up in the middle of the full URL.
+const BASE_URL = /^https?:\/\/(\[[^\s\]]+\]|[^\s/?#@:[\]\\]+)(:\d+)?(\/[^\s?#]*)?$/
 
 /** The schema of an HTTP address, as it is written. */
 export const httpUrl = z

@@ -149,7 +149,6 @@ test('no address in a config takes credentials or a query, and the error shows n
   for (const address of [
     'https://me:canary@host',
     'https://canary@host',
-    'https://me:7/canary@host',
     'https://me:7#canary@host',
     'https://me:can ary"canary@host',
     'me:canary@host',

@@ -89,10 +89,11 @@ function configWith(path: Path, text: string): Mapping {
   return config
 }
 
-/** Reads the config, or gives the message of its mistake. */
+/** Reads the config without its warnings, or gives the message of its mistake or of its warning about a template. */
 function read(raw: Mapping, env = {}): unknown {
   try {
-    return parseConfig(raw, { file: 'rollcall.yaml', env })
+    const { warnings, ...config } = parseConfig(raw, { file: 'rollcall.yaml', env })
+    return warnings?.find(({ code }) => code === 'unfilled_template')?.message ?? config
   } catch (error) {
     assert.ok(error instanceof RollcallError, String(error))
     return error.message

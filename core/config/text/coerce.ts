@@ -41,6 +41,6 @@ function adoptTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: un
 
 function typedAs(expected: string, text: string): unknown {
   if (expected === 'array') return readList(text)
-  if (expected === 'boolean') return { true: true, false: false }[text.toLowerCase()]
+  if (expected === 'boolean') return /^(true|false)$/i.test(text) ? /^t/i.test(text) : undefined
   return expected === 'number' && /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : undefined
 }

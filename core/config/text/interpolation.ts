@@ -1,4 +1,5 @@
 import { type ConfigPath, configError, isSecret } from '../../schema/errors.ts'
+import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'
 import { unquoted, visible } from '../../model/parse-name.ts'
 
 /** Where a config was read, and the values of its `${NAME}`. */
@@ -11,8 +12,11 @@ export interface ConfigOrigin {
 const REFERENCE = /\$\{([^}]*)\}/g
 // The default ends at the first brace, so it cannot contain another reference.
 const NAMED = /^([A-Za-z_]\w*)(?::-((?:(?!\$\{).)*))?$/s
-// Texts that somebody else reads: here each character counts. Erlang and libcluster do not even drop the line break of a secret.
-export const EXACT = /\.(cookie|secret)$|\.(meta|command|(dis)?connect|list)\b|\//
+const QUOTE = /^:?["'`]/
+// Texts that somebody else reads: here each character counts.
+const EXACT = /\.(cookie|secret|meta|command|(dis)?connect|list)\b/
+// Erlang and libcluster do not even drop the line break of a secret.
+const SHARED_SECRET = /^(cookie|secret)$/
 
 /**
  * Replaces `${NAME}` and `${NAME:-default}` in every text of `value`, but not in keys, and reads each text as it looks. Throws `config` for a
@@ -29,9 +33,22 @@ export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPa
   )
 }
 
-function interpolateText(text: string, { file, env }: ConfigOrigin, path: ConfigPath): string {
-  const [exact, secret] = EXACT.exec(path.join('.')) ?? []
-  const replaced = text.replaceAll(REFERENCE, (reference: string, inside: string) => {
+function interpolateText(text: string, origin: ConfigOrigin, path: ConfigPath): string {
+  const own = ownKeys(path)
+  const replaced = substitute(text, origin, path)
+  const result = isInPlugin(path) || EXACT.test(own.join('.')) ? replaced : asItLooks(replaced, text, path)
+  if (result === '' && text !== '' && isSecret(own)) throw emptySecret(origin.file, path, text)
+  return result
+}
+
+/** Makes the error for a secret that is empty once the variables in `written` are replaced. */
+export function emptySecret(file: string, path: ConfigPath, written: string): Error {
+  return configError(file, path, `expected a value in ${written}, got nothing: it is empty`)
+}
+
+/** Replaces the variables in one text, and changes nothing else. Throws as {@link interpolate}. */
+export function substitute(text: string, { file, env }: ConfigOrigin, path: ConfigPath): string {
+  return text.replaceAll(REFERENCE, (reference: string, inside: string) => {
     const [, name, fallback] = NAMED.exec(inside) ?? []
     if (name === undefined) {
       // The text after the name may be a default, and that may be a secret: do not show it.
@@ -41,23 +58,20 @@ function interpolateText(text: string, { file, env }: ConfigOrigin, path: Config
     const found = env[name]
     if (typeof found === 'string' && (found !== '' || fallback === undefined)) {
       // `echo` writes a line break at the end, also into a Secret of Kubernetes.
-      return secret === undefined ? found.replace(/\r?\n$/, '') : found
+      return SHARED_SECRET.test(ownKeys(path).at(-1) as string) ? found : found.replace(/\r?\n$/, '')
     }
     if (fallback !== undefined) return fallback
     throw configError(file, path, `expected the environment variable ${name}, got nothing: it is not set`)
   })
-  const result = exact === undefined ? asItLooks(replaced, text) : replaced
-  if (result === '' && text !== '' && isSecret(path)) {
-    throw configError(file, path, `expected a value in ${text}, got nothing: it is empty`)
-  }
-  return result
 }
 
 /**
  * Removes what nobody sees or means: invisible characters, white space at the ends, and the quotes that an editor made typographic or that
  * `docker run --env-file` left in a variable. Other quotes in the config were written on purpose.
  */
-function asItLooks(replaced: string, written: string): string {
+function asItLooks(replaced: string, written: string, path: ConfigPath): string {
   const plain = visible(replaced).trim()
-  return replaced === written && /^:?["'`]/.test(plain) ? plain : unquoted(plain)
+  // A header or a parameter may need quotes around a variable, as in If-Match: '"${ETAG}"'.
+  const isMeant = replaced === written ? QUOTE.test(plain) : isUserKey(path) && QUOTE.test(written)
+  return isMeant ? plain : unquoted(plain)
 }

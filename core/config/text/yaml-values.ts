@@ -4,9 +4,6 @@ import { keepPlaces, type TextPlace } from './positions.ts'
 // A text of a few lines can mean more values than fit into the memory, if its aliases hold other aliases.
 const MAX_VALUES = 1_000_000
 
-// These have a default for each option, so a section whose lines are all comments is one without options.
-const SECTIONS = new Set(['agent', 'log', 'policy'])
-
 /** The text of a document. */
 export interface YamlText {
   readonly placeAt: (offset: number) => TextPlace
@@ -36,15 +33,15 @@ export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): un
     }
     const { anchor } = (node ?? {}) as { anchor?: string }
     if (anchor !== undefined) anchors.set(anchor, undefined)
-    const value = isMap(node) ? readMapping(node) : isSeq(node) ? readList(node.items as Node[]) : readScalar(node)
+    const value = isMap(node)
+      ? readMapping(node)
+      : isSeq(node)
+        ? readList(node.items as Node[])
+        : isScalar(node)
+          ? node.value
+          : null
     if (anchor !== undefined) anchors.set(anchor, { value })
     return value
-  }
-
-  function readScalar(node: Node | null): unknown {
-    const value = isScalar(node) ? node.value : null
-    const isDamaged = typeof value === 'string' && value.includes('\ufffd')
-    return isDamaged ? fail(offsetOf(node), 'a character that is no UTF-8: save the file as UTF-8') : value
   }
 
   function readList(items: readonly Node[]): unknown {
@@ -63,8 +60,9 @@ export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): un
     for (const { key, value: node } of items as { key: Node; value: Node | null }[]) {
       const offset = offsetOf(key)
       const name = nameOf(read(key)) ?? fail(offset, 'a key that is no text: is a template ({{ … }}) not filled in?')
-      const value = read(node) ?? (SECTIONS.has(name) ? {} : null)
-      if (name === '<<') merged.push(...mergedBy(value, offset))
+      const value = read(node)
+      // In quotes it is a name like any other.
+      if (name === '<<' && isScalar(key) && key.type === 'PLAIN') merged.push(...mergedBy(value, offset))
       else if (entries.has(name)) fail(offset, 'Map keys must be unique')
       else entries.set(name, { value, offset: isScalar(node) ? offsetOf(node) : offset, keyOffset: offset })
     }

@@ -162,11 +162,12 @@ topologies:
     }
   })
 
-  it('in another encoding is refused only if a value needs it, with its line', async () => {
+  it('in another encoding gets a warning only if a value needs it, with its line', async () => {
     const text = '# Zürich\ntopologies:\n  web: { sources: [] }\n'
     assert.deepEqual(await read(Buffer.from(text, 'latin1')), await read(text))
-    const expected = /got a mistake in line 3, column 3: a character that is no UTF-8: save the file as UTF-8$/
-    assert.match(await mistake(Buffer.from(text.replace('web', 'Zürich'), 'latin1')), expected)
+    const { warnings: [warning] = [] } = await read(Buffer.from(text.replace('web', 'Zürich'), 'latin1'))
+    assert.equal(warning?.code, 'invalid_utf8')
+    assert.match(warning.message, /, line 3, column 3: .* Save the file as UTF-8\.$/)
   })
 
   it('may have a code fence, no-break spaces and invisible characters around its keys, as copied from a web page', async () => {

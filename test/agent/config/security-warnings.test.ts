@@ -53,14 +53,13 @@ test('a secret that looks like another one is named without its text, also on lo
     'a no-break space at the end': `${COOKIE}\u00a0`,
     'a typographic quote at the start': `“${COOKIE}”`,
     'a quote at each end': `"${COOKIE}"`,
-    'a variable without braces inside': '$RELEASE_COOKIE_OF_SHOP',
-    'a template inside': '{{ .Values.cookie }}',
   }
   const source = { static: { nodes: [SELF] } }
   for (const [slip, cookie] of Object.entries(oddities)) {
     const expected = `the cookie has ${slip}, which is a part of it: do all nodes have the same?`
     assert.equal(causes(source, { beam: { cookie }, self: 'app@127.0.0.1' }), expected)
   }
+  assert.equal(causes(source, { beam: { cookie: '$TARTS_WITH_A_DOLLAR' }, self: 'app@127.0.0.1' }), '')
   assert.match(causes({ gossip: { secret: `${COOKIE}\n` } }), /^the secret of web\/gossip has a line break at the end/)
 })
 

@@ -1,0 +1,100 @@
+// The checks of single values that no schema can make, because they compare a value as it is written with the value as it is used. Only the text
+// of the file can be a template or a placeholder: a value from the environment is data, whatever it looks like.
+import { type ConfigPath, configError, isSecret, valueAt } from '../../schema/errors.ts'
+import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'
+import { isSecretOption } from '../../schema/redact.ts'
+import type { ConfigWarning, Warn } from '../warnings.ts'
+import { type ConfigOrigin, emptySecret, substitute } from './interpolation.ts'
+import { isPlaceholder, unfilledIn } from './placeholders.ts'
+
+const PORT = /^[^/?#]*:(\d+)/
+const URL_OPTIONS = new Set<unknown>(['url', 'server', 'endpoint'])
+// An empty secret must not turn off the authentication of a plugin.
+const PLUGIN_SECRET = /(cookie|token|secret|password|authorization|api.?key)$/i
+// Other programs have templates of their own, as in `docker ps --format {{.Names}}` and `sh -c $SCRIPT`.
+const FOR_OTHERS = new Set<unknown>(['meta', 'command', 'connect', 'disconnect', 'list'])
+
+/** A config as it is written, and with its variables replaced. */
+export interface ConfigValues extends ConfigOrigin {
+  readonly raw: unknown
+  readonly given: unknown
+}
+
+/** Throws `config` for the first value that no option can use: a placeholder of `rollcall init`, an empty secret of a plugin, or a URL whose port does not exist. */
+export function requireUsable({ raw, given, file }: ConfigValues): void {
+  for (const [path, written] of entriesOf(raw)) {
+    if (typeof written !== 'string') continue
+    if (isPlaceholder(written))
+      throw configError(file, path, `rollcall init could not read this value. Replace ${written}`)
+    if (isInPlugin(path) && PLUGIN_SECRET.test(String(path.at(-1))) && written !== '' && valueAt(given, path) === '') {
+      throw emptySecret(file, path, written)
+    }
+    if (URL_OPTIONS.has(path.at(-1)) && !isUserKey(path) && hasWrongPort(valueAt(given, path) as string)) {
+      throw configError(file, path, 'expected a port of at most 65535 in the address, got a larger one')
+    }
+  }
+}
+
+function hasWrongPort(url: string): boolean {
+  const [, rest = ''] = url.split('://', 2)
+  // An @ may end a password or be a part of a path. So the port must be wrong in both readings.
+  return [rest, rest.slice(rest.lastIndexOf('@') + 1)].every((each) => Number(PORT.exec(each)?.[1]) > 65_535)
+}
+
+/** Warns about the values that are probably not what their author meant. No message quotes a value. */
+export function valueWarnings(values: ConfigValues, warn: Warn): ConfigWarning[] {
+  const warnings: ConfigWarning[] = []
+  for (const [path, written] of entriesOf(values.raw)) {
+    const key = path.at(-1)
+    if (key === '__proto__') {
+      warnings.push(warn('reserved_name', path, 'JavaScript reserves this name, so the entry is ignored. Rename it.'))
+    }
+    if ([key, written].some((text) => typeof text === 'string' && text.includes('\ufffd'))) {
+      const sentence = 'a character is not valid UTF-8 and is read as U+FFFD. Save the file as UTF-8.'
+      warnings.push(warn('invalid_utf8', path, sentence))
+    }
+    if (typeof written === 'string') warnings.push(...textWarnings(written, path, values, warn))
+  }
+  return warnings
+}
+
+function textWarnings(written: string, path: ConfigPath, values: ConfigValues, warn: Warn): ConfigWarning[] {
+  const own = ownKeys(path)
+  // A variable counts as a plain word, and its default as text of the file.
+  const unfilled = unfilledIn(written.replaceAll(/\$\{\w+(?::-([^}]+))?[^}]*\}/g, (_all, fallback = 'x') => fallback))
+  if (unfilled !== undefined && !isInPlugin(path) && !own.some((key) => FOR_OTHERS.has(key))) {
+    const advice = 'Write a variable as ${NAME}. If the value is right, move it into an environment variable.'
+    return [warn('unfilled_template', path, `the value has ${unfilled}, and is used as it is written. ${advice}`)]
+  }
+  // Quotes and spaces can be a part of a secret, a header or a tag. They are never a part of a host, a name or a duration.
+  if (!isUserKey(path) && !isSecretOption(path)) return []
+  const used = valueAt(values.given, path)
+  if (used === '' && written !== '' && isSecret(path)) {
+    return [
+      warn(
+        'empty_secret',
+        path,
+        'the name suggests a secret, and the value is empty. Set its variable, or remove the entry.',
+      ),
+    ]
+  }
+  if (used === substitute(written, values, path)) return []
+  const advice =
+    'Remove them from the value. If the quotes belong to a header or a parameter, write them in the config.'
+  return [
+    warn(
+      'value_trimmed',
+      path,
+      `the value is used without its quotes, outer spaces or invisible characters. ${advice}`,
+    ),
+  ]
+}
+
+/** Each value in a config with its path, a map before its entries. */
+function* entriesOf(value: unknown, path: ConfigPath = []): Generator<[ConfigPath, unknown]> {
+  yield [path, value]
+  if (typeof value !== 'object' || value === null) return
+  for (const [key, entry] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
+    yield* entriesOf(entry, [...path, key])
+  }
+}

@@ -1,0 +1,32 @@
+// A path in a config mixes the keys of rollcall with names that the user chose. Rules that go by a key must not match such a name: a topology
+// may be called `tokens` or `exec`.
+
+/** A place in the config: keys and list positions. */
+export type ConfigPath = readonly PropertyKey[]
+
+// The options that are maps with keys of the user.
+const USER_MAPS = /^(headers|query|form|up|leaving|tags|meta|to|attributes)$/
+
+/** The keys of a path without the name of its topology, and of its plugin. `*` takes the place of each. */
+export function withoutNames(path: ConfigPath): ConfigPath {
+  if (path[0] !== 'topologies') return path
+  // A name with a value directly under it may be an option with the wrong indentation, such as `cookie`.
+  return path.map((key, at) => (at < path.length - 1 && (at === 1 || (at === 4 && isInPlugin(path))) ? '*' : key))
+}
+
+/** Whether a path leads to a plugin. No built-in source has `/` or `-` in its kind, and each plugin has. */
+export function isInPlugin(path: ConfigPath): boolean {
+  return path[2] === 'sources' && /[/-]/.test(path[4] as string)
+}
+
+/** Whether the user chose the last key of a path: a header, a parameter, a tag, or an option of a plugin. */
+export function isUserKey(path: ConfigPath): boolean {
+  return isInPlugin(path) || ownKeys(path).length < path.length
+}
+
+/** The keys of a path that rollcall defines: it ends before the first key of a map like `headers`. */
+export function ownKeys(path: ConfigPath): ConfigPath {
+  const keys = withoutNames(path)
+  const map = isInPlugin(path) ? 4 : keys.findIndex((key) => USER_MAPS.test(key as string))
+  return map < 0 ? keys : keys.slice(0, map + 1)
+}
