@@ -28,7 +28,7 @@ export async function runRound(
 ): Promise<Discovery> {
   const endsAt = Date.now() + timeoutMs
   for (let attempts = 0, leftMs = timeoutMs; ; attempts++) {
-    const discovery = await attemptRound(config, seams, leftMs)
+    const discovery = await attemptRound(attempts === 0 ? config : { ...config, warnings: [] }, seams, leftMs)
     const inUse = nameInUse(discovery)
     if (inUse === undefined) return discovery
     // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round waits without any connection.

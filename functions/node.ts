@@ -80,6 +80,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
     topologies: chooseStores(config.topologies, { sqlite, log }),
     auth: config.auth ?? 'none',
     cors: config.cors,
+    warnings: config.warnings,
     loaders: {
       ...portableSources,
       async postgres() {

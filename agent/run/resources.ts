@@ -80,6 +80,7 @@ export async function openResources(
   const { clock = systemClock, loadSource: load, openSocket } = seams
   const { signal, events, wake, isMember, plan } = options
   const log = events.logFor()
+  for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
   if (self === undefined) {
     const message =

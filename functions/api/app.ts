@@ -39,6 +39,8 @@ export interface AppOptions extends RegistryAppOptions {
   basePath?: string | undefined
   /** The origins of the pages that may call from a browser. @default none */
   cors?: Config['cors'] | undefined
+  /** The warnings of the config. The app logs each one once. @default none */
+  warnings?: Config['warnings'] | undefined
   /** Logs the metrics, at most once a minute, for a host whose instances nobody can scrape. @default false */
   logsFigures?: boolean | undefined
   /** The kinds of source that this host can query. A topology with another kind is a `config` error. */
@@ -107,6 +109,7 @@ const NO_REGISTRY: RegistryApp = {
 
 function build(options: AppOptions, createRegistration: typeof createRegistryApp): Hono<{ Bindings: Bindings }> {
   const { log, now = Date.now, compress, logsFigures, routes = {} } = options
+  for (const { message, ...fields } of options.warnings ?? []) log.warn(fields, message)
   const base = parseBasePath(options.basePath)
   const context = {
     now,

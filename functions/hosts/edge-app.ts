@@ -26,8 +26,8 @@ export interface EdgeOptions
 export function createEdgeApp(env: Env, { sources, ...options }: EdgeOptions): Hono<{ Bindings: Bindings }> {
   try {
     const origin = { file: 'ROLLCALL_CONFIG', env }
-    const { topologies, auth, cors, log } = parseServedConfig(read(env.ROLLCALL_CONFIG), origin, sources)
-    return createApp({ ...options, topologies, auth, cors, logsFigures: true, log: createConsoleLog(log.level) })
+    const { log, ...config } = parseServedConfig(read(env.ROLLCALL_CONFIG), origin, sources)
+    return createApp({ ...options, ...config, logsFigures: true, log: createConsoleLog(log.level) })
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
     const log = createConsoleLog('error')
