@@ -59,6 +59,21 @@ topologies:
   jobs: { <<: *calm, sources: [dns: { query: jobs.internal }] }
 \`\`\`
 
+## Size
+
+A config file that exceeds one of these limits is refused. Reading a file needs less than 512 MB of heap, and 50,000 nodes with two entries of
+\`meta\` each fit. For more nodes, use a source like \`http\` or \`exec\`.
+
+| what | limit |
+|---|---|
+| size of the file | 4 MiB |
+| values: scalars, lists and maps, counted again at each alias | 300,000 |
+| keys, values, punctuation marks and line breaks together | 1,000,000 |
+| characters in keys and values, counted again at each alias | 33,554,432 |
+| levels of nesting | 32 in an option, 100 in the file |
+
+\`rollcall init\` skips a manifest that exceeds a limit or is larger than 1 MB, and says so.
+
 ## Commands and editors
 
 \`rollcall config\` prints the config as rollcall understands it, with every default and without the secrets. \`rollcall config --json\` prints the part

@@ -1,8 +1,11 @@
 import { createReadStream } from 'node:fs'
-import { type ErrorCode, LineCounter, parseDocument } from 'yaml'
+import { type ErrorCode, isScalar, LineCounter } from 'yaml'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { otherSyntaxIn } from '../../core/config/text/other-syntax.ts'
+import { fileAt } from '../../core/config/text/positions.ts'
 import { repairPasted, slipNear } from '../../core/config/text/repair-paste.ts'
+import { documentsOf } from '../../core/config/text/yaml-documents.ts'
 import { valuesOf } from '../../core/config/text/yaml-values.ts'
 import { decodeText } from '../../runtime/decode.ts'
 
@@ -33,7 +36,6 @@ async function readBytes(file: string): Promise<Uint8Array> {
 const QUOTED: Partial<Record<ErrorCode, string>> = {
   BAD_DIRECTIVE: 'an unknown directive (%)',
   BAD_DQ_ESCAPE: 'an unknown escape (\\): use single quotes, which have no escapes',
-  MULTIPLE_DOCS: 'a second document (---): a config is one document',
   TAG_RESOLVE_FAILED: 'an unknown tag (!): put text in quotes',
   UNEXPECTED_TOKEN: 'unexpected characters: check the indentation, the brackets and the quotes',
 }
@@ -48,14 +50,27 @@ export function parseYaml(written: string, file: string): unknown {
     const { line, col: column } = lineCounter.linePos(offset)
     return { line, column }
   }
+  const refuse = (offset: number, sentence: string): never => {
+    throw configError(fileAt(file, placeAt(offset)), [], sentence)
+  }
   const fail = (offset: number, what: string): never => {
     const { line, column } = placeAt(offset)
     throw configError(file, [], `expected YAML or JSON, got a mistake in line ${line}, column ${column}: ${what}`)
   }
-  // Pretty errors quote the lines around a mistake, and warnings on stderr quote keys.
-  const document = parseDocument(text, { lineCounter, prettyErrors: false, logLevel: 'error', uniqueKeys: false })
-  const [mistake] = [...document.errors, ...document.warnings]
-  if (mistake === undefined) return tidied(valuesOf(document.contents, { placeAt, fail }))
+  const exceed = (offset: number | undefined, limit: string): never => {
+    const where = fileAt(file, offset === undefined ? undefined : placeAt(offset))
+    throw configError(where, [], `The config has ${limit}. See docs/configuration.md#size.`)
+  }
+  const [document, second] = documentsOf(text, { lineCounter, exceed })
+  const { errors = [], warnings = [], contents = null } = document ?? {}
+  const mistake = errors[0] ?? warnings[0]
+  // A text without any colon is one string to YAML, and no mistake.
+  const other = otherSyntaxIn(text, mistake?.pos[0] ?? (isScalar(contents) ? contents.range[0] : undefined))
+  if (other !== undefined) return refuse(other.offset, other.sentence)
+  if (mistake === undefined) {
+    if (second !== undefined) return fail(second.range[0], 'a second document (---): a config is one document')
+    return tidied(valuesOf(contents, { placeAt, fail, exceed }))
+  }
   if (mistake.code === 'BAD_SCALAR_START' && text[mistake.pos[0]] === '@') return fail(mistake.pos[0], UNQUOTED_AT)
   const what = QUOTED[mistake.code] ?? mistake.message
   const slip = slipNear(text, mistake.pos[0])

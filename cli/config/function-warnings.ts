@@ -1,4 +1,4 @@
-import { warnIn } from '../../core/config/config.ts'
+import { tooManyMistakes, warnIn } from '../../core/config/config.ts'
 import { servedSchema, servedSources, topologyConfigs } from '../../core/config/served.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { isMistake, locatedError } from '../../core/config/text/error-position.ts'
@@ -37,7 +37,7 @@ export function functionWarnings(served: object, raw: unknown, file: string): Co
     requireUsable(values)
     if (parsed.success) topologyConfigs(parsed.data.topologies, file, functionSources)
   } catch (error) {
-    mistakes.push(error)
+    mistakes.push(error instanceof RangeError ? tooManyMistakes(file) : error)
   }
   const refused = mistakes.map((mistake) => {
     const error = locatedError(mistake, raw, origin)

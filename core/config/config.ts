@@ -234,8 +234,17 @@ export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
     const warnings = [...durationWarnings(configSchema, raw, warn), ...valueWarnings(values, warn)]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
-    throw locatedError(error, raw, origin)
+    throw locatedError(error instanceof RangeError ? tooManyMistakes(origin.file) : error, raw, origin)
   }
+}
+
+/** The error in place of a RangeError of zod, which passes all issues of a list as the arguments of one call. */
+export function tooManyMistakes(file: string): Error {
+  return configError(
+    file,
+    [],
+    'Too many values are wrong to check them all. Try the config with only the first entries of its longest list.',
+  )
 }
 
 /** Makes warnings with the line of their option in `file`, whose content is `raw`. */

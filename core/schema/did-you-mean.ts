@@ -1,5 +1,7 @@
 /** Returns the entry of `known` that `name` was probably meant to be; undefined if none is similar. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
+  // The distance takes time for each letter, and a key may have millions.
+  if (name.length > 100) return undefined
   const [best] = known
     .map((candidate) => ({ candidate, distance: editDistance(plain(name), plain(candidate)) }))
     .sort((a, b) => a.distance - b.distance)

@@ -78,6 +78,8 @@ export function describeGot(raw: unknown, path: ConfigPath): string {
 /** Whether messages leave out this value of the option at `path`. */
 export function isHidden(value: unknown, path: ConfigPath): boolean {
   if (value === undefined || typeof value === 'object') return false
+  // In `cookie = abc`, YAML reads the key as a part of the value.
+  if (SECRET.test(/^[\w ]*=/.exec(value as string)?.[0] ?? '')) return true
   // A file that is only text may be a cookie file.
   return (
     path.length === 0 || isSecret(path) || (ADDRESS.test(path.at(-1) as string) && CREDENTIALS.test(value as string))

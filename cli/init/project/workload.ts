@@ -1,4 +1,5 @@
-import { parseAllDocuments } from 'yaml'
+import { documentsOf } from '../../../core/config/text/yaml-documents.ts'
+import { valuesOf } from '../../../core/config/text/yaml-values.ts'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
 import { isKustomization, kustomized, type YamlDocument } from './kustomize.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
@@ -48,16 +49,33 @@ export function findWorkloads(files: ProjectFiles, project: string | undefined):
 
 function documentsIn({ file, text }: ProjectFile, files: ProjectFiles): YamlDocument[] {
   const plain = text.replaceAll(/^[ \t]*\{\{.*\}\}[ \t]*$/gm, '').replaceAll(/\{\{.*?\}\}|\$\{\w+\}/g, () => TEMPLATE)
-  // With the failsafe schema, a label such as 1.10 stays a string.
-  return parseAllDocuments(plain, { logLevel: 'silent', schema: 'failsafe', merge: true }).flatMap((document) => {
-    try {
-      if (document.errors.length === 0) return { file, content: document.toJS() as unknown }
-    } catch {
-      // An alias has no anchor.
+  const invalid = plain === text ? 'it is not valid YAML' : 'it is a template that init cannot read'
+  const skip = (reason: string): never => {
+    files.skip(file, reason)
+    throw new SyntaxError(reason)
+  }
+  const options = {
+    fail: () => skip(invalid),
+    exceed: (_offset: unknown, limit: string) => skip(`it has ${limit}`),
+    placeAt: () => ({ line: 1, column: 1 }),
+  }
+  const documents: YamlDocument[] = []
+  unlessSkipped(() => {
+    // With the failsafe schema, a label such as 1.10 stays a string.
+    for (const { errors, contents } of documentsOf(plain, { ...options, schema: 'failsafe' })) {
+      if (errors.length > 0) files.skip(file, invalid)
+      else unlessSkipped(() => documents.push({ file, content: valuesOf(contents, options) }))
     }
-    files.skip(file, plain === text ? 'it is not valid YAML' : 'it is a template that init cannot read')
-    return []
   })
+  return documents
+}
+
+function unlessSkipped(read: () => unknown): void {
+  try {
+    read()
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+  }
 }
 
 function workloadIn(

@@ -3,6 +3,7 @@ import { RollcallError } from '../../common/error.ts'
 import { hideCredentials, quoteName } from '../../common/excerpt.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describeSlip } from './invisible-characters.ts'
+import { ASSIGNMENT } from './other-syntax.ts'
 import { unfilledIn } from './placeholders.ts'
 import { fileAt, placeOf } from './positions.ts'
 
@@ -37,6 +38,8 @@ function slipAt(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOrigin[
   if (expected === 'array' && /^-\w/.test(first)) return 'no space after the dash'
   const needsMap = isKey || expected === 'object' || expected === 'record'
   if (needsMap && /^[\w.-]+:(?![/:])[!-~]/.test(first)) return 'no space after the colon'
+  if ((needsMap || expected === 'array') && ASSIGNMENT.test(first))
+    return 'an = where YAML has a colon: write key: value'
   if (above !== undefined) return `too little space before it to be under ${quoteName(above)}`
   if (first !== wrong) return undefined
   return (

@@ -9,7 +9,8 @@ export interface ConfigOrigin {
   readonly env: Readonly<Record<string, unknown>>
 }
 
-const REFERENCE = /\$\{([^}]*)\}/g
+// It also matches without the closing brace. Else a text of many `${` would be searched to its end for each.
+const REFERENCE = /\$\{([^}]*)\}?/g
 // The default ends at the first brace, so it cannot contain another reference.
 const NAMED = /^([A-Za-z_]\w*)(?::-((?:(?!\$\{).)*))?$/s
 const QUOTE = /^:?["'`]/
@@ -24,7 +25,7 @@ const SHARED_SECRET = /^(cookie|secret)$/
  */
 export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPath = []): unknown {
   // A config can contain itself. No setting is nested this deep.
-  if (path.length > 32) throw configError(origin.file, path.slice(0, 3), 'expected a value, got one that holds itself')
+  if (path.length > 32) throw configError(origin.file, path.slice(0, 3), 'more than 32 levels, or a value that holds itself')
   if (typeof value === 'string') return interpolateText(value, origin, path)
   if (Array.isArray(value)) return value.map((entry, index) => interpolate(entry, origin, [...path, index]))
   if (typeof value !== 'object' || value === null) return value
@@ -49,6 +50,7 @@ export function emptySecret(file: string, path: ConfigPath, written: string): Er
 /** Replaces the variables in one text, and changes nothing else. Throws as {@link interpolate}. */
 export function substitute(text: string, { file, env }: ConfigOrigin, path: ConfigPath): string {
   return text.replaceAll(REFERENCE, (reference: string, inside: string) => {
+    if (!reference.endsWith('}')) return reference
     const [, name, fallback] = NAMED.exec(inside) ?? []
     if (name === undefined) {
       // The text after the name may be a default, and that may be a secret: do not show it.

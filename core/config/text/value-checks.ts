@@ -61,7 +61,7 @@ export function valueWarnings(values: ConfigValues, warn: Warn): ConfigWarning[]
 function textWarnings(written: string, path: ConfigPath, values: ConfigValues, warn: Warn): ConfigWarning[] {
   const own = ownKeys(path)
   // A variable counts as a plain word, and its default as text of the file.
-  const unfilled = unfilledIn(written.replaceAll(/\$\{\w+(?::-([^}]+))?[^}]*\}/g, (_all, fallback = 'x') => fallback))
+  const unfilled = unfilledIn(written.replaceAll(/\$\{\w+(?::-([^}]*))?\}?/g, (_all, fallback = 'x') => fallback))
   if (unfilled !== undefined && !isInPlugin(path) && !own.some((key) => FOR_OTHERS.has(key))) {
     const advice = 'Write a variable as ${NAME}. If the value is right, move it into an environment variable.'
     return [warn('unfilled_template', path, `the value has ${unfilled}, and is used as it is written. ${advice}`)]

@@ -1,14 +1,22 @@
 import { isAlias, isMap, isScalar, isSeq, type Node, type YAMLMap } from 'yaml'
 import { keepPlaces, type TextPlace } from './positions.ts'
+import { MAX_VALUES, type YamlOptions } from './yaml-documents.ts'
 
-// A text of a few lines can mean more values than fit into the memory, if its aliases hold other aliases.
-const MAX_VALUES = 1_000_000
+// A text of a few lines can mean more values than fit into the memory, if its aliases hold other aliases. So the values
+// are counted again here, and their characters too.
+const MAX_CHARACTERS = 32 * 1024 * 1024
 
 /** The text of a document. */
-export interface YamlText {
+export interface YamlText extends Pick<YamlOptions, 'exceed'> {
   readonly placeAt: (offset: number) => TextPlace
   /** Throws the error for a mistake at a place of the text. */
   readonly fail: (offset: number, what: string) => never
+}
+
+/** How much a value holds, with its aliases replaced. */
+interface Size {
+  readonly values: number
+  readonly characters: number
 }
 
 /** The values in a mapping or a list, with the offsets of each value and its key in the text. */
@@ -21,18 +29,21 @@ type WrittenEntries = Map<
  * Makes plain values of a parsed document, with merge keys (`<<`), and keeps where they are written. It reads each node once, but the parser
  * itself compares each key with all others, and searches all anchors for each alias.
  */
-export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): unknown {
+export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlText): unknown {
   // The last anchor with a name counts. It has no value while that is being read.
-  const anchors = new Map<string, { readonly value: unknown } | undefined>()
-  const known = new Map<unknown, { readonly entries: WrittenEntries; readonly size: number }>()
+  const anchors = new Map<string, (Size & { readonly value: unknown }) | undefined>()
+  const known = new Map<unknown, WrittenEntries>()
+  const total = { values: 0, characters: 0 }
 
   function read(node: Node | null): unknown {
     if (isAlias(node)) {
       const found = anchors.get(node.source) ?? fail(offsetOf(node), 'an alias (*) without its anchor (&) before it')
+      count(node, found)
       return found.value
     }
     const { anchor } = (node ?? {}) as { anchor?: string }
     if (anchor !== undefined) anchors.set(anchor, undefined)
+    const before = { ...total }
     const value = isMap(node)
       ? readMapping(node)
       : isSeq(node)
@@ -40,8 +51,23 @@ export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): un
         : isScalar(node)
           ? node.value
           : null
-    if (anchor !== undefined) anchors.set(anchor, { value })
+    count(node, { values: 1, characters: typeof value === 'string' ? value.length : 0 })
+    if (anchor !== undefined) {
+      anchors.set(anchor, {
+        value,
+        values: total.values - before.values,
+        characters: total.characters - before.characters,
+      })
+    }
     return value
+  }
+
+  function count(node: Node | null, { values, characters }: Size): void {
+    total.values += values
+    total.characters += characters
+    if (total.values <= MAX_VALUES && total.characters <= MAX_CHARACTERS) return
+    const limit = total.values > MAX_VALUES ? `${MAX_VALUES} values` : `${MAX_CHARACTERS} characters`
+    exceed(offsetOf(node), `more than ${limit}, counted at each alias (*)`)
   }
 
   function readList(items: readonly Node[]): unknown {
@@ -60,6 +86,8 @@ export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): un
     for (const { key, value: node } of items as { key: Node; value: Node | null }[]) {
       const offset = offsetOf(key)
       const name = nameOf(read(key)) ?? fail(offset, 'a key that is no text: is a template ({{ … }}) not filled in?')
+      // A key is not a value of its own.
+      total.values--
       const value = read(node)
       // In quotes it is a name like any other.
       if (name === '<<' && isScalar(key) && key.type === 'PLAIN') merged.push(...mergedBy(value, offset))
@@ -75,15 +103,12 @@ export function valuesOf(document: Node | null, { placeAt, fail }: YamlText): un
     return [value].flat().map((each) => {
       const isMapping = typeof each === 'object' && each !== null && !Array.isArray(each)
       const found = isMapping ? known.get(each) : undefined
-      return found?.entries ?? fail(offset, 'a merge key (<<) without a mapping, or a list of them, after it')
+      return found ?? fail(offset, 'a merge key (<<) without a mapping, or a list of them, after it')
     })
   }
 
   function keep(value: object, entries: WrittenEntries): unknown {
-    const size = Array.from(entries.values()).reduce((sum, entry) => sum + (known.get(entry.value)?.size ?? 1), 1)
-    const [first] = entries.values()
-    if (size > MAX_VALUES) fail(first?.offset ?? 0, `more than ${MAX_VALUES} values, counted at each alias (*)`)
-    known.set(value, { entries, size })
+    known.set(value, entries)
     keepPlaces(value, (key, part) => {
       const { offset, keyOffset = offset } = entries.get(key as string | number) ?? {}
       const at = part === 'key' ? keyOffset : offset
