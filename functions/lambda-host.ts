@@ -2,7 +2,8 @@
 import { gzipSync } from 'node:zlib'
 import { handle, type LambdaEvent } from 'hono/aws-lambda'
 import { awsSources } from '../core/sources/aws-sources.ts'
-import { servedSources } from '../core/config/served.ts'
+import { servedSchema, servedSources } from '../core/config/served.ts'
+import { createWarn, durationWarnings } from '../core/config/warnings.ts'
 import type { AppOptions } from './api/app.ts'
 import { parseBasePath } from './api/base-path.ts'
 import { createEdgeApp, type Env } from './hosts/edge-app.ts'
@@ -20,12 +21,19 @@ export async function createHandler(
   env: Env = process.env,
   { basePath }: Pick<AppOptions, 'basePath'> = {},
 ): Promise<ReturnType<typeof handle>> {
+  const sources = { ...servedSources, ...awsSources }
   const app = createEdgeApp(env, {
     basePath,
     loaders: portableSources,
     // Lambda runs many instances. A lease in the memory of one instance would be invisible to callers of the others.
     stores: { dynamodb: openDynamodbStore },
-    sources: { ...servedSources, ...awsSources },
+    sources,
+    warningsOf: (raw) =>
+      durationWarnings(
+        servedSchema(sources),
+        raw,
+        createWarn(() => 'ROLLCALL_CONFIG'),
+      ),
     transports,
     compress: gzipSync,
     freshWaitMs: Infinity,

@@ -13,7 +13,7 @@ import { dnsOptionsSchema } from '../sources/dns.ts'
 import { httpOptionsSchema } from '../sources/http.ts'
 import { registryOptionsSchema } from '../sources/registry.ts'
 import { isInCalendar, UNTIL } from './token-expiry.ts'
-import { type ConfigWarning, createWarn, durationWarnings } from './warnings.ts'
+import type { ConfigWarning } from './warnings.ts'
 
 /** The log levels, from the most output to none. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
@@ -196,20 +196,8 @@ export function parseServedConfig(
   origin: ConfigOrigin,
   sources: Readonly<Record<string, z.ZodMiniType>> = servedSources,
 ): ServedConfig {
-  const schema = servedSchema(sources)
-  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema })
-  const warnings = durationWarnings(
-    schema,
-    raw,
-    createWarn(() => origin.file),
-  )
-  return {
-    topologies: topologyConfigs(topologies, origin.file, sources),
-    auth,
-    ...(cors && { cors }),
-    log,
-    ...(warnings[0] && { warnings }),
-  }
+  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema: servedSchema(sources) })
+  return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
 }
 
 /** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the path in it and what was expected. */

@@ -17,17 +17,29 @@ export interface EdgeOptions
   > {
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseServedConfig>[2]
+  /** Finds the warnings of a valid config, as it is written. The Worker has none, to keep its bundle small. @default none */
+  warningsOf?: (raw: unknown) => AppOptions['warnings']
 }
 
 /**
  * Makes the app of an edge host from the JSON in `ROLLCALL_CONFIG`. An invalid config does not stop such a host. Every call then gets
  * 503 `config`, and the log has the reason.
  */
-export function createEdgeApp(env: Env, { sources, ...options }: EdgeOptions): Hono<{ Bindings: Bindings }> {
+export function createEdgeApp(
+  env: Env,
+  { sources, warningsOf, ...options }: EdgeOptions,
+): Hono<{ Bindings: Bindings }> {
   try {
     const origin = { file: 'ROLLCALL_CONFIG', env }
-    const { log, ...config } = parseServedConfig(read(env.ROLLCALL_CONFIG), origin, sources)
-    return createApp({ ...options, ...config, logsFigures: true, log: createConsoleLog(log.level) })
+    const raw = read(env.ROLLCALL_CONFIG)
+    const { log, ...config } = parseServedConfig(raw, origin, sources)
+    return createApp({
+      ...options,
+      ...config,
+      warnings: warningsOf?.(raw),
+      logsFigures: true,
+      log: createConsoleLog(log.level),
+    })
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
     const log = createConsoleLog('error')

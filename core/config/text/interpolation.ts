@@ -25,7 +25,8 @@ const SHARED_SECRET = /^(cookie|secret)$/
  */
 export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPath = []): unknown {
   // A config can contain itself. No setting is nested this deep.
-  if (path.length > 32) throw configError(origin.file, path.slice(0, 3), 'more than 32 levels, or a value that holds itself')
+  if (path.length > 32)
+    throw configError(origin.file, path.slice(0, 3), 'more than 32 levels, or a value that holds itself')
   if (typeof value === 'string') return interpolateText(value, origin, path)
   if (Array.isArray(value)) return value.map((entry, index) => interpolate(entry, origin, [...path, index]))
   if (typeof value !== 'object' || value === null) return value
