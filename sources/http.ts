@@ -127,7 +127,7 @@ function nextQuery(
 ): HttpSourceOptions['query'] | undefined {
   if (next === 'none') return undefined
   const { from = 'link', last, query: key } = next ?? {}
-  let value = Object.fromEntries(headers)[from.toLowerCase()] ?? pick(body, from)
+  let value = new Map(headers).get(from.toLowerCase()) ?? pick(body, from)
   if (last) value = count < Number(pick(body, last)) && count + 1
   else if (/^link$/i.test(from)) value = /<([^<>]*)>[^<,]*\brel="?next\b/i.exec(String(value))?.[1]
   if (!value) return undefined

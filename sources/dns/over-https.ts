@@ -56,7 +56,7 @@ export async function askOverHttps(
       advice: 'does a server listen there?',
     })
     // The error of Deno has the whole address.
-    const shown = message.replaceAll(url, name)
+    const shown = message.replaceAll(url, () => name)
     throw new AnyCodeError(code === 'unreachable' ? 'dns_unreachable' : code, shown, { cause: error })
   }
 }
