@@ -29,7 +29,8 @@ evaluate becomes a placeholder, \`<fill in: …>\`, and the config is refused un
 
 ## Durations and variables
 
-Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A number without a unit is an error.
+Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number is read as milliseconds, with a [warning](#warnings): \`grace: 300\` is 300ms, not
+5 minutes. It is an error if it is below the minimum of its option, is in quotes, or comes from a variable.
 
 rollcall replaces \`\${NAME}\` in a value by the environment variable NAME. Write the value in quotes, because braces have a meaning in YAML. A
 variable that is not set is an error. \`\${NAME:-default}\` gives a default, which may be empty. If a value is only \`\${NAME}\`, it can also become a
@@ -45,8 +46,27 @@ topologies:
 \`\`\`
 
 A value counts as it looks: without invisible characters, without spaces and quotes around it, and without the line break that \`echo\` leaves in a
-Secret. A cookie, the \`secret\` of \`gossip\`, \`meta\` and the arguments of programs stay exactly as they are, because others read them too.
+Secret. A cookie, the \`secret\` of \`gossip\`, \`meta\`, the options of plugins and the arguments of programs stay exactly as they are, because
+others read them too. Any other secret, header, parameter or tag that changes in this way gets a warning.
 \`rollcall doctor\` names a secret that looks like another one.
+
+A value from the environment is never a template: \`$\`, \`{{ … }}\` and \`\${…}\` in it stay as they are. In the file, \`$NAME\` without braces and an
+unfilled template stay too, with a warning.
+
+## Warnings
+
+A config with a warning loads. Each warning names the file, the line and the option, and says what to write. [Errors](errors.md#config-warnings)
+lists the codes.
+
+| where | how it reports warnings |
+|---|---|
+| \`rollcall agent\`, \`once\` and \`serve\` | one log line each at the start, with \`code\` and \`path\` |
+| \`rollcall doctor\` | in the group \`config\` |
+| \`rollcall config\` | on stderr |
+| a controller on Lambda or Workers | one log line each in every round |
+| the discovery function on Lambda | one log line for each duration without a unit, when an instance starts |
+| the discovery function on Workers | not at all: check the file with \`rollcall config --json\` |
+| \`parseConfig\` and \`readConfig\` | in \`warnings\` of the config. \`createAgent\` and \`serve\` log them, and \`createApp\` logs its option \`warnings\` |
 
 ## Shared parts
 
@@ -77,7 +97,8 @@ A config file that exceeds one of these limits is refused. Reading a file needs 
 ## Commands and editors
 
 \`rollcall config\` prints the config as rollcall understands it, with every default and without the secrets. \`rollcall config --json\` prints the part
-that a function reads, for \`ROLLCALL_CONFIG\`.
+that a function reads, for \`ROLLCALL_CONFIG\`. It needs no variable to be set. It warns on stderr about each value that the function would refuse,
+and still exits with 0. A value with a variable is checked only if the variable has a default.
 
 \`rollcall schema\` prints the JSON Schema of the config, with the unit and the default of every option. Your editor can use it to complete and check
 the config: run \`rollcall schema > rollcall.schema.json\`, and put \`# yaml-language-server: $schema=./rollcall.schema.json\` on the first line of the

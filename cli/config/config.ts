@@ -5,7 +5,7 @@ import { hideCredentials } from '../../core/common/excerpt.ts'
 import type { ConfigWarning } from '../../core/config/warnings.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { nameOfServer } from '../../core/sources/dns.ts'
-import { isInPlugin, withoutNames } from '../../core/schema/option-path.ts'
+import { isInPlugin, ownKeys, withoutNames } from '../../core/schema/option-path.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from './schema-rules.ts'
@@ -21,6 +21,8 @@ const FUNCTION_SOURCES = Object.keys(functionSources)
 
 // These parts of a config have defaults even if the file has no such part.
 const PARTS = ['policy', 'agent', 'log']
+// These compare the fields of a response, as in `up: { authorized: true }`. They have no credentials, whatever a field is called.
+const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
 
 type Mapping = Record<string, unknown>
 
@@ -155,6 +157,7 @@ function requireReferences(value: unknown, path: ConfigPath, file: string): void
     for (const [key, entry] of entries) requireReferences(entry, [...path, key], file)
     return
   }
+  if (FILTERS.has(ownKeys(path).at(-1))) return
   // Most headers may be read by everybody: the name says whether one is a secret.
   const isSecretHere = withoutNames(path).at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
   // A default inside the reference would be a written secret too. A header has a word before it: Bearer ${TOKEN}.

@@ -20,7 +20,7 @@ export function excerpt(value: unknown, max = MAX_CHARACTERS): string {
 
 /** Returns a name unchanged if it is plain, else in quotes, so that the sentence stays on one line. */
 export function quoteName(name: string): string {
-  return /^[\w-]{1,255}$/.test(name) ? name : excerpt(name)
+  return /^[\w-]{1,999}$/.test(name) ? name : excerpt(name)
 }
 
 /** Lists the first few names, and says how many more there are. */

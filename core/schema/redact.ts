@@ -1,5 +1,5 @@
 import { type ConfigPath, isDatabaseUrl, isSecret } from './errors.ts'
-import { withoutNames } from './option-path.ts'
+import { isInPlugin, isUserKey, withoutNames } from './option-path.ts'
 
 // Programs quote a secret in parts: up to a slash, or with some characters encoded. So every 8 characters of it are hidden. A shorter part may
 // be a word of a message, as in `another-token`, and a secret of less than 5 characters too.
@@ -18,6 +18,8 @@ export function isSecretOption(written: ConfigPath): boolean {
   const keys = path.filter((key) => typeof key === 'string')
   const [key = '', parent] = keys.toReversed()
   if (isProgram(path)) return Number(path.at(-1)) > 0
+  // These two are options that contain secrets. As the name of a parameter or a tag they say nothing.
+  if (/^(exec|headers)$/.test(key) && parent !== 'headers' && isUserKey(written) && !isInPlugin(written)) return false
   const isPair = parent === 'headers' || (parent === 'query' && /key/i.test(key))
   return isPair || isDatabaseUrl(path) || (isSecret([key]) && !/file$/i.test(key))
 }

@@ -137,7 +137,7 @@ topologies:
       'a: 1\n"a": 2': /line 2, column 1: Map keys must be unique$/,
       '1: a\n"1": b': /line 2, column 1: Map keys must be unique$/,
       'a: 1\n<<: 5': /line 2, column 1: a merge key \(<<\) without a mapping, or a list of them, after it$/,
-      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 19, column 12: more than 1000000 values, counted at each alias/,
+      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 17, column 12: .* more than 300000 values, counted at each alias/,
     }
     for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
   })

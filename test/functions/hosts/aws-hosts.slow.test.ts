@@ -132,6 +132,15 @@ describe('a host', { timeout: 600_000 }, () => {
     }
   })
 
+  it('logs a duration without a unit when it starts', async (t) => {
+    const lines: string[] = []
+    for (const method of ['log', 'warn', 'error'] as const)
+      t.mock.method(console, method, (line: unknown) => lines.push(JSON.stringify(line)))
+    const topologies = { web: { sources: [], policy: { grace: 300 } } }
+    await createHandler({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
+    assert.equal(lines.filter((line) => line.includes('duration_without_unit')).length, 1)
+  })
+
   it('without files refuses caFile at its start', () => {
     assert.throws(() => cacheOf([{ ec2: { ...EC2.ec2, caFile: 'ca.pem' } }]), {
       code: 'config',

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+
+const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
+
+async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>) {
+  const folder = await temporaryFolder(files)
+  t.after(() => folder.remove())
+  return await runCli(args, { cwd: folder.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
+}
+
+const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>> = {
+  'open brackets': ['['.repeat(4_000_000), /more than 300000 values/],
+  'a list of letters': [`${NODES} [${'a,'.repeat(2_000_000)}]`, /more than 300000 values/],
+  'closing brackets': [']'.repeat(4_000_000), /more than 1000000 keys, values/],
+  'a mistake in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /an unknown escape/],
+  'merge keys': [
+    `x-a: &a {${Array.from({ length: 20_000 }, (_, index) => `k${index}`).join()}}\nx-b: [${'{<<: *a},'.repeat(20_000)}]`,
+    /more than 300000 values/,
+  ],
+  'more wrong names than can be checked': [`${NODES} [${'a,'.repeat(200_000)}]`, /Too many values are wrong/],
+}
+
+for (const [what, [text, reason]] of Object.entries(REFUSED)) {
+  test(`a config of ${what} is refused in a heap of 512 MB`, async (t) => {
+    const { code, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': text })
+    assert.match(stderr, reason)
+    assert.equal(code, 2)
+  })
+}
+
+test('a config of 50,000 nodes with meta loads in a heap of 512 MB', async (t) => {
+  const nodes = Array.from(
+    { length: 50_000 },
+    (_, index) => `\n          - { node: app${index}@10.0.0.1, meta: { zone: eu, role: api } }`,
+  )
+  const { code, stdout, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': NODES + nodes.join('') })
+  assert.deepEqual([code, stderr], [0, ''])
+  assert.ok(stdout.includes('app49999@10.0.0.1'))
+})
+
+test('init skips a manifest of open brackets in a heap of 512 MB, and names it', async (t) => {
+  const files = { 'app.yaml': `kind: Deployment\nspec: ${'['.repeat(1_000_000)}` }
+  const { stdout, stderr } = await runInSmallHeap(t, ['init', 'kubernetes'], files)
+  assert.match(stdout + stderr, /app\.yaml.* more than 300000 values/)
+})
