@@ -6,6 +6,7 @@ import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
+import { nearest } from '../schema/did-you-mean.ts'
 import { quoteName } from '../common/excerpt.ts'
 import { memberSchema, portNumber } from '../model/member-schema.ts'
 import {
@@ -26,7 +27,9 @@ import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
 import { postgresOptionsSchema } from '../sources/postgres.ts'
 import { customSourceSchema, isPlugin, isSourcePath } from '../sources/custom.ts'
 import { rancherOptionsSchema } from '../sources/rancher.ts'
-import { requireUsable } from './text/placeholders.ts'
+import { fileAt, placeOf } from './text/positions.ts'
+import { requireUsable, valueWarnings } from './text/value-checks.ts'
+import { createWarn, durationWarnings, type Warn } from './warnings.ts'
 
 export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './served.ts'
 
@@ -220,19 +223,36 @@ export const configSchema = z.strictObject({
 
 /**
  * Validates the content of the config `file`, with `${NAME}` replaced from `env`. Throws `config` with the file, the path in it and what
- * was expected.
+ * was expected. What loads and is probably a mistake is in `warnings`.
  */
 export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
   try {
-    return understand(raw, origin)
+    const values = { ...origin, raw, given: interpolate(raw, origin) }
+    requireUsable(values)
+    const config = understand(raw, values.given, origin)
+    const warn = warnIn(raw, origin.file)
+    const warnings = [...durationWarnings(configSchema, raw, warn), ...valueWarnings(values, warn)]
+    return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
-    throw locatedError(error, raw, origin)
+    throw locatedError(error instanceof RangeError ? tooManyMistakes(origin.file) : error, raw, origin)
   }
 }
 
-function understand(raw: unknown, origin: ConfigOrigin): Config {
-  const written = interpolate(raw, origin)
-  requireUsable(written, origin.file)
+/** The error in place of a RangeError of zod, which passes all issues of a list as the arguments of one call. */
+export function tooManyMistakes(file: string): Error {
+  return configError(
+    file,
+    [],
+    'Too many values are wrong to check them all. Try the config with only the first entries of its longest list.',
+  )
+}
+
+/** Makes warnings with the line of their option in `file`, whose content is `raw`. */
+export function warnIn(raw: unknown, file: string): Warn {
+  return createWarn((path) => fileAt(file, placeOf(raw, path)))
+}
+
+function understand(raw: unknown, written: unknown, origin: ConfigOrigin): Config {
   const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
   requireShortControl(rest.agent, origin.file)
   const configs = topologyConfigs(topologies, origin.file, allSources)
@@ -311,6 +331,6 @@ function unknownSource(word: string, name: string, known: readonly string[]): st
   if (isSourcePath(`./${name}`)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
   const unknown = unknownName(word, name, known)
   // No built-in source has one of these characters, and most package names do.
-  if (unknown.endsWith('?') || !/^@|\w[/-]\w/.test(name)) return unknown
+  if (nearest(name, known) !== undefined || !/^@|\w[/-]\w/.test(name)) return unknown
   return `${unknown}. A plugin is a file like ./my-source.mjs, or an npm package named @scope/name or rollcall-name, without a version`
 }

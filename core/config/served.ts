@@ -13,6 +13,7 @@ import { dnsOptionsSchema } from '../sources/dns.ts'
 import { httpOptionsSchema } from '../sources/http.ts'
 import { registryOptionsSchema } from '../sources/registry.ts'
 import { isInCalendar, UNTIL } from './token-expiry.ts'
+import type { ConfigWarning } from './warnings.ts'
 
 /** The log levels, from the most output to none. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
@@ -25,6 +26,8 @@ export interface ServedConfig {
   /** The origins of the pages that may call the function from a browser. */
   cors?: string[] | undefined
   log: { level: (typeof LOG_LEVELS)[number] }
+  /** What loads, and is probably a mistake. An agent and a function log each one when they start. @default none */
+  warnings?: readonly ConfigWarning[] | undefined
 }
 
 /** One topology of the config after parsing. */
@@ -150,12 +153,12 @@ export function servedShape(
   const sourceEntrySchema = z.partial(
     z.strictObject(sources, {
       error: (issue) =>
-        issue.code === 'unrecognized_keys'
-          ? unknown('source', issue.keys[0] ?? '', Object.keys(sources))
-          : 'expected a kind of source and its options',
+        issue.code === 'unrecognized_keys' ? unknown('source', issue.keys[0] ?? '', Object.keys(sources)) : undefined,
     }),
   )
-  const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others])
+  const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others], {
+    error: 'expected none or a kind of source and its options',
+  })
   const topologySchema = z.strictObject({
     interval: z._default(intervalSchema, 5_000),
     sources: z.array(sourceSchema),
@@ -179,6 +182,11 @@ export function servedShape(
 // One config file may serve agents and functions. A function does not check the keys that only agents read.
 const unread = z.optional(z.unknown())
 
+/** Makes the schema of the config of a function that can query `sources`. */
+export function servedSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
+  return z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
+}
+
 /**
  * Validates the part of a config that a function uses, for a host that can query `sources`. Throws `config`, like `parseConfig`, which also
  * reads the keys for agents.
@@ -188,8 +196,7 @@ export function parseServedConfig(
   origin: ConfigOrigin,
   sources: Readonly<Record<string, z.ZodMiniType>> = servedSources,
 ): ServedConfig {
-  const schema = z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
-  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema })
+  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema: servedSchema(sources) })
   return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
 }
 

@@ -1,13 +1,14 @@
 import * as z from 'zod/mini'
-import { GOT } from './errors.ts'
+import type { ConfigPath, OwnSentence } from './errors.ts'
 
 const UNITS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/
 const INTERVAL = /^(never|\d+(\.\d+)?(ms|s|m|h))$/
 // A bare number is seconds to some readers and milliseconds to others.
 const BARE = /^\d+(\.\d+)?$/
-const NO_UNIT = `${GOT} has no unit: ${GOT}s or ${GOT}ms?`
 const EXPECTED = 'expected a duration like 250ms, 5s, 2m or 1h'
+// The schemas that read a plain number as ms.
+const takingNumbers = new WeakSet()
 
 /** Parses `250ms`, `5s`, `2m` or `1h` into ms; undefined for anything else. */
 export function parseDuration(text: string): number | undefined {
@@ -41,7 +42,7 @@ export const intervalSchema = written(
 
 /** Returns what is wrong with a text that is not a duration: `5 has no unit: 5s or 5ms?`. */
 export function durationMistake(text: string): string {
-  return BARE.test(text) ? NO_UNIT.replaceAll(GOT, text) : `${EXPECTED}, got ${JSON.stringify(text)}`
+  return BARE.test(text) ? noUnit(text) : `${EXPECTED}, got ${JSON.stringify(text)}`
 }
 
 /**
@@ -49,11 +50,48 @@ export function durationMistake(text: string): string {
  * `leastMs` it was probably meant as seconds, and is refused.
  */
 function written(form: RegExp, expected: string, leastMs: number, ...checks: z.core.$ZodCheck<string>[]) {
-  const error = ({ input }: { input?: unknown }) =>
-    typeof input !== 'object' && BARE.test(input as string) ? NO_UNIT : expected
-  const withUnit = z.transform((given) => (typeof given === 'number' && given >= leastMs ? `${given}ms` : given))
-  const text = z.string({ error }).check(z.regex(form, { error }), ...checks)
+  const withUnit = z
+    .transform((given) => (typeof given === 'number' && given >= leastMs ? `${given}ms` : given))
+    .check(
+      z.refine((given) => typeof given === 'object' || !BARE.test(given as string), {
+        error: ({ input }) => noUnit(input),
+        params: { explain: noUnit } satisfies OwnSentence,
+      }),
+    )
+  takingNumbers.add(withUnit)
+  const text = z.string(expected).check(z.regex(form, expected), ...checks)
   return z.pipe(withUnit, z.pipe(text, z.transform(msOf)))
+}
+
+/** The schemas inside a schema of zod. Each kind of schema has some of them. */
+interface InnerSchemas {
+  readonly shape?: Readonly<Record<string, unknown>>
+  readonly options?: readonly unknown[]
+  readonly innerType?: unknown
+  readonly in?: unknown
+  readonly out?: unknown
+  readonly element?: unknown
+  readonly valueType?: unknown
+}
+
+/**
+ * Lists the durations in `value` that are plain numbers, except 0, which is the same in each unit. It follows the schema, because a key does not
+ * tell: the `ttl` of `gossip` counts hops, and a parameter of a query may be called `timeout`.
+ */
+export function bareDurations(schema: unknown, value: unknown, path: ConfigPath = []): ConfigPath[] {
+  const def = (schema as z.core.$ZodType | undefined)?._zod?.def as InnerSchemas | undefined
+  if (!def || !value || typeof value === 'string') return []
+  if (takingNumbers.has(schema as object)) return typeof value === 'number' ? [path] : []
+  const { shape, element, valueType = element, options = [def.innerType, def.in, def.out] } = def
+  if (!shape && !valueType) return options.flatMap((each) => bareDurations(each, value, path))
+  return Object.entries(value).flatMap(([key, entry]) =>
+    bareDurations(valueType ?? shape?.[key], entry, [...path, element ? Number(key) : key]),
+  )
+}
+
+function noUnit(written: unknown): string {
+  const amount = String(written)
+  return `${amount} has no unit: ${amount}s or ${amount}ms?`
 }
 
 /** Converts a text that a schema has accepted to ms. Only `never` is not a duration: it becomes 0. */

@@ -57,7 +57,7 @@ export async function askOverHttps(
       advice: 'does a server listen there?',
     })
     // The error of Deno has the whole address.
-    const shown = message.replaceAll(url, nameOfServer(server))
+    const shown = message.replaceAll(url, () => nameOfServer(server))
     throw new AnyCodeError(code === 'unreachable' ? 'dns_unreachable' : code, shown, { cause: error })
   }
 }

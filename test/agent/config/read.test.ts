@@ -68,9 +68,9 @@ describe('a config file', () => {
     const wrong = 'expected YAML or JSON, got a mistake in '
     const cases = {
       'a: "hunter2': `${wrong}line 1, column 12: Missing closing "quote`,
-      'a: |hunter2\n  b': `${wrong}line 1, column 5: Block scalar header includes extra characters`,
+      'a: |hunter2\n  b': `${wrong}line 1, column 5: unexpected characters: check the indentation, the brackets and the quotes`,
       'a: 1\na: 2': `${wrong}line 2, column 1: Map keys must be unique`,
-      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: Source contains multiple documents`,
+      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: a second document (---): a config is one document`,
       'a: !hunter2': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
       'a: !b!hunter2 c': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
       'a: "\\Uhunter2"': `${wrong}line 1, column 5: an unknown escape (\\): use single quotes, which have no escapes`,
@@ -137,7 +137,7 @@ topologies:
       'a: 1\n"a": 2': /line 2, column 1: Map keys must be unique$/,
       '1: a\n"1": b': /line 2, column 1: Map keys must be unique$/,
       'a: 1\n<<: 5': /line 2, column 1: a merge key \(<<\) without a mapping, or a list of them, after it$/,
-      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 19, column 12: more than 1000000 values, counted at each alias/,
+      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 17, column 12: .* more than 300000 values, counted at each alias/,
     }
     for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
   })
@@ -162,11 +162,12 @@ topologies:
     }
   })
 
-  it('in another encoding is refused only if a value needs it, with its line', async () => {
+  it('in another encoding gets a warning only if a value needs it, with its line', async () => {
     const text = '# Zürich\ntopologies:\n  web: { sources: [] }\n'
     assert.deepEqual(await read(Buffer.from(text, 'latin1')), await read(text))
-    const expected = /got a mistake in line 3, column 3: a character that is no UTF-8: save the file as UTF-8$/
-    assert.match(await mistake(Buffer.from(text.replace('web', 'Zürich'), 'latin1')), expected)
+    const { warnings: [warning] = [] } = await read(Buffer.from(text.replace('web', 'Zürich'), 'latin1'))
+    assert.equal(warning?.code, 'invalid_utf8')
+    assert.match(warning.message, /, line 3, column 3: .* Save the file as UTF-8\.$/)
   })
 
   it('may have a code fence, no-break spaces and invisible characters around its keys, as copied from a web page', async () => {
