@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
-import { isNodeName, type NodeName } from '../core/model/node-name.ts'
+import { isErlangName, type NodeName } from '../core/model/node-name.ts'
 import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
 import {
   areSufficient,
@@ -182,7 +182,7 @@ async function requireProof(
   }: Omit<AcceptOptions, 'admit' | 'cookie'> & { cookies: readonly string[] },
 ): Promise<{ peer: Introduction; status: Status; challenge: number }> {
   const peer = decodeName(await receive('name'))
-  if (!isNodeName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
+  if (!isErlangName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
   const status = areSufficient(peer.flags) ? answer(peer) : 'not_allowed'
   send(encodeStatus(status))
   if (status === 'nok' || status === 'not_allowed') throw turnedAway(peer, status)

@@ -1,6 +1,6 @@
 import type { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
-import { basenameOf, hostOf, isNodeName, type NodeName } from '../core/model/node-name.ts'
+import { basenameOf, hostOf, isErlangName, type NodeName } from '../core/model/node-name.ts'
 import { failure } from './handshake-message.ts'
 
 /** Whether the node has a long name (`-name`): its host has a dot or is an IPv6 address. A short name (`-sname`) has neither. */
@@ -13,10 +13,10 @@ export function isLongName(node: NodeName): boolean {
  * registers only the part before the `@`.
  */
 export function otherName(expected: NodeName, got: string): RollcallError {
-  if (!isNodeName(got) || basenameOf(got) !== basenameOf(expected)) {
+  if (!isErlangName(got) || basenameOf(got) !== basenameOf(expected)) {
     return failure(
       'wrong_node',
-      `${expected}, got ${isNodeName(got) ? got : excerpt(got)}: another node listens on its port`,
+      `${expected}, got ${isErlangName(got) ? got : excerpt(got)}: another node listens on its port`,
     )
   }
   const itself = `${expected}, but the node calls itself ${got}`

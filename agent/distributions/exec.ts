@@ -1,7 +1,7 @@
 import type { ExecDistributionConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
-import { hostOf, isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { hostOf, isNodeName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { readName } from '../../core/model/parse-name.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 import type { Distribution } from './distribution.ts'
@@ -14,6 +14,8 @@ const CALL_TIMEOUT_MS = 60_000
  * A distribution that runs programs to connect, to disconnect and to list. It replaces `{node}`, `{host}` and `{port}` in their
  * arguments. The host is that of the peer's address, else the one in its name. The program `list` prints one node name a line.
  * To leave the mesh, it disconnects from each node.
+ *
+ * No argument gets a value that a shell would evaluate, not even as a whole argument: `ssh` and many scripts pass theirs on to a shell.
  */
 export function createExecDistribution(config: ExecDistributionConfig, { self }: { self: NodeName }): Distribution {
   const closing = new AbortController()
@@ -27,7 +29,7 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
     if (bad !== undefined)
       throw new RollcallError('bad_output', `[exec] expected node names of list, got ${excerpt(bad)}`)
     // The other names belong to no member.
-    return names.filter((node) => isNodeName(node) && node !== self)
+    return names.filter((node) => isNodeName(node) && isShellSafe(node) && node !== self)
   }
 
   async function call(template: readonly string[], { node, address, signal }: PeerCommand): Promise<void> {
@@ -63,20 +65,21 @@ function fillIn(template: readonly string[], { node, address }: Peer): string[] 
     host: address?.host ?? hostOf(node),
     port: address?.port.toString(),
   }
-  return template.map((part) => {
-    const filled = part.replace(/\{(node|host|port)\}/g, (_, key: string) => {
+  return template.map((part) =>
+    part.replace(/\{(node|host|port)\}/g, (_, key: string) => {
       const value = values[key]
-      if (value !== undefined) return value
+      if (value === undefined) {
+        throw new RollcallError(
+          'no_address',
+          `[exec] expected an address for {port} of ${node}, got none: its source gives no ports`,
+        )
+      }
+      // The plan skips unsafe names, but the host of an address can be any string.
+      if (isShellSafe(value)) return value
       throw new RollcallError(
-        'no_address',
-        `[exec] expected an address for {port} of ${node}, got none: its source gives no ports`,
+        'bad_node_name',
+        `The ${key} ${excerpt(value)} is not passed to the program, which could read it as an option or as shell code. Correct it in the source.`,
       )
-    })
-    // Node names come from sources. A name that starts with `-` would become an option of the program.
-    if (!filled.startsWith('-') || part.startsWith('-')) return filled
-    throw new RollcallError(
-      'bad_node_name',
-      `[exec] expected a node name, got one that the program would read as an option: ${node}`,
-    )
-  })
+    }),
+  )
 }

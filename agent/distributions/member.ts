@@ -69,6 +69,7 @@ export function distributionOf(node: MemberNode): Distribution {
 
   return {
     self: node.name,
+    names: 'erlang',
     // A peer that knows this address does not have to ask epmd for the port.
     address: { host: hostOf(node.name), port: node.port },
     list: async () => node.nodes(),

@@ -1,6 +1,9 @@
 import type { Member, Observation } from './member.ts'
-import { hostOf, isNodeName, type NodeName, parseIpv4, parseIpv6 } from './node-name.ts'
+import { hostOf, isErlangName, isNodeName, isShellSafe, type NodeName, parseIpv4, parseIpv6 } from './node-name.ts'
 import { matches } from '../common/glob.ts'
+
+/** The names that a distribution can take: those of Erlang nodes, or those that a shell does not evaluate. */
+export type NameRule = 'erlang' | 'shell-safe'
 
 /** Which nodes may be dialled, whatever a source lists. */
 export interface Dialable {
@@ -8,13 +11,17 @@ export interface Dialable {
   readonly hosts?: readonly string[] | undefined
   /** Node names in which `*` stands for any characters. @default every name */
   readonly allow?: readonly string[] | undefined
+  /** The names that the caller's distribution can take. @default every node name */
+  readonly names?: NameRule | undefined
 }
 
 /** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be inside. */
 export function whyNotDialable(
   { node, address }: { node: NodeName; address?: Member['address'] },
-  { hosts, allow }: Dialable,
+  { hosts, allow, names }: Dialable,
 ): string | undefined {
+  if (names === 'erlang' && !isErlangName(node)) return 'not an Erlang node name: it has a port or a special character'
+  if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as an argument of a program'
   if (allow?.some((pattern) => matches(pattern, node)) === false) return 'outside allow'
   const isInside = (host: string) => !hosts || hosts.some((entry) => includes(entry, host))
   return isInside(hostOf(node)) && (!address || isInside(address.host)) ? undefined : 'outside hosts'
@@ -30,7 +37,7 @@ export function withDialable<Given extends Observation>(
   { self, isController = false }: { readonly self: NodeName; readonly isController?: boolean | undefined },
 ): Given {
   const { members, updates } = observation
-  if (!(rules.hosts ?? rules.allow ?? isController)) return observation
+  if (!(rules.hosts ?? rules.allow ?? rules.names ?? isController)) return observation
   const check = (member: Member): Member => {
     const isSelf = member?.node === self
     if (!isNodeName(member?.node) || (isSelf && !isController)) return member

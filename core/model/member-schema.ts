@@ -3,9 +3,7 @@ import { isNodeName } from './node-name.ts'
 
 const short = z.string().check(z.maxLength(255))
 
-/** What a text that is no node name should have been. */
-export const A_NODE_NAME =
-  'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
+const A_NODE_NAME = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
 
 /** The schema of a node name, see `isNodeName`. */
 export const nodeNameSchema = z.string().check(z.refine(isNodeName, { error: A_NODE_NAME }))

@@ -1,14 +1,23 @@
+// Node names, and the addresses in them.
+//
+// A cluster may consist of programs that are not Erlang nodes, with names like `vpn@10.0.0.6:51820`. So sources, the registry, the plan and its
+// state take every node name as data. Names come from outside, for example from anyone with a `register` token. Where a name could be
+// evaluated, a narrower rule applies: `isErlangName` for BEAM nodes, and `isShellSafe` for the arguments of a program.
+
 /** The full name of a node, `basename@host`: ASCII, at most 255 bytes, as in the Erlang distribution protocol. */
 export type NodeName = string
 
 /**
- * The pattern of a node name. OTP accepts letters, digits, `_` and `-` before the `@`; a node that is no BEAM may also have `.+%/?#`. The host
- * is a name, an IPv4 address, or an IPv6 address, which has `::` or eight groups: a host with a port is none. In quotes, no character of a
- * name is code of a shell, of Elixir or of JSON, and no name looks like an option of a program.
- * `nonode@nohost` is an Erlang node without distribution. An unspecified, multicast or broadcast address is no host.
+ * The pattern of a node name: printable ASCII without spaces on both sides of one `@`.
+ * `nonode@nohost` is an Erlang node without distribution. An unspecified, multicast or broadcast address is not a host.
  */
-export const NODE_NAME =
-  /^(?!nonode@nohost$)(?!-)[\w.+%/?#-]+@(?![0:.]+$|2(2[4-9]|3\d|55)(\.\d+){3}$|[fF]{2}..:)(\w[\w.-]*|\[?(?=.*::|([^:]+:){6})[\da-fA-F:.]+(%[\w.-]+)?\]?)$/
+export const NODE_NAME = /^(?!nonode@nohost$)[!-?A-~]+@(?![0:.]+$|2(2[4-9]|3\d|55)(\.\d+){3}$|[fF]{2}..:)[!-?A-~]+$/
+
+/**
+ * What an Erlang node name must match besides {@link NODE_NAME}. OTP accepts letters, digits, `_` and `-` before the `@`; a JavaScript node may
+ * also have `.+%/?#`. The host is a name, an IPv4 address, or an IPv6 address, which has `::` or eight groups. It has no port.
+ */
+export const ERLANG_NAME = /^(?!-)[\w.+%/?#-]+@(\w[\w.-]*|\[?(?=.*::|([^:]+:){6})[\da-fA-F:.]+(%[\w.-]+)?\]?)$/
 
 /** The pattern of an IPv4 address. Leading zeros are refused, since some programs read them as octal. */
 export const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/
@@ -16,9 +25,22 @@ export const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/
 // Eight groups of four digits, the last two as an IPv4 address. Longer text could exhaust the stack when it is spread into arguments.
 const MAX_IPV6_CHARACTERS = 45
 
-/** Whether `text` is the name of a node that can be dialled: it matches {@link NODE_NAME} and has at most 255 bytes. */
+/** Whether `text` is a node name: it matches {@link NODE_NAME} and has at most 255 bytes. It may contain quotes, so never put it into code. */
 export function isNodeName(text: unknown): text is NodeName {
   return typeof text === 'string' && text.length <= 255 && NODE_NAME.test(text)
+}
+
+/** Whether `text` can be the name of a BEAM node or a JavaScript node. Every such name is also {@link isShellSafe}. */
+export function isErlangName(text: unknown): boolean {
+  return isNodeName(text) && ERLANG_NAME.test(text)
+}
+
+/**
+ * Whether a name or a host stays data in a command line of a shell, and in a quoted string of Elixir, Erlang or JSON. Neither it nor its host
+ * looks like an option of a program.
+ */
+export function isShellSafe(text: string): boolean {
+  return !/[^!-~]|["$&'();<>\\`{|}]|(^|@)-/.test(text)
 }
 
 /** Returns the part before the `@`. */

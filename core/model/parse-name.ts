@@ -1,4 +1,4 @@
-import { canonicalHost, isNodeName, type NodeName } from './node-name.ts'
+import { canonicalHost, isNodeName, type NodeName, parseIpv4, parseIpv6 } from './node-name.ts'
 
 // A semicolon separates only names: in another list, it may be a part of an entry.
 const BETWEEN = /[\s,]+|^:(?=\w)|;(?<=@[^\s;]+;)/
@@ -36,15 +36,17 @@ export function unquoted(written: string): string {
 
 /**
  * Reads a node name as people and programs write it: also an atom, in quotes, or with a comma after it. An IPv6 host gets its RFC 5952 form.
- * Undefined if it is not one name: {@link expectedName} says why.
+ * A name that has a comma or a semicolon inside stays as it is. Undefined if it is not one name.
  */
 export function readName(written: unknown): NodeName | undefined {
   const [name, more] = typeof written === 'string' ? readList(written) : []
   const node = name?.replace(/(?<=@).+/, (host) => canonicalHost(host))
-  return more === undefined && isNodeName(node) ? node : undefined
+  // Two addresses in one field are a mistake of the source, which may hide a running node.
+  if (more !== undefined && (parseIpv4(more) ?? parseIpv6(more))) return undefined
+  return [more === undefined && node, written].find(isNodeName)
 }
 
-/** Says what a text that is no node name should have been. `usual` is the sentence if the reason is not a port in its host. */
-export function expectedName(written: string, usual = 'expected a node name'): string {
+/** Says what a text that is not an Erlang node name should have been. `usual` is the sentence if the reason is not a port in its host. */
+export function expectedName(written: string, usual = 'expected an Erlang node name like app@10.0.0.1'): string {
   return PORT.test(written) ? 'expected a host without a port' : usual
 }

@@ -3,7 +3,6 @@ import { excerpt } from '../common/excerpt.ts'
 import { type Member, mergeMembers } from '../model/member.ts'
 import { memberSchema } from '../model/member-schema.ts'
 import { isNodeName } from '../model/node-name.ts'
-import { expectedName } from '../model/parse-name.ts'
 import { livingOf } from './newest-incarnation.ts'
 
 /** The readable part of a list from outside. */
@@ -30,7 +29,7 @@ export function readEntries(entries: readonly unknown[]): Entries {
 /** Names an entry that is no member, and its first field that is wrong. */
 function nameOdd(entry: unknown): string {
   const { node: name = entry } = (entry ?? {}) as { node?: unknown }
-  if (typeof name === 'string' && !isNodeName(name)) return `${excerpt(name)}: ${expectedName(name)}`
+  if (typeof name === 'string' && !isNodeName(name)) return `${excerpt(name)}: expected a node name`
   const { error } = memberSchema.safeParse(entry, { error: expectation })
   const [{ path, message } = { path: [], message: '' }] = error?.issues ?? []
   return path.length === 0

@@ -1,7 +1,9 @@
 import { Hono } from 'hono'
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
+import { isErlangName } from '../../core/model/node-name.ts'
 import { plan } from '../../core/plan/plan.ts'
+import type { PlanTopology } from '../../core/plan/types.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { parseBasePath, redirectToPage } from './base-path.ts'
 import { createAnswering, isTextFor } from './respond.ts'
@@ -253,7 +255,14 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     authorize(caller, { verb: 'plan', node: self })
     await refreshed(c, cache)
     const { topology, config, sources } = cache
-    const asked = { ...config, sources: sources.map(({ id }) => id), observations: cache.observations() }
+    // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
+    const names = isTextFor(c) ? (isErlangName(self) ? 'erlang' : 'shell-safe') : undefined
+    const asked: PlanTopology = {
+      ...config,
+      names,
+      sources: sources.map(({ id }) => id),
+      observations: cache.observations(),
+    }
     const time = now()
     const made = plan(state, {
       self,

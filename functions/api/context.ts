@@ -1,7 +1,6 @@
 import type { Context } from 'hono'
 import type { AuthEntry } from '../../core/config/served.ts'
 import { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
-import { expectedName } from '../../core/model/parse-name.ts'
 import type { BodyShortcuts } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 import type { MembersSnapshot } from '../cache/snapshot.ts'
@@ -52,6 +51,5 @@ export function nodeIn(c: Call): NodeName {
     const node = nodeName(basenameOf(text), hostOf(text))
     if (isNodeName(node)) return node
   }
-  const expected = expectedName(text, 'expected a node name like app@10.0.0.1').slice('expected '.length)
-  throw problem('bad_node', `${expected} in the path, got another text`, 'registry')
+  throw problem('bad_node', 'a node name like app@10.0.0.1 in the path, got another text', 'registry')
 }

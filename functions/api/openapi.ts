@@ -258,9 +258,9 @@ const REVISION = {
   schema: { type: 'string' },
 }
 const MEMBER_LINES =
-  'First "outcome complete", "outcome partial" or "outcome failed", then "member NODE STATUS [ID]" for each member.'
+  'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax are left out, then "member NODE STATUS [ID]" for each other member.'
 const PLAN_LINES =
-  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which beats both; "recheck MS": ask again after that time, or when something has changed; at last "state JSON". Without the line break after it the answer is incomplete: ignore it.'
+  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or have a name that the caller cannot take (only Erlang node names if self is one, else only names without shell syntax); "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which beats both; "recheck MS": ask again after that time, or when something has changed; at last "state JSON". Without the line break after it the answer is incomplete: ignore it.'
 const WAIT = { description: 'no: the host did not wait for a change.', schema: { const: 'no' } }
 const ETag = { description: 'W/"<revision>".', schema: { type: 'string' } }
 const AGES = {

@@ -1,7 +1,7 @@
 import type { Member, Observation } from '../../core/model/member.ts'
 import { revisionWith } from '../../core/api/revision.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
-import { lineOf, memberLine } from '../http/plain-text.ts'
+import { membersText } from '../http/plain-text.ts'
 
 /** The merged answers of a topology's sources, ready for a response. */
 export interface MembersSnapshot {
@@ -137,7 +137,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
       return packed.body
     },
     lines() {
-      lines ??= [lineOf('outcome', outcome), ...members.map(memberLine)].join('')
+      lines ??= membersText(outcome, members)
       return lines
     },
   }

@@ -1,7 +1,9 @@
 import { parseAccept } from 'hono/utils/accept'
 import { NEVER_MS } from '../../core/plan/plan.ts'
+import type { SourceState } from '../../core/plan/state.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { Member } from '../../core/model/member.ts'
+import { isShellSafe } from '../../core/model/node-name.ts'
 
 /** The headers of an answer as text. */
 export const PLAIN = { 'Content-Type': 'text/plain; charset=utf-8' }
@@ -29,6 +31,17 @@ export function memberLine({ node, status, id }: Member): string {
   return lineOf('member', node, status, id)
 }
 
+/** Writes a list of members as text. Shell scripts read it, so it leaves out the names that a shell would evaluate. */
+export function membersText(outcome: string, members: readonly Member[]): string {
+  const safe = members.filter(({ node }) => isShellSafe(node))
+  return [lineOf('outcome', outcome), skippedLine(members.length - safe.length), ...safe.map(memberLine)].join('')
+}
+
+/** The line has only the number, because the reader must not get these names. */
+function skippedLine(count: number): string {
+  return count > 0 ? lineOf('skipped', String(count)) : ''
+}
+
 /** What decides when a caller should ask for its next plan. */
 export interface PlanTiming {
   readonly now: number
@@ -39,6 +52,7 @@ export interface PlanTiming {
 
 /** Writes the plan of one topology as text. The state is the last line: without its line break, the answer was cut off. */
 export function planText(plan: Plan, timing: PlanTiming): string {
+  const skipped = sourcesOf(plan).reduce((sum, source) => sum + (source.skipped ?? 0), 0)
   const lines = [
     ...Object.values(plan.topologies).flatMap(({ formed, sources }) => [
       lineOf('formed', formed ? 'yes' : 'no'),
@@ -47,6 +61,7 @@ export function planText(plan: Plan, timing: PlanTiming): string {
         lineOf('source', id.replace(/\s+/g, '_'), outcome, error?.code ?? code),
       ),
     ]),
+    skippedLine(skipped),
     ...plan.connect.map(({ node, reason, address }) => lineOf('connect', node, reason, address && textOf(address))),
     ...plan.disconnect.map(({ node, reason }) => lineOf('disconnect', node, reason)),
     plan.leave ? lineOf('leave') : '',
@@ -63,15 +78,18 @@ function recheckMs(plan: Plan, { now, intervalMs, isPolledRegistry = false }: Pl
   const { connect, disconnect, hold, leave, state, recheckAt } = plan
   // Nodes that start together may all plan before the others have registered, or at other instances. Nothing else would tell them.
   const isStarting = isPolledRegistry && Object.values(state.topologies).some(({ clock }) => clock < 2 * intervalMs)
-  const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
   const isPending =
     isStarting ||
     leave ||
     connect.length + disconnect.length > 0 ||
     hold.some(({ reason }) => reason !== 'not_chosen') ||
-    sources.some(({ doubted, missing }) => doubted === true || Object.keys(missing).length > 0)
+    sourcesOf(plan).some(({ doubted, missing }) => doubted === true || Object.keys(missing).length > 0)
   const most = isPending ? Math.min(intervalMs || NEVER_MS, CALM_MS) : CALM_MS
   return Math.ceil(Math.min(most, recheckAt - now))
+}
+
+function sourcesOf({ state }: Plan): SourceState[] {
+  return Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
 }
 
 function textOf({ host, port }: { host: string; port: number }): string {

@@ -204,10 +204,12 @@ describe('the http source', () => {
     assert.match(wordsOf(observation) ?? '', /expected text in next, got a mapping with toString: check next/)
   })
 
-  it('leaves out an address with a port, and says so', async (t) => {
-    const observation = await look(t, says([A, { ip: '10.0.0.2:4000' }, { ip: 'http://10.0.0.3:4000' }]))
-    assert.deepEqual([observation.outcome, nodesOf(observation)], ['partial', ['app@10.0.0.1 up']])
-    assert.match(wordsOf(observation) ?? '', /expected a host without a port, got "app@10\.0\.0\.2:4000"/)
+  it('lists an address with a port', async (t) => {
+    const observation = await look(t, says([A, { ip: '10.0.0.2:4000' }]))
+    assert.deepEqual(
+      [observation.outcome, nodesOf(observation)],
+      ['complete', ['app@10.0.0.1 up', 'app@10.0.0.2:4000 up']],
+    )
   })
 
   it('reads at most 50,000 entries', async (t) => {

@@ -42,13 +42,30 @@ test('a port that no source gives is an error, not an empty argument', async (t)
   await assert.rejects(mesh.connect(B, { signal }), { code: 'no_address' })
 })
 
-test('a node name cannot become an option of the program', async () => {
-  const mesh = createExecDistribution(
-    { connect: ['true', '{node}'], disconnect: ['true', '--node={node}'], list: ['true'] },
-    { self: SELF },
-  )
-  await assert.rejects(mesh.connect('--eval@10.0.0.2', { signal }), { code: 'bad_node_name' })
-  await mesh.disconnect('--eval@10.0.0.2', { reason: 'absent', signal })
+test('names with a port, a colon or a tilde are connected, listed and disconnected', async (t) => {
+  const { mesh } = await setUp(t)
+  const nodes = ['edge~1@host', 'job:7@host', 'vpn@10.0.0.6:51820']
+  for (const node of nodes) await mesh.connect(node, { address: { host: 'fd00::6', port: 1 }, signal })
+  assert.deepEqual(await mesh.list(), nodes)
+  await mesh.leave()
+  assert.deepEqual(await mesh.list(), [])
+})
+
+test('a program is not started with a name or an address that could be an option or shell code', async (t) => {
+  const { mesh, calls } = await setUp(t)
+  const refused = { code: 'bad_node_name' }
+  for (const node of ['--eval@10.0.0.2', 'b@-h', 'b$(true)@h', 'b;true@h']) {
+    await assert.rejects(mesh.connect(node, { address: { host: 'h', port: 1 }, signal }), refused)
+    await assert.rejects(mesh.disconnect(node, { reason: 'absent', signal }), refused)
+  }
+  for (const host of ['-h', '`true`', 'h true', 'h\ntrue'])
+    await assert.rejects(mesh.connect(B, { address: { host, port: 1 }, signal }), refused)
+  await assert.rejects(calls(), { code: 'ENOENT' })
+})
+
+test('a connection whose name is shell code is not listed, so that leaving does not fail because of it', async (t) => {
+  const { mesh } = await setUp(t, { list: `echo ${B}; echo 'c(1)@h'` })
+  assert.deepEqual(await mesh.list(), [B])
 })
 
 test('a program that fails is an error with its output', async () => {

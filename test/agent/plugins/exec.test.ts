@@ -185,13 +185,11 @@ test('a program may print in UTF-16, as PowerShell does', async () => {
   )
 })
 
-test('a host with a port is left out, and the reason names the port', () => {
+test('a name with a port is a member', () => {
   for (const text of [`${B}\n${C}:4000\n`, JSON.stringify([B, { node: `${C}:4000` }])]) {
-    const answer = parseOutput(text)
-    assert.deepEqual([answer.outcome, answer.members], ['partial', [{ node: B, status: 'up' }]])
-    assert.match(answer.reason ?? '', /"c@10\.0\.0\.3:4000": expected a host without a port$/)
+    const { outcome, members } = parseOutput(text)
+    assert.deepEqual([outcome, members.map(({ node }) => node)], ['complete', [B, `${C}:4000`]])
   }
-  assert.throws(() => parseOutput(`${C}:4000`), { code: 'bad_output', message: /a host without a port$/ })
 })
 
 for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"members":{}}', '[1,2]', 'null']) {

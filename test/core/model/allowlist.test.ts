@@ -104,3 +104,28 @@ test('a node that hosts refuses now is not dialled, even if an old state has it 
   ])
   assert.ok(!JSON.stringify(made.state).includes('203.0.113'))
 })
+
+test('names narrows who is dialled to what the distribution can take', () => {
+  const nodes = ['b@10.0.0.2', 'vpn@10.0.0.6:51820', 'edge~1@h', 'b#{1+1}@h']
+  const dialled = (names: Dialable['names']) => nodes.filter((node) => isDialable(node, { names }))
+  assert.deepEqual(dialled(undefined), nodes)
+  assert.deepEqual(dialled('shell-safe'), nodes.slice(0, 3))
+  assert.deepEqual(dialled('erlang'), nodes.slice(0, 1))
+})
+
+test('a name that Erlang cannot take is forgotten from an old state, with the reason, and nobody waits for it', () => {
+  const odd = `b@${'a-long-label.'.repeat(12)}internal:4000`
+  const members = [SELF, odd].map((node): Member => ({ node, status: 'up' }))
+  const inputAt = (now: number, names?: Dialable['names']) => {
+    const observations = [{ ...answer(members), at: now }]
+    const web = { sources: ['s'], intervalMs: 5_000, policy: defaultPolicy, names, observations }
+    return { self: SELF, now, links: [], topologies: { web } }
+  }
+  const learned = plan(undefined, inputAt(1_000))
+  assert.equal(learned.connect[0]?.node, odd)
+  const made = plan(learned.state, inputAt(60_000, 'erlang'))
+  assert.deepEqual([made.connect, made.hold, made.topologies.web?.formed], [[], [], true])
+  assert.ok(!JSON.stringify(made.state).includes(odd))
+  const skipped = made.events.find(({ type }) => type === 'members_skipped')
+  assert.ok(skipped?.message.includes(`${odd} (not an Erlang node name`), skipped?.message)
+})

@@ -4,8 +4,10 @@ import {
   basenameOf,
   canonicalHost,
   hostOf,
+  isErlangName,
   isLoopback,
   isNodeName,
+  isShellSafe,
   nodeName,
   parseIpv4,
 } from '../../../core/model/node-name.ts'
@@ -49,28 +51,33 @@ test('a node that is not distributed, and an address of no single host, are neve
   for (const name of others) assert.equal(isNodeName(name), true, name)
 })
 
-test('a node name has the characters that OTP accepts, and some more that other nodes may have', () => {
+test('an Erlang node name has the characters that OTP accepts, and some more that JavaScript nodes may have', () => {
   const names = ['My_app-1@web_1.internal', 'web.1@10.0.0.1', '..@h', '%ff@h', 'app/?#@h', 'a+b@h', 'app@fe80::1%eth0']
-  for (const name of names) assert.equal(isNodeName(name), true, name)
+  for (const name of names) assert.equal(isErlangName(name), true, name)
   for (const odd of ' !"$&\'()*,:;<=>@[\\]^`{|}~') {
-    for (const name of [`a${odd}b@h`, `a@h${odd}b`]) assert.equal(isNodeName(name), false, name)
+    for (const name of [`a${odd}b@h`, `a@h${odd}b`]) assert.equal(isErlangName(name), false, name)
   }
-  for (const odd of '#%+/?') assert.equal(isNodeName(`a@h${odd}b`), false, odd)
+  for (const odd of '#%+/?') assert.equal(isErlangName(`a@h${odd}b`), false, odd)
 })
 
-test('a name that is code in Elixir or in a shell, or an option of a program, is no node name', () => {
+test('a name that is code in Elixir or in a shell, or an option of a program, is neither an Erlang node name nor safe for a shell', () => {
   for (const name of ['a#{1+1}@h', 'a"b@h', "a'b@h", 'a$(id)@h', 'a`id`@h', 'a;id@h', '-a@h', '--eval=1@h', 'a@-h']) {
-    assert.equal(isNodeName(name), false, name)
+    assert.deepEqual([isNodeName(name), isErlangName(name), isShellSafe(name)], [true, false, false], name)
   }
 })
 
-test('a host with a port is no host, but an IPv6 address is', () => {
+test('the host of an Erlang node has no port, but may be an IPv6 address', () => {
   for (const host of ['10.0.0.2:4000', 'web.internal:4000', 'ab:4000', '[fd00::1]:4000', '02:42:ac:11:00:02']) {
-    assert.equal(isNodeName(`app@${host}`), false, host)
+    assert.equal(isErlangName(`app@${host}`), false, host)
   }
   for (const host of ['fd00::1', '::1', '::ffff:10.0.0.1', '2001:db8:0:1:1:1:1:1', '[fd00::1]']) {
-    assert.equal(isNodeName(`app@${host}`), true, host)
+    assert.equal(isErlangName(`app@${host}`), true, host)
   }
+})
+
+test('of the printable characters, only quotes and the operators of a shell are unsafe', () => {
+  const printable = Array.from({ length: 95 }, (_, index) => String.fromCharCode(32 + index))
+  assert.equal(printable.filter((each) => !isShellSafe(`a${each}b@h`)).join(''), ' "$&\'();<>\\`{|}')
 })
 
 test('a name is split at its @', () => {

@@ -42,7 +42,7 @@ test('a text that is no single name is not read', () => {
   }
 })
 
-test('a port in the host is named as the cause', () => {
+test('a name with a port is read, and the port is named where an Erlang node is expected', () => {
   for (const host of [
     '10.0.0.2:4000',
     'web.internal:4000',
@@ -51,10 +51,15 @@ test('a port in the host is named as the cause', () => {
     '10.0.0.2:4000/metrics',
   ]) {
     for (const written of [`app@${host}`, `:"app@${host}",`]) {
-      assert.equal(readName(written), undefined, written)
+      assert.equal(readName(written), `app@${host}`, written)
       assert.match(expectedName(written), /a host without a port$/, written)
     }
   }
+})
+
+test('a comma inside a name is a part of it, unless another address follows', () => {
+  for (const name of ['a,b@h', 'job@zone=a,rack=1']) assert.equal(readName(name), name)
+  for (const text of [`${A},10.0.0.2`, `${A},fd00::2`, `${A},${B}`]) assert.equal(readName(text), undefined, text)
 })
 
 for (const [what, text] of [

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RollcallError } from '../../../core/common/error.ts'
+import type { Plan } from '../../../core/plan/types.ts'
 import { createApp } from '../../../functions/api/app.ts'
 import { prefersText } from '../../../functions/http/plain-text.ts'
 import {
@@ -35,8 +36,8 @@ function setUp(name = 'static') {
   }
 
   /** Gives the lines of a plan without its last one, and the state in that. */
-  async function plan(connected: readonly string[], state: unknown = null) {
-    const body = JSON.stringify({ self: 'a@h', connected, state })
+  async function plan(connected: readonly string[], state: unknown = null, self = 'a@h') {
+    const body = JSON.stringify({ self, connected, state })
     const lines = await read('/v1/topologies/web/plan', { method: 'POST', body })
     const last = lines.pop() ?? ''
     assert.match(last, /^state \{/)
@@ -53,6 +54,31 @@ describe('an answer as text', () => {
       'member a@h up',
       'member b@h leaving i-1 member x@h up',
     ])
+  })
+
+  it('lists a name with a port, and only counts a name that is code', async () => {
+    const { scripted, read } = setUp()
+    scripted.say(complete('c$(true)@h', 'd@h:4000'))
+    assert.deepEqual(await read('/v1/topologies/web/members'), ['outcome complete', 'skipped 1', 'member d@h:4000 up'])
+  })
+
+  it('names only Erlang nodes in the plan of an Erlang node, also with a state that has others', async () => {
+    const { app, scripted, plan } = setUp()
+    scripted.say(complete('a@h', 'b@h', 'c#{1+1}@h', 'd@h:4000'))
+    const body = JSON.stringify({ self: 'a@h', connected: [] })
+    const asJson = (await (await app.request('/v1/topologies/web/plan', { method: 'POST', body })).json()) as Plan
+    assert.equal(asJson.connect.length, 3)
+    const first = await plan([])
+    assert.deepEqual(first.lines.slice(1, -1), ['source static complete', 'skipped 2', 'connect b@h new'])
+    assert.doesNotMatch(JSON.stringify([first, await plan(['b@h'], asJson.state)]), /1\+1|4000/)
+    assert.equal((await plan(['b@h'], first.state)).lines[0], 'formed yes')
+  })
+
+  it('names nodes with a port in the plan of such a node, and none whose name is code', async () => {
+    const { scripted, plan } = setUp()
+    scripted.say(complete('a@h:4000', 'c$(true)@h', 'd@h:4000'))
+    const { lines } = await plan([], null, 'a@h:4000')
+    assert.deepEqual(lines.slice(2, -1), ['skipped 1', 'connect d@h:4000 new'])
   })
 
   it('gives a plan with one fact on each line, and its state at the end', async () => {

@@ -41,6 +41,8 @@
     revision = none,
     formed = false,
     sources = #{},
+    %% How many entries of the sources the last plan skipped.
+    skipped = 0,
     %% Since when this node has left, and whether its user wanted that.
     left = no :: no | {omitted | asked, integer()},
     %% When it left the last time.
@@ -274,13 +276,23 @@ ended(leave, From, _, Client) ->
     [gen_server:reply(From, ok) || From =/= none],
     Client.
 
-apply_plan(#{state := State, recheck := Recheck, formed := Formed, sources := Sources} = Plan, Headers, Client) ->
+apply_plan(#{state := State, recheck := Recheck, formed := Formed, sources := Sources, skipped := Skipped} = Plan, Headers, Client) ->
     %% A node that is still wanted would have failed again since.
     Old = now_ms() - ?FORGET,
     Troubles = maps:filter(fun(_, {_, _, At}) -> At > Old end, Client#client.troubles),
     [tell([formed], #{}, #{formed => Formed}, Client) || Formed =/= Client#client.formed],
+    [
+        ?LOG_WARNING(
+            "rollcall: skipped ~b of the listed nodes: not an Erlang node name (for example with a port), or outside hosts. "
+            "Check the members of the topology",
+            [Skipped]
+        )
+     || Skipped > 0, Skipped =/= Client#client.skipped
+    ],
     Revision = proplists:get_value("rollcall-revision", Headers, none),
-    Next = Client#client{state = State, revision = Revision, formed = Formed, sources = Sources, troubles = Troubles},
+    Next = Client#client{
+        state = State, revision = Revision, formed = Formed, sources = Sources, skipped = Skipped, troubles = Troubles
+    },
     start_wait(plan_in(later(Recheck), change_connections(Plan, Next))).
 
 change_connections(_, #client{left = {asked, _}} = Client) ->

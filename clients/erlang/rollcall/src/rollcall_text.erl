@@ -34,7 +34,7 @@ registration(Id, Register) ->
 
 %% Reads a plan. The state is the last line. Without its line break the answer was cut off, so it is an error.
 plan(Text) ->
-    plan(Text, #{formed => false, sources => #{}, connect => [], disconnect => [], leave => false}, ?MAX_LINES).
+    plan(Text, #{formed => false, sources => #{}, skipped => 0, connect => [], disconnect => [], leave => false}, ?MAX_LINES).
 
 plan(_, _, 0) ->
     error;
@@ -49,6 +49,11 @@ line([<<"formed">>, Formed], Plan) ->
     Plan#{formed := Formed =:= <<"yes">>};
 line([<<"source">>, Id, Outcome | _], #{sources := Sources} = Plan) ->
     Plan#{sources := Sources#{Id => Outcome}};
+line([<<"skipped">>, Count | _], Plan) ->
+    case string:to_integer(Count) of
+        {Number, <<>>} -> Plan#{skipped := Number};
+        _ -> Plan
+    end;
 line([<<"connect">>, Name, Reason | _], #{connect := Names} = Plan) ->
     Plan#{connect := [{Name, Reason} || is_name(Name)] ++ Names};
 line([<<"disconnect">>, Name, Reason | _], #{disconnect := Names} = Plan) ->
@@ -75,7 +80,9 @@ lease(_) ->
 
 %% Whether the text may become the name of a node. Atoms are never freed, so nothing else may become one.
 is_name(Name) ->
-    byte_size(Name) =< 255 andalso re:run(Name, "^[A-Za-z0-9_.+%/?#-]+@[A-Za-z0-9_.:%\\[\\]-]+$", [dollar_endonly]) =/= nomatch.
+    %% A host has colons only if it is an IPv6 address, with `::' or eight groups. Otherwise it has a port.
+    Pattern = "^[A-Za-z0-9_.+%/?#-]+@(?=[^:]*$|.*::|([^:]+:){6})[A-Za-z0-9_.:%\\[\\]-]+$",
+    byte_size(Name) =< 255 andalso re:run(Name, Pattern, [dollar_endonly]) =/= nomatch.
 
 list(Items) ->
     [$[, lists:join($,, Items), $]].

@@ -249,6 +249,20 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     }
   })
 
+  it('skips listed names that no Erlang node can have, says so, and is formed without them', async (t) => {
+    const nodes = [`app@${FIRST}`, `app@${SECOND}`, `app@${THIRD}:4000`, 'app~1@localhost']
+    const url = await serveWeb(t, { static: { nodes } })
+    const peers = await startNodes(t, [FIRST, SECOND])
+    const [first = assert.fail()] = peers
+    await startClient(first, `url => "${url}", topology => web`)
+    await meshOf(peers)
+    await until('the cluster to form', async () => /formed => true/.test(await first.evaluate('rollcall:status()')))
+    await until('the warning', () => Promise.resolve(/skipped 2 of the listed nodes/.test(first.output())))
+    // An older function puts such names into a plan.
+    const names = '[<<"a@h:4000">>, <<"a~1@h">>, <<"a@fd00::1">>, <<"a@1:2:3:4:5:6:7:8">>]'
+    assert.equal(await first.evaluate(`lists:map(fun rollcall_text:is_name/1, ${names})`), '[false,false,true,true]')
+  })
+
   it('obeys only a whole answer of a rollcall function', async (t) => {
     const order = 'formed yes\nleave\nrecheck 50\nstate {}'
     const answers: ((response: ServerResponse) => void)[] = [

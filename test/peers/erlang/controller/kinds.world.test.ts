@@ -40,6 +40,23 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     })
   }
 
+  test('the Erlang nodes of a list that also has other names, and none of these becomes an atom', async (t) => {
+    const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
+    t.after(() => mesh.end())
+    const peers = await startAll(mesh, [{}, {}])
+    await mesh.list([...peers.map(({ node }) => node), 'odd#{1}@127.0.0.2', 'odd@127.0.0.2:4000'])
+    const { stdout } = await mesh.run(['plan', '--connected', ''])
+    assert.match(stdout, /2 skipped: .*not an Erlang node name/)
+    assert.doesNotMatch(stdout, /^connect +odd/m)
+    const controller = await mesh.control()
+    await mesh.whole(peers)
+    await controller.emits('formed')
+    assert.match((await controller.emits('members_skipped')).msg ?? '', /^2 skipped: .*not an Erlang node name/)
+    assert.deepEqual(controller.events('dial_failed'), [])
+    for (const { evaluate } of peers)
+      assert.equal(await evaluate('try list_to_existing_atom("odd@127.0.0.2:4000") catch _:_ -> none end'), 'none')
+  })
+
   test('nodes of all releases of OTP in one mesh', { skip: missingReleases(releases) }, async (t) => {
     const mesh = await openControlledMesh({ otp: releases[0] ?? defaultRelease, epmd })
     t.after(() => mesh.end())
