@@ -1,4 +1,4 @@
-import { type Config, isController } from '../core/config/config.ts'
+import { type Config, isController, nameRuleOf } from '../core/config/config.ts'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import type { Observation } from '../core/model/member.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -72,6 +72,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   requireModernRuntime('rollcall/agent')
   const { clock = systemClock, plan = decide } = seams
   const controlsAll = seams.distribution?.isController ?? isController(config)
+  const names = seams.distribution?.names ?? nameRuleOf(config)
   const topologies = Object.entries(config.topologies)
   const intervals = topologies.flatMap(([, { intervalMs }]) => (intervalMs > 0 ? [intervalMs] : []))
   const listIntervalMs = intervals.length > 0 ? Math.min(...intervals) : LIST_INTERVAL_MS
@@ -165,7 +166,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
         // A dial that is ordered and not made would count as failed.
         const rules = isPaused ? { ...policy, dialsPerRound: 0 } : policy
         const ids = sources.map(({ id }) => id)
-        return [topology, { sources: ids, intervalMs, hosts, allow, mesh, policy: rules, observations }]
+        return [topology, { sources: ids, intervalMs, hosts, allow, names, mesh, policy: rules, observations }]
       },
     )
     const leaving = departure.isOrdered() || apart.isOut()

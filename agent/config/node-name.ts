@@ -1,8 +1,8 @@
 import { hostname } from 'node:os'
-import { type Config, isController } from '../../core/config/config.ts'
+import { type Config, isController, nameRuleOf } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
+import { isErlangName, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { describeSlip } from '../../core/config/text/invisible-characters.ts'
 import { expectedName, readName } from '../../core/model/parse-name.ts'
 
@@ -18,14 +18,14 @@ export function findSelf(config: AgentConfig, env: Environment): NodeName | unde
   if (config.node !== undefined) return config.node
   if (isController(config)) {
     const name = nodeName('rollcall', hostname())
-    return isNodeName(name) ? name : 'rollcall@localhost'
+    return isErlangName(name) ? name : 'rollcall@localhost'
   }
   const variable = ['ROLLCALL_NODE', 'RELEASE_NODE'].find((name) => env[name])
   const written = variable === undefined ? undefined : env[variable]
   if (written === undefined) return undefined
   const name = readName(written)
-  if (name !== undefined) return name
-  const expected = expectedName(written, 'expected a node name like app@10.0.0.1')
+  if (name !== undefined && (nameRuleOf(config) !== 'erlang' || isErlangName(name))) return name
+  const expected = name === undefined ? 'expected a node name like app@10.0.0.1' : expectedName(name)
   const slip = describeSlip(written)
   const cause = slip === undefined ? '' : `: there is ${slip}`
   throw new RollcallError('config', `[config] ${variable}: ${expected}, got ${JSON.stringify(written)}${cause}`)

@@ -1,5 +1,6 @@
 import type { RollcallError } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
+import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
 
@@ -86,6 +87,8 @@ export interface Distribution {
    * connected to all others.
    */
   readonly isController?: boolean
+  /** The names that it can take. The plan skips all others. @default those of the distribution in the config, else every node name */
+  readonly names?: NameRule
   /** Where peers dial this node, if they cannot find that out by its name. */
   readonly address?: { host: string; port: number }
   /** The nodes that are connected now, without this one. */

@@ -30,7 +30,7 @@ export function openControllerParts(
   const addresses = addressesIn(state)
   // The state may be older than `hosts`.
   const known = knownNodes(...Object.values(state?.topologies ?? {})).filter(
-    (node) => whyNotDialable({ node, address: addresses.get(node) }, topology ?? {}) === undefined,
+    (node) => whyNotDialable({ node, address: addresses.get(node) }, { ...topology, names: 'erlang' }) === undefined,
   )
   const stateOf = (source: string) => ownEntry(stored?.sources ?? {}, source)
   return {

@@ -1,12 +1,14 @@
 import type * as z from 'zod/mini'
 import { GUESSABLE } from '../../core/config/served.ts'
-import { IPV4, NODE_NAME } from '../../core/model/node-name.ts'
+import { ERLANG_NAME, IPV4, NODE_NAME } from '../../core/model/node-name.ts'
 
 /** A JSON Schema, or a part of one. */
 export type JsonSchema = z.core.JSONSchema.BaseSchema
 
 // A name as `readName` reads it: also an atom, in quotes, or with a comma after it.
-const NODE = { pattern: `^[\\s:"'\`]*(${NODE_NAME.source.slice(1, -1)})["'\`,;\\s]*$`, maxLength: 255 }
+const written = ({ source }: RegExp) => ({ pattern: `^[\\s:"'\`]*(${source.slice(1, -1)})["'\`,;\\s]*$` })
+const NODE = { ...written(NODE_NAME), maxLength: 255 }
+const ERLANG_NODE = { ...NODE, allOf: [written(ERLANG_NAME)] }
 // The pattern is for text only.
 const PORT: JsonSchema = { type: ['integer', 'string'], allOf: [{ pattern: '^(\\d+|\\$\\{.+\\})$' }] }
 const REGION = { pattern: '^[a-z0-9]+(-[a-z0-9]+)*$', maxLength: 63 }
@@ -66,8 +68,8 @@ export const RULES: Readonly<Record<string, JsonSchema>> = {
       when(without('boot'), { properties: { epmd: without('serve') } }),
     ],
   },
-  'distribution.beam.name': NODE,
-  'distribution.beam.boot': NODE,
+  'distribution.beam.name': ERLANG_NODE,
+  'distribution.beam.boot': ERLANG_NODE,
   'distribution.beam.port': PORT,
   'distribution.beam.epmd.port': PORT,
   topologies: { minProperties: 1 },
@@ -78,7 +80,7 @@ export const RULES: Readonly<Record<string, JsonSchema>> = {
 
   'auth.sha256': { pattern: `^(?!${GUESSABLE.replaceAll(/.{8}(?=.)/g, '$&|')})[0-9a-fA-F]{64}$` },
 
-  '*.basename': { pattern: '^(?!-)[\\w.+%/?#*-]+$', maxLength: 250 },
+  '*.basename': { pattern: '^[!-?A-~]+$', maxLength: 250 },
   '*.port': PORT,
   '*.timeout': FROM_1MS,
   'static.nodes': NODE,

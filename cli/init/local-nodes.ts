@@ -1,7 +1,7 @@
 import type { BeamConfig } from '../../core/config/config.ts'
 import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import { basenameOf, hostOf, isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { basenameOf, hostOf, isErlangName, type NodeName } from '../../core/model/node-name.ts'
 import { matches } from '../../core/common/glob.ts'
 import { identifyAt } from '../../beam/dial.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
@@ -93,7 +93,7 @@ async function findNodes(self: NodeName, env: NodeJS.ProcessEnv): Promise<EpmdEn
   return await Promise.all(
     sorted.map(async ({ name, port }) => {
       const node = (await identifyAt({ host: HOST, port }, options).catch(() => undefined))?.name
-      return { name, node: isNodeName(node) ? node : undefined }
+      return { name, node: isErlangName(node) ? node : undefined }
     }),
   )
 }

@@ -1,4 +1,4 @@
-import { type Config, controllerOf, type TopologyConfig } from '../../core/config/config.ts'
+import { type Config, controllerOf, nameRuleOf, type TopologyConfig } from '../../core/config/config.ts'
 import type { PlanTopology } from '../../core/plan/types.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -45,9 +45,10 @@ export async function askAll(
   topologies: readonly (readonly [string, TopologyConfig])[],
   options: Omit<AskOptions, 'topology'>,
 ): Promise<Record<string, PlanTopology>> {
+  const names = nameRuleOf(options.config)
   const asked = topologies.map(async ([topology, config]): Promise<[string, PlanTopology]> => {
     const observations = await ask(config, { ...options, topology })
-    return [topology, { ...config, sources: config.sources.map(({ id }) => id), observations }]
+    return [topology, { ...config, names, sources: config.sources.map(({ id }) => id), observations }]
   })
   return Object.fromEntries(await Promise.all(asked))
 }

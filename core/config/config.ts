@@ -1,12 +1,15 @@
 import * as z from 'zod/mini'
 import { awsSources } from '../sources/aws-sources.ts'
-import { configError, unknownName, valueAt } from '../schema/errors.ts'
+import { configError, describeGot, unknownName, valueAt } from '../schema/errors.ts'
 import { controlledTopology, refusePattern, requireControlled } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
 import { quoteName } from '../common/excerpt.ts'
+import type { NameRule } from '../model/allowlist.ts'
+import { isErlangName } from '../model/node-name.ts'
+import { expectedName } from '../model/parse-name.ts'
 import { memberSchema, portNumber } from '../model/member-schema.ts'
 import {
   hasOneKey,
@@ -56,6 +59,7 @@ export type FunctionOptions = z.infer<typeof functionOptionsSchema>
 /** Options of the `exec` source after parsing; `timeout` in ms. */
 export type ExecOptions = z.infer<typeof execOptionsSchema>
 
+const erlangNode = node.check(z.refine(isErlangName, { error: ({ input }) => expectedName(input as string) }))
 const command = z.array(text).check(z.minLength(1, { error: 'expected a program and its arguments' }))
 const mfa = z.array(text).check(z.minLength(2, { error: 'expected [module, function, ...args]' }))
 
@@ -104,8 +108,8 @@ const beamSchema = z
     mode: z._default(z.enum(['sidecar', 'member', 'controller']), 'sidecar'),
     cookie: z.optional(text),
     cookieFile: z.optional(text),
-    name: z.optional(node),
-    boot: z.optional(node),
+    name: z.optional(erlangNode),
+    boot: z.optional(erlangNode),
     epmd: z.optional(
       z.strictObject({ host: z.optional(text), port: z.optional(portNumber), serve: z.optional(z.boolean()) }),
     ),
@@ -235,6 +239,9 @@ function understand(raw: unknown, origin: ConfigOrigin): Config {
   requireUsable(written, origin.file)
   const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
   requireShortControl(rest.agent, origin.file)
+  if (rest.node !== undefined && nameRuleOf(rest) === 'erlang' && !isErlangName(rest.node)) {
+    throw configError(origin.file, ['node'], `${expectedName(rest.node)}, ${describeGot(raw, ['node'])}`)
+  }
   const configs = topologyConfigs(topologies, origin.file, allSources)
   for (const [topology, { sources }] of Object.entries(configs)) {
     const path = ['topologies', topology, 'sources']
@@ -282,6 +289,11 @@ export function isController(config: Pick<Config, 'distribution'>): boolean {
 export function controllerOf({ distribution }: Pick<Config, 'distribution'>): BeamConfig | undefined {
   const beam = distribution !== undefined && 'beam' in distribution ? distribution.beam : undefined
   return beam?.mode === 'controller' ? beam : undefined
+}
+
+/** The names that the configured distribution can take. Undefined if the config has none. */
+export function nameRuleOf({ distribution }: Pick<Config, 'distribution'>): NameRule | undefined {
+  return distribution && ('beam' in distribution ? 'erlang' : 'shell-safe')
 }
 
 /** The name that nodes call while they boot. Undefined if the config has none. */

@@ -182,7 +182,9 @@ function readAnswer(source: SourceState, answer: readonly Member[], context: Ans
   if (answer.length === source.listed.length && answer.every(isSame)) return
   const { members, listed, added, dropped, skipped } = diffAnswer(source.listed, answer)
   if (skipped.length > 0 && skipped.length !== source.skipped) {
-    emit('members_skipped', `${skipped.length} skipped: expected names that may be dialled, got ${excerpt(skipped[0])}`)
+    // Long enough for a name and the reason that `withDialable` puts after it.
+    const first = excerpt(skipped[0], 330)
+    emit('members_skipped', `${skipped.length} skipped: expected names that may be dialled, got ${first}`)
   }
   update(source, { skipped: skipped.length || undefined, listed, details: { ...source.details } })
   for (const member of members) if (!repeats(member) && isNodeName(member?.node)) adoptDetails(source, member, context)

@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
-import { A_NODE_NAME } from '../model/member-schema.ts'
+import { nodeNameSchema } from '../model/member-schema.ts'
 import { isNodeName } from '../model/node-name.ts'
-import { expectedName, readName } from '../model/parse-name.ts'
+import { readName } from '../model/parse-name.ts'
 
 /** The schema of a text that is not empty. */
 export const text = z.string().check(z.minLength(1))
@@ -23,5 +23,5 @@ export const alone = z.regex(/^[^\s,]*$/, { abort: true, error: 'expected one, o
 /** The schema of a node name as people write it, see `readName`. */
 export const node = z.pipe(
   z.transform((written) => readName(written) ?? written),
-  z.string().check(z.refine(isNodeName, { error: ({ input }) => expectedName(input as string, A_NODE_NAME) })),
+  nodeNameSchema,
 )

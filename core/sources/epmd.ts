@@ -3,7 +3,7 @@ import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { portNumber } from '../model/member-schema.ts'
-import { isNodeName, nodeName } from '../model/node-name.ts'
+import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
 import { alone, name, text } from '../schema/fields.ts'
 import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
@@ -94,5 +94,5 @@ export function nodesAt(host: string, names: readonly string[], match: EpmdSourc
 }
 
 function isHost(text: string): boolean {
-  return isNodeName(nodeName('a', text))
+  return isErlangName(nodeName('a', text))
 }

@@ -1,7 +1,7 @@
 import { type ErrorCode, RollcallError } from '../common/error.ts'
 import { excerpt, joinMessages } from '../common/excerpt.ts'
 import { type Member, mergeMembers, up } from '../model/member.ts'
-import { expectedName, readName } from '../model/parse-name.ts'
+import { readName } from '../model/parse-name.ts'
 import { livingOf } from './newest-incarnation.ts'
 
 /** The members in one answer, and warnings that say why there may be more. */
@@ -74,7 +74,7 @@ export function collect(entries: readonly (Member | string | undefined)[]): Pars
 /** Makes a member of a written name, or a text that says why it is no name. */
 export function memberNamed(written: string, part: string): Member | string {
   const node = readName(written)
-  return node === undefined ? `[${part}] ${expectedName(written)}, got ${excerpt(written)}` : up(node)
+  return node === undefined ? `[${part}] expected a node name, got ${excerpt(written)}` : up(node)
 }
 
 /** Joins the first few of these texts, each once. */

@@ -6,6 +6,7 @@ import type { Distribution } from '../../agent/distributions/distribution.ts'
 import type { AgentEvent } from '../../agent/loop/events.ts'
 import type { AgentSeams } from '../../agent/run/resources.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import type { Config } from '../../core/config/config.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { type PlanInput } from '../../core/plan/types.ts'
@@ -1056,3 +1057,24 @@ test('a log line of a source with the type of an event becomes that event, with 
   ])
   assert.equal(count(log.lines, 'warn registration_failed not registered'), 1)
 })
+
+const ODD_NAMES = ['b#{1+1}@h', B, 'vpn@10.0.0.6:51820']
+const program = ['true']
+for (const [kind, distribution, dialled] of [
+  ['a sidecar', { beam: { mode: 'sidecar', cookie: 'c' } }, [B]],
+  ['an exec distribution', { exec: { connect: program, disconnect: program, list: program } }, ODD_NAMES.slice(1)],
+  ["a program's own distribution", undefined, ODD_NAMES],
+] satisfies [string, Config['distribution'], string[]][]) {
+  test(`${kind} is given only the names that it can take, and misses none of the others`, async (t) => {
+    const [clock, mesh] = [createManualClock(), createFakeMesh(SELF)]
+    const { config, loadSource } = configOf({ s: listing(() => [SELF, ...ODD_NAMES]) })
+    const agent = createAgent(
+      { ...config, distribution },
+      { log: createFakeLog(), clock, distribution: mesh, loadSource },
+    )
+    t.after(() => agent.stop())
+    await agent.start()
+    await clock.advance(INTERVAL)
+    assert.deepEqual([[...mesh.links].sort(), agent.plan()?.hold, agent.missing()], [dialled, [], []])
+  })
+}

@@ -3,7 +3,7 @@
 // libring, Cachex and Swarm put hidden nodes into their hash rings, except those whose names begin with `remsh`. So a default name gets that prefix
 // on the wire. A node may accept only the name without it, by net_kernel:allow/1 or by a cookie for that name, so that one is tried second.
 import { describeError } from '../../../core/common/error.ts'
-import { isNodeName, type NodeName } from '../../../core/model/node-name.ts'
+import { isErlangName, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { type DialOptions, dial } from '../../../beam/dial.ts'
@@ -40,7 +40,7 @@ export function withRingPrefix(name: NodeName): NodeName {
 /** The names for an agent's `name`. One that a user wrote is used as written. */
 export function wireNames(name: NodeName, { isDefault }: { isDefault: boolean }): WireNames {
   const prefixed = withRingPrefix(name)
-  return isDefault && prefixed !== name && isNodeName(prefixed) ? [prefixed, name] : [name]
+  return isDefault && prefixed !== name && isErlangName(prefixed) ? [prefixed, name] : [name]
 }
 
 /** Whether a node that refused a handshake with this error may accept another name. */

@@ -1,5 +1,6 @@
 // How the value of a strategy's option becomes the value of a source's option. Each reader returns undefined for what it does not understand, which
 // becomes a placeholder, and null if the source needs no option for it.
+import { isErlangName } from '../../../core/model/node-name.ts'
 import { readName } from '../../../core/model/parse-name.ts'
 import { type ElixirTerm, type KeywordList, keywordsOf } from '../project/elixir.ts'
 
@@ -41,7 +42,7 @@ export function address(value: ElixirTerm): string | undefined {
 
 /** A list of node names. */
 export function nodeNames(value: ElixirTerm): string[] | undefined {
-  return listOf(value, (entry) => readName(literalText(entry)))
+  return listOf(value, (entry) => [readName(literalText(entry))].find(isErlangName))
 }
 
 /** A reader for an option with a fixed set of atoms. */

@@ -8,11 +8,14 @@ test('the name of this node may have the quotes that docker run --env-file keeps
   }
 })
 
-test('a variable with a port in the name of this node is refused with the cause', () => {
-  assert.throws(() => findSelf({}, { RELEASE_NODE: 'app@10.0.0.1:4000' }), {
+test('a variable with a port in the name of this node is refused for an Erlang node, and accepted for any other', () => {
+  const env = { RELEASE_NODE: 'app@10.0.0.1:4000' }
+  assert.throws(() => findSelf({ distribution: { beam: { mode: 'sidecar', cookie: 'c' } } }, env), {
     code: 'config',
     message: '[config] RELEASE_NODE: expected a host without a port, got "app@10.0.0.1:4000"',
   })
+  const exec = { connect: ['true'], disconnect: ['true'], list: ['true'] }
+  assert.equal(findSelf({ distribution: { exec } }, env), env.RELEASE_NODE)
 })
 
 test('what looks right in such a variable and is not is named', () => {

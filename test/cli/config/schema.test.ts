@@ -38,6 +38,8 @@ const tls = { cert: 'a.pem', key: 'b.pem', ca: 'c.pem' }
 const sha256 = 'a1'.repeat(32)
 
 const RIGHT: Record<string, unknown> = {
+  'a listed node with a port': source({ static: { nodes: ['app@10.0.0.2:9100'] } }),
+  'a basename with a tilde': source({ dns: { query: 'a', basename: 'edge~1' } }),
   'no more than it needs': topology({}),
   'a $schema': { $schema: './rollcall.schema.json', ...topology({}) },
   'a typed reference for each type': {
@@ -114,8 +116,8 @@ const WRONG: Record<string, unknown> = {
   'no time to answer in': source({ dns: { query: 'a', timeout: '0s' } }),
   'a node without a host': { ...topology({}), node: 'app' },
   'a listed node without a host': source({ static: { nodes: ['app'] } }),
-  'a listed node with a port': source({ static: { nodes: ['app@10.0.0.2:9100'] } }),
-  'a name that is code': { ...topology({}), node: 'a#{1+1}@h' },
+  'a sidecar whose name has a port': beam({ name: 'side@10.0.0.2:9100' }),
+  'a boot name that is code': beam({ mode: 'controller', boot: 'a#{1+1}@h' }),
   'a host with a port': source({ epmd: { hosts: '10.0.0.2:4369' } }),
   'a port that is a word': source({ gossip: { port: 'http' } }),
   'a port beyond all': beam({ port: 70_000 }),

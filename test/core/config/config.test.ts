@@ -144,10 +144,14 @@ describe('a node name in a config', () => {
     ])
   })
 
-  it('has no port, and the message says so', () => {
-    const expected = 'expected a host without a port, got "a@10.0.0.1:9100"'
-    for (const entry of ['a@10.0.0.1:9100', { node: 'a@10.0.0.1:9100' }]) {
-      assert.ok(mistake(sources({ static: { nodes: [entry] } })).endsWith(expected))
+  it('may have a port, unless it is the name of an Erlang node', () => {
+    const node = 'a@10.0.0.1:9100'
+    const beam = (options: object) => ({ ...topology({}), distribution: { beam: { cookie: COOKIE, ...options } } })
+    assert.equal(parse({ ...topology({}), node }).node, node)
+    parse({ ...beam({}), ...sources({ static: { nodes: [node, { node }] } }) })
+    const own = ['sidecar', 'member', 'controller'].map((mode) => ({ ...beam({ mode }), node }))
+    for (const raw of [...own, beam({ name: node }), beam({ mode: 'controller', boot: node })]) {
+      assert.match(mistake(raw), /expected a host without a port, got "a@10\.0\.0\.1:9100"$/)
     }
     assert.match(mistake(sources({ epmd: { hosts: '10.0.0.1:4369' } })), /expected a host without a port, got "10/)
   })

@@ -10,7 +10,7 @@ import {
   canonicalHost,
   hostOf,
   isLoopback,
-  isNodeName,
+  isErlangName,
   type NodeName,
   parseIpv4,
   parseIpv6,
@@ -169,7 +169,7 @@ async function listRegistered(
 
 /** Why the other nodes must not be told to dial this name. Undefined if they may. */
 function whyUnusable(name: string, host: string, dialable: Dialable): string | undefined {
-  if (!isNodeName(name)) return `A node at ${host} calls itself ${excerpt(name)}, which is not a node name.`
+  if (!isErlangName(name)) return `A node at ${host} calls itself ${excerpt(name)}, which is not a node name.`
   const named = canonicalHost(hostOf(name))
   const isSameFamily = [parseIpv4, parseIpv6].some((parse) => parse(named) && parse(host))
   const isListedAddress = (parseIpv4(host) ?? parseIpv6(host)) !== undefined

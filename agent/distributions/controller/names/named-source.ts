@@ -61,7 +61,7 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
       isSplit: splitsByBasename(topology.sources),
       probe,
       ports: beam.port === undefined ? { epmd: epmdOf(beam, process.env).port } : { node: beam.port },
-      dialable: topology,
+      dialable: { ...topology, names: 'erlang' },
       cookie: () => cookies?.all()[0],
       isWanted: (basename) => matches(pattern, basename) && !COMMAND_NODE.test(basename),
       isConnected({ node, creation }) {
