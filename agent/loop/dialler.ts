@@ -1,3 +1,4 @@
+import type { Added } from '../../core/common/added.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
@@ -15,7 +16,7 @@ export interface DialFailure {
   /** How many dials have failed in a row, this one included. */
   readonly attempt: number
   /** When the first of them failed, ms since the Unix epoch. */
-  readonly since: number
+  readonly since?: Added<number>
 }
 
 /** One group of a controller. */
