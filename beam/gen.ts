@@ -1,3 +1,4 @@
+import type { Added } from '../core/common/added.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { ask, type CallOptions } from './request.ts'
@@ -16,7 +17,7 @@ export interface Handler {
    * Handles any other message, from a process at the node `peer`. An exit signal arrives as `{'EXIT', Pid, Reason}`, as in a process that
    * traps exits.
    */
-  info?(message: Term, peer: NodeName): unknown
+  info?(message: Term, peer?: Added<NodeName>): unknown
 }
 
 // The messages of `gen_server` are not documented. OTP keeps them stable, because clusters mix its versions.

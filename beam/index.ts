@@ -19,6 +19,7 @@ export {
   type MemberNode,
   type MemberOptions,
   type Modules,
+  type StartedMember,
   startMember,
   type Target,
   type TlsFiles,

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
+import type { WithAdded } from '../core/common/added.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import type { Log } from '../runtime/log.ts'
@@ -83,7 +84,7 @@ export interface MemberOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'm
  * This process as a node of the mesh. In terms, a list is an array, a binary a `Uint8Array`, an integer a `number` or `bigint`;
  * `atom`, `tuple`, `binary` and `charlist` create the others. Sending to a node connects to it first if necessary.
  */
-export interface MemberNode {
+export interface StartedMember {
   readonly name: NodeName
   /** The distribution port. */
   readonly port: number
@@ -132,13 +133,16 @@ export interface MemberNode {
   stop(): Promise<void>
 }
 
+/** A node for `distributionOf`: one from {@link startMember}, or a program's own, which needs neither `stay` nor `whereis`. */
+export interface MemberNode extends WithAdded<StartedMember, 'stay' | 'whereis'> {}
+
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 /**
  * Starts a node in this process. Resolves when the node listens and is registered in epmd. Rejects with `listen_failed`,
  * `name_taken`, `epmd_unreachable` or `epmd_bind`. No socket stays open then.
  */
-export async function startMember(options: MemberOptions): Promise<MemberNode> {
+export async function startMember(options: MemberOptions): Promise<StartedMember> {
   requireModernRuntime('rollcall/beam')
   const { name, log = SILENT, clock = systemClock, hidden = true, stepTimeoutMs } = options
   const ending = new AbortController()

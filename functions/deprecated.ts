@@ -1,4 +1,5 @@
 import type { Hono } from 'hono'
+import type { Added, WithAdded } from '../core/common/added.ts'
 import { dnsTransports, hasSystemDns } from '../sources/shared/dns-transports.ts'
 import { type AppOptions, createApp, createReadOnlyApp, type Route, type RouteCaller } from './api/app.ts'
 import type { Bindings } from './api/context.ts'
@@ -20,6 +21,12 @@ export interface ReleasedCache extends TopologyCache {
   expire(source: string): void
 }
 
+/**
+ * The caller of a route. A program's own needs only `authorization` and `get`. Inside a `Route`, leave the parameter without an annotation:
+ * then all members have their types.
+ */
+export interface ReleasedCaller extends WithAdded<RouteCaller, 'request' | 'visible' | 'figures'> {}
+
 /** The options of `createTopologyCache`. */
 export interface ReleasedCacheOptions extends TopologyCacheOptions {
   /** @deprecated It is `freshWaitMs`. */
@@ -27,7 +34,14 @@ export interface ReleasedCacheOptions extends TopologyCacheOptions {
 }
 
 /** Answers a GET from the caches of all topologies, or from what the caller gets from this app. */
-export type ReleasedRoute = (caches: readonly ReleasedCache[], caller: RouteCaller) => ReturnType<Route>
+// The body of a route sees the constraints, with all members. A call sees the defaults, so it may pass a program's own cache and caller.
+export type ReleasedRoute = <
+  Cache extends ReleasedCache = Added<ReleasedCache>,
+  Caller extends RouteCaller = Added<RouteCaller>,
+>(
+  caches: readonly (Pick<TopologyCache, 'topology'> & Readonly<NoInfer<Cache>>)[],
+  caller: Pick<RouteCaller, 'authorization' | 'get'> & Readonly<NoInfer<Caller>>,
+) => ReturnType<Route>
 
 /** The options of `createApp`. */
 export interface ReleasedAppOptions extends Omit<AppOptions, 'routes'> {

@@ -1,14 +1,14 @@
 // The package entry `rollcall/functions`: serves topologies from any host, and has a client for the HTTP API.
-export type { RouteCaller } from './api/app.ts'
 export {
   type ReleasedAppOptions as AppOptions,
-  type ReleasedCache as TopologyCache,
   type ReleasedCacheOptions as TopologyCacheOptions,
+  type ReleasedCaller as RouteCaller,
   type ReleasedRoute as Route,
   createReleasedApp as createApp,
   createReleasedCache as createTopologyCache,
   createReleasedReadOnlyApp as createReadOnlyApp,
 } from './deprecated.ts'
+export type { OwnCache as TopologyCache } from './cache/own-cache.ts'
 export { type Bindings, type Owner } from './api/context.ts'
 export type { SourceLoaders } from './cache/cached-source.ts'
 export {
@@ -36,10 +36,12 @@ export type { StoredLeases, LeaseStore, OpenStore, StoreOptions, Stores } from '
 // Only for programs that were written for the first release.
 export {
   /** @deprecated Use `createTopologyCache`. */ createReleasedCache as createObserver,
-  /** @deprecated Use `TopologyCache`. */ type ReleasedCache as Observer,
   /** @deprecated Use `TopologyCacheOptions`. */ type ReleasedCacheOptions as ObserverOptions,
 } from './deprecated.ts'
-export type { /** @deprecated Use `MembersSnapshot`. */ MembersSnapshot as View } from './cache/snapshot.ts'
+export type {
+  /** @deprecated Use `TopologyCache`. */ Observer,
+  /** @deprecated Use `MembersSnapshot`. */ View,
+} from './cache/own-cache.ts'
 export type {
   /** @deprecated Use `RequestOptions`. */ RequestOptions as CallOptions,
 } from '../clients/typescript/client.ts'

@@ -2,12 +2,15 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
-import { type MemberNode, startMember } from '../../beam/member.ts'
+import { type MemberNode, type StartedMember, startMember } from '../../beam/member.ts'
 import { atom, isAtom, isKind, isTuple, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Distribution } from './distribution.ts'
 import { createFarewells, SPEAKER, type Word } from './erlang/leave-notices.ts'
 import { namesOf, notLinked, type PeerLinks } from './erlang/peer-links.ts'
+
+/** A program's own node may lack these. Without `whereis`, it sends no leave notices. */
+type Optional = 'stay' | 'whereis'
 
 /** Starts a member node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
 export async function openMemberDistribution(
@@ -22,13 +25,14 @@ export async function openMemberDistribution(
  * The distribution of a member node that runs already, for an agent: `createAgent(config, { distribution: distributionOf(node) })`.
  * The node continues when the agent stops.
  */
-export function distributionOf(node: MemberNode): Distribution {
+export function distributionOf(given: MemberNode): Distribution {
+  const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given
   const farewells = createFarewells(Date.now)
   let word: Word = 'stays'
 
   /** Tells peers whether this node stays or leaves. */
   function tell(peers: readonly NodeName[]): void {
-    const speaker = node.whereis(SPEAKER)
+    const speaker = node.whereis?.(SPEAKER)
     if (speaker === undefined) return
     for (const peer of peers) {
       // The connection may have ended since. Then nobody has to know.
@@ -40,7 +44,7 @@ export function distributionOf(node: MemberNode): Distribution {
 
   /** Starts the process that speaks for this node, and hears the others. A second agent at the same node leaves this to the first one. */
   function speak(): () => void {
-    if (node.whereis(SPEAKER) !== undefined) return () => undefined
+    if (node.whereis === undefined || node.whereis(SPEAKER) !== undefined) return () => undefined
     const unregister = node.register(SPEAKER, {
       info(message, peer) {
         const [says, about, said, speaker] = isTuple(message, 4) ? message.elements : []
@@ -86,7 +90,7 @@ export function distributionOf(node: MemberNode): Distribution {
     },
     async stay() {
       word = 'stays'
-      node.stay()
+      node.stay?.()
     },
     farewells: farewells.ages,
     linksOf: (peers, options) => Promise.all(peers.map((peer) => linksOf(peer, options))),

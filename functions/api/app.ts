@@ -12,6 +12,7 @@ import { selectionOf } from './member-filter.ts'
 import { authorize, createAuthenticate, maySee, type Permission } from '../http/auth.ts'
 import { credentialsOf } from '../http/credentials.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
+import type { Observer, OwnCache } from '../cache/own-cache.ts'
 import { createTopologyCache, type TopologyCache } from '../cache/topology-cache.ts'
 import { readPlanRequest } from './plan-request.ts'
 import { problem, problemReply, type Reply } from '../http/problem.ts'
@@ -63,6 +64,18 @@ export interface AppOptions extends RegistryAppOptions {
 
 /** Answers a GET from the caches of all topologies, or from what the caller gets from this app. */
 export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => Reply | Promise<Reply>
+
+/** A route that programs also call, with caches and a caller of their own. */
+export type ExportedRoute = (
+  caches: readonly (OwnCache | Observer)[],
+  caller: Pick<RouteCaller, 'authorization' | 'get'> & Partial<RouteCaller>,
+) => ReturnType<Route>
+
+/** An {@link ExportedRoute} of the first release, whose routes had no caller. */
+export type CallerlessRoute = (
+  caches: Parameters<ExportedRoute>[0],
+  caller?: Parameters<ExportedRoute>[1],
+) => ReturnType<Route>
 
 /** The caller of a {@link Route}. */
 export interface RouteCaller {

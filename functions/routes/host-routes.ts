@@ -1,4 +1,5 @@
-import type { Route } from '../api/app.ts'
+import type { CallerlessRoute, ExportedRoute } from '../api/app.ts'
+import type { OwnCache } from '../cache/own-cache.ts'
 import { ASSETS } from '../../runtime/page/assets.ts'
 import { problem } from '../http/problem.ts'
 import { statusPage } from './status-page.ts'
@@ -7,7 +8,7 @@ const JSON_TYPE = { 'Content-Type': 'application/json' }
 const READY = { status: 200, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store' }, body: '{"status":"ready"}' }
 
 /** The route /openapi.json. Workers do not need it, because they serve the files in `functions/public/`. */
-export const description: Route = async (_caches, caller) => {
+export const description: CallerlessRoute = async (_caches, caller) => {
   const { default: openapi } = await import('../public/openapi.json', { with: { type: 'json' } })
   // A relative URL begins at the document, so it is right whatever prefix a proxy has removed.
   const hasBasePath = caller?.request !== undefined && new URL('.', caller.request.url).pathname !== '/'
@@ -16,19 +17,19 @@ export const description: Route = async (_caches, caller) => {
 }
 
 /** The route /readyz: 200 once every source has answered, 503 before. For a host that keeps running between requests. */
-export const readiness: Route = async (caches) => {
+export const readiness: CallerlessRoute = async (caches) => {
   await Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
-  const sources = caches.flatMap((cache) => cache.sources)
+  const sources = caches.flatMap((cache): OwnCache['sources'] => cache.sources ?? cache.askers)
   const answered = sources.filter((source) => source.hasAnswered()).length
   if (answered === sources.length) return READY
   throw problem('not_ready', `an answer from all ${sources.length} sources, got ${answered}`)
 }
 
 /** The routes of the status page and of the files that it loads. Workers serve the files from `functions/public/`. */
-export const pageRoutes: Readonly<Record<string, Route>> = {
+export const pageRoutes: Readonly<Record<string, ExportedRoute>> = {
   '/': statusPage,
   ...Object.fromEntries(
-    Object.entries(ASSETS).map(([path, { type, body }]): [string, Route] => [
+    Object.entries(ASSETS).map(([path, { type, body }]): [string, ExportedRoute] => [
       path,
       () => ({ status: 200, headers: { 'Content-Type': type, 'X-Content-Type-Options': 'nosniff' }, body }),
     ]),

@@ -1,6 +1,6 @@
 import { describeDuration } from '../../core/schema/duration.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
-import type { Route } from '../api/app.ts'
+import type { ExportedRoute } from '../api/app.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import { askForToken, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { matcherOf, searchField } from '../../runtime/page/search.ts'
@@ -9,9 +9,11 @@ import { matcherOf, searchField } from '../../runtime/page/search.ts'
 const MAX_MEMBERS = 100
 
 /** The route /: a page with the topologies that the caller may see, their sources and their members. It asks for a token if the config has one. */
-export const statusPage: Route = async (caches, { request, authorization, get }) => {
-  const { searchParams } = new URL(request.url)
-  const origin = new URL('.', request.url).href.slice(0, -1)
+export const statusPage: ExportedRoute = async (caches, { request, authorization, get }) => {
+  // A program's own caller may have no request. The page's script then corrects the origin.
+  const url = request?.url ?? 'http://localhost/'
+  const { searchParams } = new URL(url)
+  const origin = new URL('.', url).href.slice(0, -1)
   const search = searchParams.get('q') ?? ''
   const response = await get('/v1/topologies')
   const document = (await response.json()) as { topologies: { topology: string }[]; detail: string }
@@ -43,7 +45,7 @@ export const statusPage: Route = async (caches, { request, authorization, get })
   )
 }
 
-function reply(status: number, content: Html): Awaited<ReturnType<Route>> {
+function reply(status: number, content: Html): Awaited<ReturnType<ExportedRoute>> {
   const links = { 'HTTP API': 'openapi.json' }
   return { status, headers: PAGE_HEADERS, body: renderPage({ title: 'rollcall', content, links }) }
 }

@@ -13,7 +13,7 @@ import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type AwsCall, type AwsConfig, createAwsService } from '../../sources/aws/service.ts'
 import { loadDynamodb } from '../../sources/optional/dynamodb.ts'
 import { CLOCK, createRowReader, unavailable } from './row.ts'
-import type { Decide, OpenStore } from './store.ts'
+import { type Decide, type OpenStore, STORE_TIMEOUT_MS } from './store.ts'
 
 type Item = Record<string, AttributeValue>
 type Abort = { abortSignal: AbortSignal }
@@ -33,7 +33,7 @@ const CONFLICT = /^(ConditionalCheckFailed|TransactionCanceled|TransactionConfli
  * dynamodb:PutItem on the table. `read` rejects with the same codes as the AWS sources, `change` with `store_unavailable`.
  */
 export const openDynamodbStore: OpenStore = async (given) => {
-  const { topology, options, context, timeoutMs } = given
+  const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
   const { table: TableName = '', region, endpoint, ttl: ttlMs } = options
   const { now } = context
   const reader = createRowReader(given)

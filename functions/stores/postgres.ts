@@ -8,7 +8,7 @@ import { yieldToLoop } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { connectPostgres, explain, type PostgresConnection } from '../../sources/postgres/connection.ts'
 import { CLOCK, createRowReader, unavailable } from './row.ts'
-import type { Decide, OpenStore, StoreOptions } from './store.ts'
+import { type Decide, type OpenStore, type StoreOptions, STORE_TIMEOUT_MS } from './store.ts'
 
 /** A change that waits for its transaction. */
 interface WaitingChange {
@@ -46,7 +46,7 @@ const PASSING = /^(08|25|40|53|57)/
  * rejects with the codes of the source `postgres`, `change` with `store_unavailable`.
  */
 export const openPostgresStore: OpenStore = async (given) => {
-  const { topology, options, context, timeoutMs } = given
+  const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
   const { now } = context
   const { ttl: ttlMs } = options
   const reader = createRowReader(given)
@@ -152,7 +152,7 @@ export const openPostgresStore: OpenStore = async (given) => {
   }
 }
 
-function shareConnection({ options: { url = '', caFile }, timeoutMs }: StoreOptions): OnConnection {
+function shareConnection({ options: { url = '', caFile }, timeoutMs = STORE_TIMEOUT_MS }: StoreOptions): OnConnection {
   let connection: PostgresConnection | undefined
   let last: Promise<unknown> = Promise.resolve()
 

@@ -1,3 +1,4 @@
+import type { Added } from '../../core/common/added.ts'
 import type { Lease, LeaseChange, RegistryClock } from '../../core/api/lease.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { SourceContext } from '../../sources/source.ts'
@@ -27,9 +28,12 @@ export interface StoreOptions {
   options: RegistryOptions
   /** The clock (in ms since the Unix epoch), the log and the network. */
   context: Pick<SourceContext, 'now' | 'log' | 'fetch'>
-  /** How long a change may take, in ms. */
-  timeoutMs: number
+  /** How long a change may take, in ms. A registry always sets it. @default 5000 */
+  timeoutMs?: Added<number>
 }
+
+/** The default of `timeoutMs`. A client waits as long for the function. */
+export const STORE_TIMEOUT_MS = 5_000
 
 /** Opens a store. The registry of a topology calls it on first use, and again only if that failed. */
 export type OpenStore = (options: StoreOptions) => Promise<LeaseStore>
