@@ -3,15 +3,16 @@ import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { delimiter, dirname, join, relative } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parseAllDocuments } from 'yaml'
+import { matches } from '../../core/common/glob.ts'
 import { parseConfig } from '../../core/config/config.ts'
-import { isNodeName } from '../../core/model/node-name.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { loadApi, type Accepted, refusedOf } from './accepted/probe.ts'
 import { openStored } from './stores.ts'
 import { readSurface } from './surface/surface.ts'
 
@@ -26,6 +27,7 @@ const releases = readdirSync(import.meta.dirname).filter((name) =>
 )
 const { lines: today, types } = await readSurface()
 after(() => types.close())
+const api = await loadApi(join(import.meta.dirname, '../..'))
 
 // Scripts and programs start `rollcall`, and that starts `node`.
 process.env.PATH = [join(import.meta.dirname, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
@@ -48,6 +50,27 @@ for (const release of releases) {
       return [what, reason ?? assert.fail(`${release}/ended.txt: expected "what # reason", got ${line}`)]
     }),
   )
+
+  const patterns = [...ended.keys()]
+  const notEnded = (lines: readonly string[]) =>
+    [...new Set(lines)].filter((line) => !patterns.some((pattern) => matches(pattern, line)))
+
+  describe(`what ${release} accepted`, () => {
+    const shapes = linesOf(join(folder, 'accepted/shapes.txt'))
+    const values = JSON.parse(readFileSync(join(folder, 'accepted/values.json'), 'utf8')) as Accepted
+
+    test('objects and calls need no new member or argument', () => {
+      assert.deepEqual(notEnded(shapes.flatMap(types.newlyRequired).map((path) => `required ${path}`)), [])
+    })
+
+    test('members are read without a new check for undefined', () => {
+      assert.deepEqual(notEnded(shapes.flatMap(types.newlyOptional).map((path) => `optional ${path}`)), [])
+    })
+
+    for (const [kind, refused] of Object.entries(refusedOf(api, values))) {
+      test(`${kind} are still accepted`, async () => assert.deepEqual(notEnded(await refused()), []))
+    }
+  })
 
   describe(`what was written for ${release}`, () => {
     for (const [file, path] of filesIn('surface')) {
@@ -76,18 +99,24 @@ for (const release of releases) {
   })
 
   describe(`what was stored with ${release}`, () => {
-    for (const [file, path] of filesIn('data')) {
+    for (const [file, path] of readdirSync(folder)
+      .filter((part) => part.startsWith('data'))
+      .flatMap(filesIn)) {
+      const name = relative(folder, path)
       const open = openStored[file]
       if (open !== undefined) {
         const skip = file === 'postgres.sql' && missingPrograms('postgres')
-        test(`is the registry in ${file}`, { skip }, async (t) => {
+        test(`is the registry in ${name}`, { skip }, async (t) => {
           const { members } = await (await open(path, t)).look(STORED_AT)
-          assert.deepEqual(members, JSON.parse(readFileSync(join(folder, 'data/members.json'), 'utf8')))
+          assert.deepEqual(members, JSON.parse(readFileSync(join(path, '../members.json'), 'utf8')))
         })
       } else if (file.endsWith('state.json')) {
-        test(`is the state in ${file}, but for names that are none any more`, () => {
+        test(`is the state in ${name}, but for names that have ended`, () => {
           const written: unknown = JSON.parse(readFileSync(path, 'utf8'))
-          assert.deepEqual(parseState(written), withoutOldNames(written))
+          assert.deepEqual(
+            parseState(written),
+            withoutNames(written, (text) => notEnded([`name ${text}`]).length === 0),
+          )
         })
       }
     }
@@ -103,8 +132,8 @@ async function runScript(path: string): Promise<void> {
   }
 }
 
-function withoutOldNames(state: unknown): unknown {
-  const isOld = (text: unknown) => typeof text === 'string' && text.includes('@') && !isNodeName(text)
+function withoutNames(state: unknown, hasEnded: (name: string) => boolean): unknown {
+  const isOld = (text: unknown) => typeof text === 'string' && hasEnded(text)
   return JSON.parse(JSON.stringify(state), (name, value: unknown) => {
     if (isOld(name)) return undefined
     return Array.isArray(value) ? value.filter((each) => !isOld(each)) : value

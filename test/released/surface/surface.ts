@@ -1,13 +1,12 @@
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
-import manifest from '../../../package.json' with { type: 'json' }
 import { configJsonSchema } from '../../../cli/config/schema.ts'
 import { agentLines } from './agent.ts'
 import { commandLines } from './commands.ts'
 import { httpLines } from './http.ts'
 import { type Schema, schemaLines } from './schema.ts'
-import { readTypes, type TypeSurface } from './types.ts'
+import { entriesOf, readTypes, type TypeSurface } from './types.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -22,10 +21,6 @@ export interface Surface {
 export async function readSurface(): Promise<Surface> {
   const config = configJsonSchema() as Schema
   const { paths, metrics } = await agentLines()
-  const entries = Object.entries(manifest.exports).map(([entry, { types }]) => [
-    entry.replace('.', manifest.name),
-    join(ROOT, types.replace('./dist/', '').replace('.d.ts', '.ts')),
-  ])
   return {
     lines: {
       config: schemaLines(config, '', { document: config, use: 'given' }),
@@ -34,7 +29,7 @@ export async function readSurface(): Promise<Surface> {
       metrics,
       names: [...errorCodes(), ...variables()],
     },
-    types: readTypes(join(ROOT, 'test/released/tsconfig.json'), Object.fromEntries(entries)),
+    types: readTypes(join(ROOT, 'test/released/tsconfig.json'), entriesOf(ROOT)),
   }
 }
 

@@ -1,0 +1,38 @@
+// Writes down what a release accepts, by running its own code and reading its own types:
+//   node test/released/accepted/record.ts RELEASE [CHECKOUT]
+// CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its `surface/` first.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { entriesOf, readTypes } from '../surface/types.ts'
+import { NAMES, REGISTRATIONS, VALUES } from './candidates.ts'
+import { type Accepted, acceptsName, acceptsOption, acceptsRegistration, loadApi, select } from './probe.ts'
+
+const [release, checkout = join(import.meta.dirname, '../../..')] = process.argv.slice(2)
+if (release === undefined) throw new TypeError('Name the release, as in: node test/released/accepted/record.ts 1.2.3')
+const [root, folder] = [resolve(checkout), join(import.meta.dirname, '..', release)]
+const api = await loadApi(root)
+
+// A line has a path, and after it perhaps a mark, a value or a default. Any option may also be a list.
+const lines = readFileSync(join(folder, 'surface/config.txt'), 'utf8').match(/^\.[^\s?:]+/gm) ?? []
+const paths = [...new Set(lines.flatMap((path) => [path, `${path}[]`, `${path}.*`]))]
+// Variables matter for the values that could be taken for a template.
+const fromVariables = VALUES.filter((value) => typeof value === 'string' && /[$%<{@]/.test(value))
+const options = [false, true].flatMap((isVariable) => {
+  const candidates = isVariable ? fromVariables : VALUES
+  const groups = Map.groupBy(paths, (path) =>
+    JSON.stringify(candidates.filter((value) => acceptsOption(api, path, value, isVariable))),
+  )
+  groups.delete('[]')
+  return [...groups].map(([values, paths]) => ({ paths, values: JSON.parse(values) as unknown[], isVariable }))
+})
+const accepted: Accepted = {
+  names: await select(NAMES, (name) => acceptsName(api, name)),
+  registrations: await select(REGISTRATIONS, (body) => acceptsRegistration(api, 'app@10.0.0.1', body)),
+  options,
+}
+
+const types = readTypes(join(root, 'tsconfig.json'), entriesOf(root))
+mkdirSync(join(folder, 'accepted'), { recursive: true })
+writeFileSync(join(folder, 'accepted/shapes.txt'), `${types.shapes().join('\n')}\n`)
+writeFileSync(join(folder, 'accepted/values.json'), `${JSON.stringify(accepted)}\n`)
+types.close()
