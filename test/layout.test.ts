@@ -9,7 +9,13 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 // A directory imports only from itself and from earlier layers. The directories of one layer do not import each other.
 const LAYERS = [['core'], ['runtime'], ['sources', 'clients', 'beam'], ['functions', 'agent'], ['cli']]
 // The protocol is an independent library. It may only use these modules of the core.
-const BEAM_NEEDS = ['core/common/error.ts', 'core/common/excerpt.ts', 'core/model/node-name.ts', 'core/common/glob.ts']
+const BEAM_NEEDS = [
+  'core/common/added.ts',
+  'core/common/error.ts',
+  'core/common/excerpt.ts',
+  'core/model/node-name.ts',
+  'core/common/glob.ts',
+]
 
 const modules = new Map(
   LAYERS.flat()

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { createAgent } from '../../../agent/agent.ts'
 import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../agent/distributions/member.ts'
 import { atom, type Term, tuple } from '../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../beam/member.ts'
+import { configOf, createFakeLog, listing } from '../../support/fakes.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { soon, until } from '../../support/until.ts'
 
@@ -88,4 +90,13 @@ test('a second agent at the same member reports its connections too', async (t) 
   stop.abort()
   await changes.return?.()
   assert.ok(a.node.whereis('rollcall_agent'))
+})
+
+test("the agent of a program's member dials only Erlang names, though its config has no distribution", async (t) => {
+  const [{ node, distribution } = assert.fail()] = await members(t, 1)
+  const { config, loadSource } = configOf({ s: listing(() => [node.name, 'm~1@127.0.0.1']) })
+  const agent = createAgent({ ...config, node: node.name }, { distribution, loadSource, log: createFakeLog() })
+  t.after(() => agent.stop())
+  await agent.discover()
+  assert.deepEqual([agent.plan()?.state.peers, agent.missing()].map(Object.keys), [[], []])
 })

@@ -176,7 +176,9 @@ export function readTypes(project: string, entries: Readonly<Record<string, stri
     return call?.parameters.flatMap((_, index) => {
       const parameter = checker.getParameterType(call, index)
       const isRest = call.hasRestParameter && index === call.parameters.length - 1
-      return isRest || parameter === undefined || valuesOf(parameter).includes('undefined') ? [] : `(${index})`
+      return isRest || parameter === undefined || valuesOf(parameter).some((value) => /^(undefined|any)$/.test(value))
+        ? []
+        : `(${index})`
     })
   }
 
