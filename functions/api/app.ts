@@ -1,7 +1,9 @@
 import { Hono } from 'hono'
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
+import { isErlangName } from '../../core/model/node-name.ts'
 import { plan } from '../../core/plan/plan.ts'
+import type { PlanTopology } from '../../core/plan/types.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { parseBasePath, redirectToPage } from './base-path.ts'
 import { createAnswering, isTextFor } from './respond.ts'
@@ -10,6 +12,7 @@ import { selectionOf } from './member-filter.ts'
 import { authorize, createAuthenticate, maySee, type Permission } from '../http/auth.ts'
 import { credentialsOf } from '../http/credentials.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
+import type { Observer, OwnCache } from '../cache/own-cache.ts'
 import { createTopologyCache, type TopologyCache } from '../cache/topology-cache.ts'
 import { readPlanRequest } from './plan-request.ts'
 import { problem, problemReply, type Reply } from '../http/problem.ts'
@@ -63,6 +66,18 @@ export interface AppOptions extends RegistryAppOptions {
 
 /** Answers a GET from the caches of all topologies, or from what the caller gets from this app. */
 export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => Reply | Promise<Reply>
+
+/** A route that programs also call, with caches and a caller of their own. */
+export type ExportedRoute = (
+  caches: readonly (OwnCache | Observer)[],
+  caller: Pick<RouteCaller, 'authorization' | 'get'> & Partial<RouteCaller>,
+) => ReturnType<Route>
+
+/** An {@link ExportedRoute} of the first release, whose routes had no caller. */
+export type CallerlessRoute = (
+  caches: Parameters<ExportedRoute>[0],
+  caller?: Parameters<ExportedRoute>[1],
+) => ReturnType<Route>
 
 /** The caller of a {@link Route}. */
 export interface RouteCaller {
@@ -256,7 +271,14 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     authorize(caller, { verb: 'plan', node: self })
     await refreshed(c, cache)
     const { topology, config, sources } = cache
-    const asked = { ...config, sources: sources.map(({ id }) => id), observations: cache.observations() }
+    // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
+    const names = isTextFor(c) ? (isErlangName(self) ? 'erlang' : 'shell-safe') : undefined
+    const asked: PlanTopology = {
+      ...config,
+      names,
+      sources: sources.map(({ id }) => id),
+      observations: cache.observations(),
+    }
     const time = now()
     const made = plan(state, {
       self,

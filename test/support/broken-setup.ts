@@ -30,8 +30,10 @@ export async function requireRow(
   await writeFile(join(folder, 'rollcall.yaml'), text)
   const { code, stdout, stderr } = await runCli(['doctor', '--json'], { cwd: folder, ...(env && { env }) })
   assert.equal(stderr, '')
-  const { checks } = JSON.parse(stdout) as { checks: CheckResult[] }
-  const found = checks.filter((check) => check.status !== 'ok' && check.code !== 'agent_unreachable')
+  const { checks } = JSON.parse(stdout) as { checks: (CheckResult & { group: string })[] }
+  // The agent's summary names the same node as the line with the cause.
+  const causes = checks.filter((check) => check.group !== 'agent' || check.code !== 'not_connected')
+  const found = causes.filter((check) => check.status !== 'ok' && check.code !== 'agent_unreachable')
   assert.equal(found.length, 1, JSON.stringify(found, undefined, 2))
   const [{ status, message } = assert.fail()] = found
   assert.equal(code, status === 'error' ? 1 : 0)

@@ -123,8 +123,9 @@ export function configTarget(): Target {
       const asJson = JSON.stringify(raw)
       // YAML has numbers that JSON does not have, and after parsing every key is a string.
       if (/null|e\+/.test(asJson)) return
-      assert.deepEqual(read(parseYaml(asJson, file)), config)
-      assert.deepEqual(read(parseYaml(stringify(raw), file)), config)
+      for (const other of [asJson, stringify(raw)]) {
+        assert.deepEqual(withoutPositions(read(parseYaml(other, file))), withoutPositions(config))
+      }
     },
 
     checkReach() {
@@ -146,4 +147,9 @@ function attempt<T>(work: () => T, secret = env.COOKIE): T | undefined {
     assert.ok(!error.message.includes('\n') && !error.message.includes(secret), error.message)
     return undefined
   }
+}
+
+/** The message of a warning has its line and column, which differ between two notations. */
+function withoutPositions(config) {
+  return { ...config, warnings: config?.warnings?.map(({ code, path }) => ({ code, path })) }
 }
