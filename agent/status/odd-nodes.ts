@@ -2,7 +2,7 @@ import { listNames } from '../../core/common/excerpt.ts'
 import type { OddNodes } from '../distributions/distribution.ts'
 
 const SELF_UNLISTED = {
-  code: 'self_not_listed',
+  code: 'not_listed',
   message: 'No source lists this node any more. If that lasts, it is removed like any other node.',
 }
 

@@ -31,7 +31,7 @@ export interface KnownLinks {
 }
 
 type NodeConfig = Config & { readonly node: NodeName }
-type Target = Pick<Plan['connect'][number], 'node' | 'address'>
+type DialTarget = Pick<Plan['connect'][number], 'node' | 'address'>
 
 // These say nothing against a node. It is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
 const INCONCLUSIVE: ReadonlySet<string> = new Set(['rpc_failed', 'name_in_use', 'timeout'])
@@ -52,7 +52,7 @@ export async function askNodes(
   const known = await askOwnNode(config, distribution)
   if (beam === undefined) return known
   const unconnected = targets.filter(({ node }) => !known.links.includes(node))
-  const probe = (target: Target) => probePeer(target, { self: config.node, beam, env: process.env })
+  const probe = (target: DialTarget) => probePeer(target, { self: config.node, beam, env: process.env })
   const errors = await forEachNode(unconnected, probe, () => undefined)
   // The probe has another name than the node, which an allow list may admit.
   const refusals = errors.map((error) => (error?.code === 'not_allowed' ? undefined : error))
@@ -62,13 +62,13 @@ export async function askNodes(
 function targetsOf(
   topologies: Record<string, PlanTopology>,
   { config, before }: { config: NodeConfig; before: State | undefined },
-): Target[] {
+): DialTarget[] {
   const { connect } = planAnew(topologies, { config, links: [] })
   if (before?.self !== config.node) return connect
   const addresses = addressesIn(before)
   const remembered = Object.entries(topologies).flatMap(([name, topology]) =>
     knownNodes(ownEntry(before.topologies, name))
-      .map((node): Target => {
+      .map((node): DialTarget => {
         const address = addresses.get(node)
         return address === undefined ? { node } : { node, address }
       })
@@ -94,7 +94,7 @@ async function askOwnNode(
 }
 
 async function askCluster(
-  targets: readonly Target[],
+  targets: readonly DialTarget[],
   { config, beam }: { config: NodeConfig; beam: BeamConfig },
 ): Promise<KnownLinks> {
   if (targets.length === 0) return { links: [], unknown: 'no node is known that could be asked' }

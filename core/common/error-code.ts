@@ -35,6 +35,7 @@ export type ErrorCode =
   | 'boot_unreachable'
   | 'not_joined'
   | 'not_listed'
+  | 'address_without_node'
   | 'leaving'
   | 'own_name'
   // The agent and its node

@@ -70,6 +70,7 @@ test('an agent of the first version can read the answers of a function', async (
     'code',
     'holdsMs',
     'most',
+    'notices',
     'outcome',
     'reason',
     'source',

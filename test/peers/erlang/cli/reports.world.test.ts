@@ -68,7 +68,9 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
     })
 
     it('the nodes say that three of them are connected', async () => {
-      const seen = await Promise.all(peers.filter(({ node }) => node !== STOPPED).map((peer) => peer.evaluate('lists:sort(nodes())')))
+      const seen = await Promise.all(
+        peers.filter(({ node }) => node !== STOPPED).map((peer) => peer.evaluate('lists:sort(nodes())')),
+      )
       assert.deepEqual(seen, [`['${B}','${UNLISTED}']`, `['${A}','${UNLISTED}']`, '[]', `['${A}','${B}']`])
     })
 

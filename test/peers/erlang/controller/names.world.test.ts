@@ -121,7 +121,10 @@ test('a healthy group does not hide a broken one in any report', options, async 
   assert.equal(once.code, 1)
   assert.match(once.stderr, /in blog, 1 of 2 members are connected.*blog@10.77.0.3 to accept the cookie/)
   await lab.whole(shops)
-  assert.match((await lab.run(['plan'])).stdout, /web {2}not formed, 2 of 4 nodes connected; missing: blog@\S+ \(cookie_rejected\)/)
+  assert.match(
+    (await lab.run(['plan'])).stdout,
+    /web {2}not formed, 2 of 4 nodes connected; missing: blog@\S+ \(cookie_rejected\)/,
+  )
   assert.match((await lab.run(['doctor'])).stdout, /shop: the 2 nodes that answer are connected to each other/)
 
   const controller = await lab.control()
@@ -145,7 +148,10 @@ test('a healthy group does not hide a broken one in any report', options, async 
   ]) {
     assert.ok(metrics.includes(`rollcall_${line}\n`), line)
   }
-  assert.match(await lab.get('/'), /<p class="bad">blog: 1 node refuses the connection.*<p class="ok">shop: All 2 members/s)
+  assert.match(
+    await lab.get('/'),
+    /<p class="bad">blog: 1 node refuses the connection.*<p class="ok">shop: All 2 members/s,
+  )
   assert.deepEqual(await Promise.all([good, rabbit].map(peersOf)), ['[]', '[]'])
 })
 
