@@ -117,11 +117,16 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     if (taken !== undefined) throw new AnyCodeError(taken.code, taken.message)
   }
 
+  /** `list` has no node of a mesh that is not known yet. Waits until that does not apply to this node. */
+  async function untilListable(node: NodeName): Promise<void> {
+    const group = nodes.groupOf(node)
+    await nodes.settle(() => !nodes.isInMesh(node) || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+  }
+
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
     const group = nodes.groupOf(node)
     const isJoined = () => nodes.isInMesh(node)
-    const untilListable = () => nodes.settle(() => !isJoined() || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
-    await untilListable()
+    await untilListable(node)
     // Another controller joins its nodes itself. After a netsplit it may see another mesh than this one, and it can hang.
     if (!watched.isOwned) await nodes.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
@@ -131,8 +136,6 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
     )
     if (!watched.isOwned && hasUnseenPeer) throw decidedElsewhere(node)
     await joins.join(node)
-    // `list` has no node of a mesh that is not known yet. The agent would take this dial for a connection that was lost at once.
-    await untilListable()
   }
 
   /** Whether the mesh is all of the cluster that runs. One node alone is, only if every source has answered and no other node runs. */
@@ -197,6 +200,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
         return undefined
       })
       if (watched !== undefined) await joinWatched(node, watched)
+      // The agent takes a successful dial whose node is not listed for a connection that was lost at once.
+      await untilListable(node)
     },
 
     async disconnect(node, { signal: own }) {

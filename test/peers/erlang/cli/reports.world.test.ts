@@ -1,6 +1,8 @@
 // One cluster whose truth the nodes themselves confirm, and everything that an operator can read about it.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { readFile, rename, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
@@ -142,3 +144,33 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
     })
   })
 }
+
+it('a controller reports no lost connection for the nodes that run, while most others are silent', {
+  skip: missingPrograms('erl', 'epmd'),
+}, async (t) => {
+  const epmd = await startEpmd()
+  const peers = await Promise.all([A, B].map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
+  const silent = createServer((socket) => socket.on('error', () => undefined).resume()).listen(0, '127.0.0.1')
+  await once(silent, 'listening')
+  const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
+  const others = ['x', 'y', 'z'].map((name) => ({ node: `${name}@127.0.0.1`, status: 'up', address }))
+  const folder = await temporaryFolder({
+    list: JSON.stringify([...[A, B].map((node) => ({ node, status: 'up' })), ...others]),
+    'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: ${COOKIE} } }
+topologies: { web: { policy: { dialTimeout: 1m }, sources: [{ exec: { command: [cat, list] } }] } }`,
+  })
+  const agent = startCli(['agent'], { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
+  t.after(async () => {
+    silent.close()
+    await Promise.all(peers.map((peer) => peer.kill()))
+    await epmd.stop()
+    await folder.remove()
+  })
+  try {
+    await agent.says(/"type":"formed"/)
+  } finally {
+    agent.child.kill('SIGTERM')
+  }
+  assert.doesNotMatch((await agent.ended).stderr, /connection_lost/)
+  assert.equal(await peers[0]?.evaluate('nodes()'), `['${B}']`)
+})
