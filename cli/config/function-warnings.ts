@@ -32,7 +32,9 @@ export function functionWarnings(served: object, raw: unknown, file: string): Co
     const values = { ...origin, raw: served, given: interpolate(served, origin) }
     const parsed = parseTyped(schema, interpolate(served, origin), served)
     const issues = parsed.error?.issues.flatMap(innermost).filter(({ path }) => !isUnknown(valueAt(raw, path))) ?? []
-    mistakes.push(...issues.slice(0, MAX_MISTAKES).map((issue) => explainIssues(file, [issue], raw)))
+    // A value that is not a duration also fails the check of its minimum. The first issue of each option names the cause.
+    const byOption = [...Map.groupBy(issues, ({ path }) => JSON.stringify(path)).values()]
+    mistakes.push(...byOption.slice(0, MAX_MISTAKES).map((own) => explainIssues(file, own, raw)))
     for (const warning of valueWarnings(values, warn)) warnings.push(warning)
     requireUsable(values)
     if (parsed.success) topologyConfigs(parsed.data.topologies, file, functionSources)

@@ -57,12 +57,12 @@ test('rollcall config prints a warning once, on stderr', async (t) => {
 })
 
 test('rollcall config --json warns about each wrong value, needs no variable, and exits with 0', async (t) => {
-  const policy = { budget: '${UNSET}', misses: 'many', stale: '${OTHER:-soon}' }
+  const policy = { budget: '${UNSET}', misses: 'many', stale: '${OTHER:-soon}', maxWait: 'long' }
   const topologies = { web: { interval: 5, sources: [{ http: { url: '${UNSET}/nodes', host: '{ip}' } }], policy } }
   const { code, stdout, lines } = await printed(t, { topologies }, true)
   assert.deepEqual([code, JSON.parse(stdout)], [0, { topologies }])
   const options = lines.map((line) => /^warning: .*, line \d+, column \d+: topologies\.web\.(\S+):/.exec(line)?.[1])
-  assert.deepEqual(options, ['interval', 'policy.misses', 'policy.stale'])
+  assert.deepEqual(options.toSorted(), ['interval', 'policy.maxWait', 'policy.misses', 'policy.stale'])
 })
 
 test('rollcall config --json warns about two sources with one name', async (t) => {
