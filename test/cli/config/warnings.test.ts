@@ -62,7 +62,7 @@ test('rollcall config --json warns about each wrong value, needs no variable, an
   const { code, stdout, lines } = await printed(t, { topologies }, true)
   assert.deepEqual([code, JSON.parse(stdout)], [0, { topologies }])
   const options = lines.map((line) => /^warning: .*, line \d+, column \d+: topologies\.web\.(\S+):/.exec(line)?.[1])
-  assert.deepEqual(options.toSorted(), ['interval', 'policy.maxWait', 'policy.misses', 'policy.stale'])
+  assert.deepEqual(options.map(String).toSorted(), ['interval', 'policy.maxWait', 'policy.misses', 'policy.stale'])
 })
 
 test('rollcall config --json warns about two sources with one name', async (t) => {
