@@ -1,5 +1,5 @@
 import type { Member, Observation } from '../../core/model/member.ts'
-import type { Remarks } from '../../core/model/notice.ts'
+import type { Notice } from '../../core/model/notice.ts'
 import { revisionWith } from '../../core/api/revision.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
 import { membersText } from '../http/plain-text.ts'
@@ -37,7 +37,7 @@ export type Compressed = Uint8Array<ArrayBuffer>
 export type Compress = (text: string) => Compressed
 
 /** The state of one source in a snapshot. */
-export interface SourceEntry extends Readonly<Remarks> {
+export interface SourceEntry {
   readonly source: string
   readonly outcome: Observation['outcome']
   /** The time of the query for its last answer, or of the failed query if there is no answer. */
@@ -47,6 +47,11 @@ export interface SourceEntry extends Readonly<Remarks> {
   readonly holdsMs?: number | undefined
   /** The most members that an answer of this source can have. */
   readonly most?: number | undefined
+  /** The messages of `notices`, as one string. */
+  readonly reason?: string | undefined
+  /** The first code in `notices`. */
+  readonly code?: string | undefined
+  readonly notices?: Notice[]
 }
 
 /** The merged members of all sources, with their digest: see `digestOf`. */

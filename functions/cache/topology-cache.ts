@@ -1,6 +1,6 @@
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
-import { noticesOf, remarksOf } from '../../core/model/notice.ts'
+import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type CachedSource, type CachedSourceOptions, createCachedSource, type Written } from './cached-source.ts'
@@ -146,8 +146,9 @@ function report(source: CachedSource, time: number, intervalMs: number): SourceE
     at: source.answer()?.at ?? last?.at ?? time,
   }
   if (last !== undefined && last.outcome !== 'failed') {
-    const { members, holdsMs = 0, most } = last
-    return { ...entry, ...remarksOf(noticesOf(last, members.length)), most, holdsMs: holdsMs + intervalMs }
+    const { members, reason, code, holdsMs = 0, most } = last
+    const notices = noticesOf(last, members.length)
+    return { ...entry, reason, code, ...(notices.length > 0 && { notices }), most, holdsMs: holdsMs + intervalMs }
   }
   const { code, message } = last?.error ?? UNANSWERED
   return { ...entry, error: { code, message } }
