@@ -3,6 +3,7 @@ import { isLike, pick } from '../core/sources/json-path.ts'
 import { badAnswer, type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
+import { namingProxy, proxyOf, through } from '../runtime/http/failure.ts'
 import { type HttpAnswer, jsonOf, refusal, send } from '../runtime/http/request.ts'
 import { basenameFor } from './shared/basename.ts'
 import type { Source, SourceContext } from './source.ts'
@@ -39,14 +40,17 @@ export function createHttpSource(): Source<HttpSourceOptions> {
       try {
         if (request && !(kept && kept.until > at)) {
           const body = jsonOf(await ask(request, end, context))
-          const token = pick(body, request.from) as string | undefined
-          // An error of fetch would quote an invalid header.
-          if (!token || !/^[!-~]+$/.test(token)) throw badAnswer(`text in ${request.from}`, body, 'token')
+          const token = namingProxy(through(proxyOf(context.fetch, request.url)), () => readToken(body, request.from))
           kept = { token, until: at + Number(pick(body, 'expires_in')) * 1_000 - EARLY_MS }
         }
         const headers = { ...options.headers, ...(kept && { Authorization: `Bearer ${kept.token}` }) }
-        const { entries, warnings } = await readPages(options, (query) => ask({ url, headers, query }, end, context))
-        const found = readNodes(entries, { node, family: ownFamily(context.self) }, options)
+        const { entries, warnings } = await readPages(options, context, (query) =>
+          ask({ url, headers, query }, end, context),
+        )
+        const family = ownFamily(context.self)
+        const found = namingProxy(through(proxyOf(context.fetch, url)), () =>
+          readNodes(entries, { node, family }, options),
+        )
         const nobody = [{ reason: `an empty list from ${url}` }]
         return {
           source: context.source,
@@ -60,6 +64,13 @@ export function createHttpSource(): Source<HttpSourceOptions> {
       }
     },
   }
+}
+
+function readToken(body: unknown, path: string): string {
+  const token = pick(body, path) as string | undefined
+  // An error of fetch would quote an invalid header.
+  if (!token || !/^[!-~]+$/.test(token)) throw badAnswer(`text in ${path}`, body, 'token')
+  return token
 }
 
 /** Sends a request that must be answered before `end`. Throws if the answer is not 200. */
@@ -88,6 +99,7 @@ async function ask(
 /** Reads all pages. If not all can be read, there is a warning. */
 async function readPages(
   options: HttpSourceOptions,
+  { fetch }: SourceContext,
   read: (query: HttpSourceOptions['query']) => Promise<HttpAnswer>,
 ): Promise<{ entries: unknown[]; warnings: string[] }> {
   const entries: unknown[] = []
@@ -101,9 +113,11 @@ async function readPages(
     try {
       const answer = await read(query)
       const body = jsonOf(answer)
-      for (const entry of readItems(body, options.items)) entries.push(entry)
       bytes += answer.text.length
-      query = nextQuery(answer.headers, body, options, seen.size)
+      query = namingProxy(through(proxyOf(fetch, options.url)), () => {
+        for (const entry of readItems(body, options.items)) entries.push(entry)
+        return nextQuery(answer.headers, body, options, seen.size)
+      })
     } catch (error) {
       // An API that asks for a wait must get it, and only a failed look is followed by one.
       if (seen.size === 1 || !(error instanceof RollcallError) || error.retryAfterMs) throw error

@@ -1,6 +1,7 @@
 import { type RancherOptions, rancherOptionsSchema, readService, servicePath } from '../../core/sources/rancher.ts'
 import { outcomeOf } from '../../core/sources/outcome.ts'
 import { basenameFor } from '../../sources/shared/basename.ts'
+import { namingProxy, proxyOf, through } from '../../runtime/http/failure.ts'
 import { jsonOf, refusal, send } from '../../runtime/http/request.ts'
 import type { Source } from '../../sources/source.ts'
 
@@ -25,7 +26,8 @@ export const rancherSource: Source<RancherOptions> = {
     const request = { part: 'rancher', target, timeoutMs: options.timeout, maxBytes: MAX_BYTES }
     const answer = await send(request, context)
     if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
-    const found = readService(jsonOf(answer), basename)
+    const body = jsonOf(answer)
+    const found = namingProxy(through(proxyOf(context.fetch, target)), () => readService(body, basename))
     return { source: context.source, at: answer.sentAt, ...outcomeOf({ ...found, nobody: NOBODY }) }
   },
 }

@@ -42,6 +42,16 @@ export function through(proxy: Proxy | undefined): string {
   return proxy ? ` through ${proxy.name}` : ''
 }
 
+/** Runs `read`, which interprets a response. Its error also names the proxy, which may have sent that response itself. `via` is from {@link through}. */
+export function namingProxy<Result>(via: string, read: () => Result): Result {
+  try {
+    return read()
+  } catch (error) {
+    if (via !== '' && error instanceof RollcallError) error.message += ` (received${via})`
+    throw error
+  }
+}
+
 /**
  * Makes the error for a request that `fetch` could not complete: `tls_untrusted`, `tls_expired` or `tls_wrong_host` if the server's
  * certificate is the reason, else `unreachable`.

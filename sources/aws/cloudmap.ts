@@ -9,6 +9,7 @@ import {
 import { ownFamily } from '../../core/sources/family.ts'
 import { outcomeOf } from '../../core/sources/outcome.ts'
 import { createAwsService } from './service.ts'
+import { namingProxy } from '../../runtime/http/failure.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { basenameFor } from '../shared/basename.ts'
 import { loadCloudmap } from '../optional/cloudmap.ts'
@@ -67,13 +68,19 @@ export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}):
       const answer = await withTimeout({ ms: options.timeout, signal: context.signal }, async (signal) => {
         const asking = { ...context, signal }
         if (listed !== undefined && (await isCurrent(listed, options, asking))) return listed
-        const operation = 'DiscoverInstances'
+        const naming = { basename, family: ownFamily(context.self) }
         const found = await service(
-          { operation, send: (client, abort) => client.discover(options, abort) },
+          {
+            operation: 'DiscoverInstances',
+            async send(client, abort, via) {
+              const response = await client.discover(options, abort)
+              return namingProxy(via(), () => readInstances(response, naming))
+            },
+          },
           options,
           asking,
         )
-        return { ...readInstances(found, { basename, family: ownFamily(context.self) }), at }
+        return { ...found, at }
       })
       listed = answer
       context.signal.throwIfAborted()

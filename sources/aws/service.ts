@@ -39,7 +39,8 @@ export interface AwsServiceOptions<Client> {
 export interface AwsCall<Client, Output> {
   /** The name of the operation in the AWS API. */
   readonly operation: string
-  readonly send: (client: Client, options: { abortSignal: AbortSignal }) => Promise<Output>
+  /** `via` names the proxy of the last request, for the errors of the caller. */
+  readonly send: (client: Client, options: { abortSignal: AbortSignal }, via: () => string) => Promise<Output>
 }
 
 /** Makes one call, within the deadline of the context's signal. */
@@ -85,7 +86,10 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       signal.throwIfAborted()
       region ??= await regionOf(options, given, context)
       client ??= await opened(region, options, context)
-      return await untilAborted(send(client, { abortSignal: signal }), signal)
+      return await untilAborted(
+        send(client, { abortSignal: signal }, () => via),
+        signal,
+      )
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
       if (signal.aborted) throw endOf(signal, `${expectation(operation)} within ${options.timeout} ms`)

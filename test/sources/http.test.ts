@@ -153,6 +153,11 @@ describe('the http source', () => {
     assert.deepEqual([observation.outcome, nodesOf(observation)], ['complete', ['app@10.0.0.1 up']])
   })
 
+  it('does not find a next page in a field that every object inherits', async (t) => {
+    const observation = await look(t, says({ all: [A] }), { items: 'all', next: { from: 'constructor' } })
+    assert.equal(observation.outcome, 'complete')
+  })
+
   it('keeps the pages before one that fails, and says why', async (t) => {
     let asked = 0
     const answer = says((_query: unknown, _request: unknown, response: { statusCode: number }) => {

@@ -31,6 +31,7 @@ const FAULTS: Record<string, RequestListener> = {
   'repeats the credentials in a 407': (_request, response) =>
     void response.writeHead(407).end(`${ENCODED} ${PASSWORD}`),
   'sends a page': (_request, response) => void response.end('<html><p>Please log in'),
+  'sends JSON of its own': (_request, response) => void response.end('{"error":"blocked"}'),
   'sends broken gzip': (_request, response) => void response.writeHead(200, { 'content-encoding': 'gzip' }).end('no'),
   'sends a status that HTTP does not have': ({ socket }) => void socket.end('HTTP/1.1 999 Odd\r\n\r\n'),
 }

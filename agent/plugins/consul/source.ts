@@ -11,6 +11,7 @@ import {
 import { ownFamily } from '../../../core/sources/family.ts'
 import { type ParsedAnswer, outcomeOf, together } from '../../../core/sources/outcome.ts'
 import { basenameFor } from '../../../sources/shared/basename.ts'
+import { namingProxy, proxyOf, through } from '../../../runtime/http/failure.ts'
 import { type HttpAnswer, jsonOf, refusal, send } from '../../../runtime/http/request.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter, systemClock } from '../../../runtime/clock.ts'
@@ -172,11 +173,14 @@ async function ask(
     context,
   )
   if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
-  const { members, warnings } = readHealth(jsonOf(answer), {
-    basename,
-    health: options.health,
-    family: ownFamily(context.self),
-  })
+  const body = jsonOf(answer)
+  const { members, warnings } = namingProxy(through(proxyOf(context.fetch, url)), () =>
+    readHealth(body, {
+      basename,
+      health: options.health,
+      family: ownFamily(context.self),
+    }),
+  )
   const where = datacenter === undefined ? '' : ` in datacenter ${datacenter}`
   const stale = staleness(answer)
   const hidden = hiddenBy(answer, { isAnonymous: token === undefined, isEmpty: members.length === 0 })

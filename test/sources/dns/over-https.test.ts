@@ -156,3 +156,13 @@ describe('an answer over HTTPS', () => {
     })
   }
 })
+
+test('an error that quotes the URL does not show its query, even if the path has a $&', async () => {
+  const { signal } = new AbortController()
+  const failing = async (url: unknown) => Promise.reject(new Error(`error sending request for ${String(url)}`))
+  const asked = askOverHttps('https://dns.test/$&?key=secret', QUESTION, { fetch: failing, now: Date.now, signal })
+  await assert.rejects(
+    asked,
+    ({ message }: Error) => message.includes('request for https') && !message.includes('secret'),
+  )
+})
