@@ -27,8 +27,8 @@ export function findSelf(config: AgentConfig, env: Environment): NodeName | unde
   const name = readName(written)
   if (name !== undefined && (nameRuleOf(config) !== 'erlang' || isErlangName(name))) return name
   const expected = name === undefined ? 'expected a node name like app@10.0.0.1' : expectedName(name)
-  const slip = unfilledIn(written) ?? describeSlip(written)
-  const cause = slip === undefined ? '' : `: there is ${slip}`
+  const found = unfilledIn(written) ?? describeSlip(written)
+  const cause = found === undefined ? '' : `: there is ${found}`
   throw new RollcallError('config', `[config] ${variable}: ${expected}, got ${JSON.stringify(written)}${cause}`)
 }
 

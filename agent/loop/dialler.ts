@@ -189,11 +189,6 @@ export function createDialler(options: DiallerOptions): Dialler {
     return answers.get(node)?.code === 'disputed'
   }
 
-  function explain<Entry extends { node: NodeName }>(entry: Entry): Entry & { lastError?: DialFailure } {
-    const lastError = failures.get(entry.node)
-    return lastError === undefined ? entry : { ...entry, lastError }
-  }
-
   function cancelDials(): void {
     dialling.abort()
     if (!signal.aborted) dialling = new AbortController()
@@ -227,11 +222,28 @@ export function createDialler(options: DiallerOptions): Dialler {
         return until === undefined ? [] : [{ node, reason: 'disputed' as const, until }]
       })
       const disconnect = plan.disconnect.filter(({ node }) => !isDisputed(node))
-      return { ...plan, connect: plan.connect.map(explain), disconnect, hold: [...plan.hold.map(explain), ...held] }
+      const explained = withFailures(plan, failures)
+      return { ...explained, disconnect, hold: [...explained.hold, ...held] }
     },
 
     isCutting: () => cuts.size > 0,
     // A disconnect under way needs no time here: it wakes the loop when it ends.
     retryAt: () => Math.min(...[...answers].map(([node, { retryAt }]) => (cuts.has(node) ? Infinity : retryAt))),
   }
+}
+
+/** Adds the last dial error of each node to its step. */
+export function withFailures(plan: AgentPlan, failures: ReadonlyMap<NodeName, DialFailure> | undefined): AgentPlan {
+  function explain<Step extends { node: NodeName }>(step: Step): Step & { lastError?: DialFailure } {
+    const lastError = failures?.get(step.node)
+    return lastError === undefined ? step : { ...step, lastError }
+  }
+  return { ...plan, connect: plan.connect.map(explain), hold: plan.hold.map(explain) }
+}
+
+/** The last dial error of each node in a plan. */
+export function failuresIn({ connect, hold }: Pick<AgentPlan, 'connect' | 'hold'>): Map<NodeName, DialFailure> {
+  return new Map(
+    [...connect, ...hold].flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])),
+  )
 }

@@ -3,7 +3,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import type { AgentPlan, DialFailure } from './dialler.ts'
+import { type AgentPlan, type DialFailure, failuresIn } from './dialler.ts'
 import type { GroupOf } from './groups.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
@@ -181,12 +181,6 @@ export function createSurvey(options: SurveyOptions): Survey {
 /** Whether every member answered, and is connected to every other one that it should be connected to. */
 export function isWhole({ nodes, missingConnections }: MeshReport): boolean {
   return missingConnections === 0 && nodes.every((row) => 'missing' in row)
-}
-
-function failuresIn({ connect, hold }: AgentPlan): Map<NodeName, DialFailure> {
-  return new Map(
-    [...connect, ...hold].flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])),
-  )
 }
 
 /** The members of each topology that should be connected to each other. Leaving and removed nodes should not. */

@@ -2,7 +2,7 @@ import type { SourceReport } from '../../core/plan/types.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 
 /** Whether the last lookup of this run succeeded. A report from the state of an earlier run has an outcome, but no time. */
-export function isUp({ outcome, at }: SourceReport): boolean {
+export function isAnswering({ outcome, at }: SourceReport): boolean {
   return at !== undefined && outcome !== undefined && outcome !== 'failed'
 }
 

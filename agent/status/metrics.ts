@@ -9,7 +9,7 @@ import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
 import { countPeers, peersOf } from '../loop/peer-states.ts'
 import type { NotReadyCause } from '../loop/readiness.ts'
-import { isUp } from './describe-source.ts'
+import { isAnswering } from './describe-source.ts'
 import type { Survey } from '../loop/survey.ts'
 import { VERSION } from '../../runtime/version.ts'
 
@@ -196,7 +196,7 @@ export function metricsOf(view: MetricsView): Metric[] {
     gauge(
       'source_up',
       '1 if the source answered when it was asked last, else 0.',
-      perSource((report) => Number(isUp(report))),
+      perSource((report) => Number(isAnswering(report))),
     ),
     gauge(
       'source_doubted',

@@ -6,7 +6,7 @@ import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { AgentPlan, DialFailure } from '../../agent/loop/dialler.ts'
+import { withFailures } from '../../agent/loop/dialler.ts'
 import { configuredGroups, withGroups } from '../../agent/loop/groups.ts'
 import { peersOf } from '../../agent/loop/peer-states.ts'
 import { ageState, readState, withoutDials, writeState } from '../../agent/loop/state-file.ts'
@@ -83,12 +83,4 @@ async function readAgentState({ agent: { state: file } }: Config, log: Log): Pro
     log.warn({ code }, `This plan does not show pending removals, because the state file cannot be read: ${message}`)
     return undefined
   }
-}
-
-function withFailures(decided: AgentPlan, failures: KnownLinks['failures']): AgentPlan {
-  function explain<Step extends { node: NodeName }>(step: Step): Step & { lastError?: DialFailure } {
-    const lastError = failures?.get(step.node)
-    return lastError === undefined ? step : { ...step, lastError }
-  }
-  return { ...decided, connect: decided.connect.map(explain), hold: decided.hold.map(explain) }
 }

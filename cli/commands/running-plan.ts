@@ -1,7 +1,7 @@
 // What `rollcall plan` takes from a running agent. It uses only reports that every released agent has, so that a new version can be tried beside an
 // old agent.
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { AgentPlan } from '../../agent/loop/dialler.ts'
+import { type AgentPlan, failuresIn } from '../../agent/loop/dialler.ts'
 import { type PeerReport, peersOf } from '../../agent/loop/peer-states.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { type AgentPlace, readReport } from '../shared/running-agent.ts'
@@ -24,8 +24,7 @@ export async function askAgent(place: AgentPlace): Promise<RunningAgent | undefi
     readReport<AgentStatus>('/v1/status', place).catch(() => undefined),
   ])
   if (plan === undefined || plan.error !== undefined) return undefined
-  const steps = [...plan.connect, ...plan.hold]
-  const failures = new Map(steps.flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])))
+  const failures = failuresIn(plan)
   const odd = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
   return { plan, peers: status?.peers ?? [], known: { links: plan.links, by: 'its agent says', failures, ...odd } }
 }

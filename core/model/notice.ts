@@ -4,7 +4,7 @@ export const NOTICE_KINDS = ['partial', 'empty', 'warning', 'info'] as const
 /**
  * Something that a source says about its response:
  * - `partial`: why the list may be incomplete.
- * - `empty`: how the source said that there is no node, such as NXDOMAIN.
+ * - `empty`: why the list is empty, such as NXDOMAIN.
  * - `warning`: something to check, such as a listed address without a node.
  * - `info`: anything else, such as the full name under which a short DNS query was found.
  */

@@ -9,7 +9,7 @@ import { describeOddNodes } from '../../status/odd-nodes.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import { describeConnected, describeTopology } from '../../loop/formation.ts'
 import { isExpected, isMissing, type PeerReport } from '../../loop/peer-states.ts'
-import { describeLookup, isUp } from '../../status/describe-source.ts'
+import { describeLookup, isAnswering } from '../../status/describe-source.ts'
 import { type AgentStatus, statusOf } from '../../status/status.ts'
 import { isWhole } from '../../loop/survey.ts'
 import { describeDrawn, type DrawnMesh, summarizeGroup } from './mesh.ts'
@@ -72,7 +72,7 @@ function summarize(
   const connected = wanted.filter(({ state }) => state === 'connected').length
   const reports = Object.values(plan?.topologies ?? {})
   const all = Object.values(view.topologies).flat().length
-  const answering = reports.flatMap(({ sources }) => Object.values(sources)).filter(isUp).length
+  const answering = reports.flatMap(({ sources }) => Object.values(sources)).filter(isAnswering).length
   const kept = reports.reduce((sum, { guard }) => sum + (guard?.absent ?? 0), 0)
   const silent =
     typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, 0)
@@ -127,7 +127,7 @@ ${
 
 function describeSource(id: string, report: SourceReport, now: number): Html {
   const { error, reason, doubted } = report
-  const kind = error === undefined ? (isUp(report) && !doubted ? 'ok' : 'wait') : 'bad'
+  const kind = error === undefined ? (isAnswering(report) && !doubted ? 'ok' : 'wait') : 'bad'
   return html`<li><b class="${kind}">${id}</b> <span class="soft">${describeLookup(report, now)}</span>
 ${error !== undefined && html`<p>${error.message}</p>`}
 ${error === undefined && reason !== undefined && html`<p>${reason}</p>`}

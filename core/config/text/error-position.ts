@@ -15,8 +15,8 @@ export function locatedError(error: unknown, raw: unknown, { file, env }: Config
   if (!isMistake(error)) return error
   const { path, sentence, issue } = error
   const place = placeOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
-  const slip = slipAt(raw, error, env)
-  const hint = slip === undefined ? '' : `${/[.?]$/.test(sentence) ? ' T' : ': t'}here is ${slip}`
+  const cause = likelyCause(raw, error, env)
+  const hint = cause === undefined ? '' : `${/[.?]$/.test(sentence) ? ' T' : ': t'}here is ${cause}`
   error.message = hideCredentials(configMessage(fileAt(file, place), path, sentence + hint))
   return error
 }
@@ -26,7 +26,7 @@ export function isMistake(error: unknown): error is RollcallError & ConfigMistak
   return error instanceof RollcallError && 'sentence' in error
 }
 
-function slipAt(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOrigin['env']): string | undefined {
+function likelyCause(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOrigin['env']): string | undefined {
   const { code, expected } = issue ?? {}
   // A text of the wrong length may have any characters.
   if (code === 'too_big' || code === 'too_small') return undefined
