@@ -9,6 +9,9 @@ import { createSocketOpener } from './cloudflare/sockets.ts'
 import { workerSourceOf } from './cloudflare/sources.ts'
 import { LONGEST_ROUND_MS, runRound } from './once.ts'
 
+// Until when a round of this isolate may be running, in ms since the Unix epoch. A flag would stay set if the platform cancelled that call.
+let busyUntil = 0
+
 /**
  * The `scheduled` handler of a Worker. It connects all listed nodes to each other in one round, with the config in the variable `ROLLCALL_CONFIG`,
  * and reaches them through the VPC Network binding `NETWORK`. Rejects with `config` for a mistake in either, and with `not_formed` if a node that
@@ -21,10 +24,18 @@ export async function scheduled(_event: unknown, env: object): Promise<void> {
   const bindings: Readonly<Record<string, unknown>> = { ...env }
   const config = readWorkerConfig(bindings)
   const openSocket = createSocketOpener(networkOf(bindings))
-  await runRound(config, {
-    log: createConsoleLog(config.log.level),
-    timeoutMs: LONGEST_ROUND_MS,
-    openSocket,
-    loadSource: async (source) => workerSourceOf(source)(openSocket),
-  })
+  const log = createConsoleLog(config.log.level)
+  // Two simultaneous handshakes with one name can make a node close one of them, which looks like a refusal of that name.
+  if (Date.now() < busyUntil) return log.info({}, 'An earlier call is still connecting the nodes, so this one ends.')
+  busyUntil = Date.now() + LONGEST_ROUND_MS
+  try {
+    await runRound(config, {
+      log,
+      timeoutMs: LONGEST_ROUND_MS,
+      openSocket,
+      loadSource: async (source) => workerSourceOf(source)(openSocket),
+    })
+  } finally {
+    busyUntil = 0
+  }
 }
