@@ -1,17 +1,17 @@
 import { type Config, isController, nameRuleOf } from '../core/config/config.ts'
-import { describeError, RollcallError } from '../core/common/error.ts'
+import { describeError, RollcallError, type ErrorInfo } from '../core/common/error.ts'
 import type { Observation } from '../core/model/member.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { plan as decide } from '../core/plan/plan.ts'
 import { type Plan, type PlanInput, type PlanTopology } from '../core/plan/types.ts'
-import { isSure } from '../core/plan/report.ts'
+import { areSourcesTrusted } from '../core/plan/report.ts'
 import { longestGrace } from '../core/plan/node-status.ts'
 import { isKnown, knownNodes, type State } from '../core/plan/state.ts'
 import { systemClock, yieldToLoop } from '../runtime/clock.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { withDeadline } from '../runtime/with-timeout.ts'
 import type { AgentPlan } from './loop/dialler.ts'
-import { exposureOf } from './config/security-warnings.ts'
+import { securityWarningsOf } from './config/security-warnings.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { Distribution } from './distributions/distribution.ts'
@@ -91,7 +91,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   let stopped: Promise<void> | undefined
   let state: State | undefined
   let current: (Plan & Pick<AgentPlan, 'groups'>) | undefined
-  let planError: { code: string; message: string } | undefined
+  let planError: ErrorInfo | undefined
   let isDaemon = false
   let isPaused = false
   // The state of an earlier run may say that this node leaves, but the node may have restarted since. A source must answer first.
@@ -208,7 +208,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     hasHeard ||= deliveries.some(({ observation }) => observation.outcome !== 'failed')
     const mustLeave = current.leave && (leaving || hasHeard) && !departure.isAnnouncing()
     const forMs = longestGrace(state, input.topologies)
-    if (!isPaused) mesh.ensureLeft({ mustLeave, forMs, isSure: leaving || isSure(current) })
+    if (!isPaused) mesh.ensureLeft({ mustLeave, forMs, areSourcesTrusted: leaving || areSourcesTrusted(current) })
     readiness.note(current)
     writer?.offer(state)
     return Math.min(current.recheckAt, dialler.retryAt(), readiness.dueAt())
@@ -280,7 +280,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
       if (control !== undefined) tasks.push(control.closed)
       const { distribution, sources, survey } = await open()
       if (bootRules !== undefined) await distribution.answerBootCalls?.(bootRules)
-      const causes = exposureOf(config, distribution.self)
+      const causes = securityWarningsOf(config, distribution.self)
       if (causes.length > 0) events.emit({ type: 'exposed', message: causes.join('; ') })
       const health = await openHealthServer(config, serving)
       if (health !== undefined) tasks.push(health.closed)
@@ -372,7 +372,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   }
 
   /** Why there is no plan, or why the last plan is out of date. */
-  function trouble(): { code: string; message: string } | undefined {
+  function trouble(): ErrorInfo | undefined {
     return resources?.mesh.trouble() ?? planError
   }
 

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import { handle, type LambdaEvent } from 'hono/aws-lambda'
 import { awsSources } from '../core/sources/aws-sources.ts'
-import { servedSchema, servedSources } from '../core/config/served.ts'
+import { functionConfigSchema, functionSourceSchemas } from '../core/config/function-config.ts'
 import { createWarn, durationWarnings } from '../core/config/warnings.ts'
 import type { AppOptions } from './api/app.ts'
 import { parseBasePath } from './api/base-path.ts'
@@ -21,7 +21,7 @@ export async function createHandler(
   env: Env = process.env,
   { basePath }: Pick<AppOptions, 'basePath'> = {},
 ): Promise<ReturnType<typeof handle>> {
-  const sources = { ...servedSources, ...awsSources }
+  const sources = { ...functionSourceSchemas, ...awsSources }
   const app = createEdgeApp(env, {
     basePath,
     loaders: portableSources,
@@ -30,7 +30,7 @@ export async function createHandler(
     sources,
     warningsOf: (raw) =>
       durationWarnings(
-        servedSchema(sources),
+        functionConfigSchema(sources),
         raw,
         createWarn(() => 'ROLLCALL_CONFIG'),
       ),

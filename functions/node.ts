@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib'
 import { createAdaptorServer } from '@hono/node-server'
 import { RollcallError } from '../core/common/error.ts'
 import { isLoopback } from '../core/model/node-name.ts'
-import type { ServedConfig } from '../core/config/served.ts'
+import type { FunctionConfig } from '../core/config/function-config.ts'
 import { createApp } from './api/app.ts'
 import { createConsoleLog } from '../runtime/console-log.ts'
 import { createListeningSource } from './cache/listening-source.ts'
@@ -24,7 +24,7 @@ import { createSqliteStores, type SqliteStores } from './stores/sqlite.ts'
 /** The options of {@link serve}. */
 export interface ServeOptions {
   /** The config that `parseConfig` gives, or the part of it that a function reads. */
-  config: ServedConfig
+  config: FunctionConfig
   /** @default JSON lines on the console, from `log.level` of the config on */
   log?: Log | undefined
   /** The TCP port; 0 takes a free one. @default 8787 */

@@ -1,5 +1,5 @@
 import { printableJson } from '../core/common/excerpt.ts'
-import { LOG_LEVELS } from '../core/config/served.ts'
+import { LOG_LEVELS } from '../core/config/function-config.ts'
 import type { Log, LogLevel } from './log.ts'
 
 /**

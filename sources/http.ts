@@ -1,10 +1,16 @@
 import { RollcallError } from '../core/common/error.ts'
 import { isLike, pick } from '../core/sources/json-path.ts'
-import { badAnswer, type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
+import {
+  invalidResponse,
+  type HttpSourceOptions,
+  httpOptionsSchema,
+  readItems,
+  readNodes,
+} from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
 import { namingProxy, proxyOf, through } from '../runtime/http/failure.ts'
-import { type HttpAnswer, jsonOf, refusal, send } from '../runtime/http/request.ts'
+import { type HttpResponse, jsonOf, refusal, send } from '../runtime/http/request.ts'
 import { basenameFor } from './shared/basename.ts'
 import type { Source, SourceContext } from './source.ts'
 
@@ -69,7 +75,7 @@ export function createHttpSource(): Source<HttpSourceOptions> {
 function readToken(body: unknown, path: string): string {
   const token = pick(body, path) as string | undefined
   // An error of fetch would quote an invalid header.
-  if (!token || !/^[!-~]+$/.test(token)) throw badAnswer(`text in ${path}`, body, 'token')
+  if (!token || !/^[!-~]+$/.test(token)) throw invalidResponse(`text in ${path}`, body, 'token')
   return token
 }
 
@@ -78,7 +84,7 @@ async function ask(
   { url, query, headers, form }: PageRequest,
   end: number,
   context: SourceContext,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const answer = await send(
     {
       part: 'http',
@@ -100,7 +106,7 @@ async function ask(
 async function readPages(
   options: HttpSourceOptions,
   { fetch }: SourceContext,
-  read: (query: HttpSourceOptions['query']) => Promise<HttpAnswer>,
+  read: (query: HttpSourceOptions['query']) => Promise<HttpResponse>,
 ): Promise<{ entries: unknown[]; warnings: string[] }> {
   const entries: unknown[] = []
   const seen = new Set<string>()
@@ -145,7 +151,7 @@ function nextQuery(
   if (last) value = count < Number(pick(body, last)) && count + 1
   else if (/^link$/i.test(from)) value = /<([^<>]*)>[^<,]*\brel="?next\b/i.exec(String(value))?.[1]
   if (!value) return undefined
-  if (typeof value === 'object') throw badAnswer(`text in ${from}`, value, 'next')
+  if (typeof value === 'object') throw invalidResponse(`text in ${from}`, value, 'next')
   const given = key
     ? { [key]: value as string }
     : Object.fromEntries(new URLSearchParams(String(value as string | number).split(/[?#]/)[1]))

@@ -7,7 +7,7 @@ import { fieldsOf, readYaml } from './yaml.ts'
 
 /** Reads and validates a config file in YAML or JSON. `env` has the values for `${NAME}`. Throws `config` if the file has a mistake. */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
-  const config = parseConfig(await readWritten(file), { file, env: withCookie(env) })
+  const config = parseConfig(await readRawConfig(file), { file, env: withCookie(env) })
   const beam = controllerOf(config)
   if (beam?.cookieFile === undefined) return config
   const [cookie] = readCookieFile(beam.cookieFile)
@@ -16,7 +16,7 @@ export async function readConfig(file: string, env: Record<string, string | unde
 
 /** As {@link readConfig}, for a command that only asks the sources. Nobody needs the cookie then, so it may be missing. */
 export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
-  const written = await readWritten(file)
+  const written = await readRawConfig(file)
   const { distribution } = fieldsOf(written)
   const { beam } = fieldsOf(distribution)
   const isBeam = typeof beam === 'object' && !Array.isArray(beam) && beam !== null
@@ -28,7 +28,7 @@ export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise
 }
 
 /** Reads a config file as it is written, without its values for `${NAME}`. Throws `config` if there is none, or if it has a syntax error. */
-export async function readWritten(file: string): Promise<unknown> {
+export async function readRawConfig(file: string): Promise<unknown> {
   if (existsSync(file)) return await readYaml(file)
   const advice = 'rollcall init writes one, and --config FILE reads one from another place'
   throw new RollcallError('config', `[config] ${file}: expected a config file, got none: ${advice}`)

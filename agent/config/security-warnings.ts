@@ -1,5 +1,5 @@
 import type { Config, SourceConfig } from '../../core/config/config.ts'
-import type { StaticOptions } from '../../core/config/served.ts'
+import type { StaticOptions } from '../../core/config/function-config.ts'
 import type { EpmdSourceOptions } from '../../core/sources/epmd.ts'
 import { type PostgresOptions, serversOf } from '../../core/sources/postgres.ts'
 import { describeSlip } from '../../core/config/text/invisible-characters.ts'
@@ -13,7 +13,7 @@ const SHORT_COOKIE = 16
  * without TLS, a member without TLS, a short cookie, or a secret that looks like another one. Empty if there is nothing. For nodes on loopback
  * only the last cause counts.
  */
-export function exposureOf(config: Config, self: NodeName): string[] {
+export function securityWarningsOf(config: Config, self: NodeName): string[] {
   return [...oddSecrets(config), ...openings(config, self)]
 }
 

@@ -1,11 +1,12 @@
-import type { RollcallError } from '../../core/common/error.ts'
+import type { HostPort } from '../../core/common/host-port.ts'
+import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
 import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
 
 /** What a node says to the peers that it cannot connect to. */
-export interface Complaint {
+export interface UnreachableReport {
   readonly node: NodeName
   /** The members that it cannot connect to. */
   readonly apart: readonly NodeName[]
@@ -14,17 +15,17 @@ export interface Complaint {
 }
 
 /** What a node can find out about a peer that it cannot connect to, without a connection that others notice. */
-export interface PairInquiry {
+export interface PairProbe {
   /**
    * Sends the complaint of this node to the agents of these peers, over the connections of witnesses, and keeps it as the answer to theirs. Resolves
    * with their answers. A peer gives none if no witness is connected to it, if it is out, or if it has no agent.
    */
   exchange(
-    own: Complaint,
+    own: UnreachableReport,
     options: { peers: readonly NodeName[]; witnesses: readonly NodeName[]; signal: AbortSignal },
-  ): Promise<Complaint[]>
+  ): Promise<UnreachableReport[]>
   /** Sets the function that gets the complaints that peers send. */
-  listen(hear: (complaint: Complaint) => void): void
+  listen(hear: (complaint: UnreachableReport) => void): void
   /** Whether this node can connect to a peer. */
   canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** Why the last `canMeet` for a peer failed, and what to check. */
@@ -38,13 +39,13 @@ export interface PlannedMembers {
   /** The nodes in the last response of a source, without those that are leaving. */
   readonly listed: ReadonlySet<NodeName>
   /** Where to dial the nodes for which a source has an address. */
-  readonly addresses: ReadonlyMap<NodeName, { readonly host: string; readonly port: number }>
+  readonly addresses: ReadonlyMap<NodeName, Readonly<HostPort>>
   /** `pending`: the first lookup of a source has not ended. `failed`: a source has never responded. */
   readonly sources: 'pending' | 'failed' | 'answered'
 }
 
 /** Nodes that an operator should know about, sorted by name. */
-export interface OddNodes {
+export interface UnexpectedNodes {
   /** Visible nodes in the cluster that no source lists, such as a removed node that has connected itself again. */
   readonly unlisted: readonly NodeName[]
   /** Listed nodes that run with `-hidden`. No other node has them in `nodes()`. */
@@ -90,11 +91,11 @@ export interface Distribution {
   /** The names that it can take. The plan skips all others. @default those of the distribution in the config, else every node name */
   readonly names?: NameRule
   /** Where peers dial this node, if they cannot find that out by its name. */
-  readonly address?: { host: string; port: number }
+  readonly address?: HostPort
   /** The nodes that are connected now, without this one. */
   list(): Promise<NodeName[]>
   /** Connects to a node. Throws a `RollcallError` whose code and message say what to change. */
-  connect(node: NodeName, options: { address?: { host: string; port: number }; signal: AbortSignal }): Promise<void>
+  connect(node: NodeName, options: { address?: HostPort; signal: AbortSignal }): Promise<void>
   /**
    * Disconnects from a node. With `not_chosen` only this connection ends. Otherwise the node leaves the mesh; throws `disputed` if it has an
    * agent of its own, which decides for itself.
@@ -116,19 +117,19 @@ export interface Distribution {
   /** Asks a node of the last list whether it is still connected. Rejects with the cause if it is not. Without it, the last list counts. */
   confirm?(node: NodeName): Promise<void>
   /** The nodes that are in the cluster in another way than the sources say. */
-  oddNodes?(): OddNodes
+  oddNodes?(): UnexpectedNodes
   /** The creation of a node to which a controller has a connection. It differs for each incarnation. */
   creationOf?(node: NodeName): number | undefined
   /** How reports name the cookie of a node, if it is not the current one. */
   cookieLabelOf?(node: NodeName): string | undefined
   /** Why the last list may be old. Undefined if it is right. */
-  trouble?(): { code: string; message: string } | undefined
+  trouble?(): ErrorInfo | undefined
   /** The nodes whose last dial failed because they were down, and that answer now. */
   awake?(): ReadonlySet<NodeName>
   /** How many ms ago each node said that it leaves. Without it, the agent dials a node that has left while a source lists it. */
   farewells?(): Readonly<Record<NodeName, number>>
   /** Without it, two nodes that cannot connect to each other both stay in the mesh, and `global` disconnects others because of them. */
-  readonly pairs?: PairInquiry
+  readonly pairs?: PairProbe
   /** Differs at each start of the node; undefined before the first connection. Without it, the node and the agent start together. */
   life?(): number | undefined
   /** Joins the nodes that call while they boot, until `close`. Only an agent that keeps running calls it. */

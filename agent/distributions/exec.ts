@@ -1,3 +1,4 @@
+import type { HostPort } from '../../core/common/host-port.ts'
 import type { ExecDistributionConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
@@ -54,7 +55,7 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
 
 interface Peer {
   readonly node: NodeName
-  readonly address?: { host: string; port: number } | undefined
+  readonly address?: HostPort | undefined
 }
 
 type PeerCommand = Peer & { readonly signal: AbortSignal }

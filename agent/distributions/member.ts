@@ -6,7 +6,7 @@ import { type MemberNode, type StartedMember, startMember } from '../../beam/mem
 import { atom, isAtom, isKind, isTuple, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Distribution } from './distribution.ts'
-import { createFarewells, SPEAKER, type Word } from './erlang/leave-notices.ts'
+import { createLeaveNotices, SPEAKER, type Intent } from './erlang/leave-notices.ts'
 import { namesOf, notLinked, type PeerLinks } from './erlang/peer-links.ts'
 
 /** A program's own node may lack these. Without `whereis`, it sends no leave notices. */
@@ -27,8 +27,8 @@ export async function openMemberDistribution(
  */
 export function distributionOf(given: MemberNode): Distribution {
   const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given
-  const farewells = createFarewells(Date.now)
-  let word: Word = 'stays'
+  const farewells = createLeaveNotices(Date.now)
+  let word: Intent = 'stays'
 
   /** Tells peers whether this node stays or leaves. */
   function tell(peers: readonly NodeName[]): void {

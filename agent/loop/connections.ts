@@ -1,4 +1,4 @@
-import { describeError } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
@@ -29,7 +29,7 @@ export interface Mesh {
   /** Whether the distribution answered the last request for the list. */
   readonly isUp: () => boolean
   /** Why the distribution does not answer. Undefined while it answers. */
-  trouble(): { code: string; message: string } | undefined
+  trouble(): ErrorInfo | undefined
   /**
    * Takes the node out of the mesh. Repeats that until no member is connected, for at most 10 s. Rejects if it failed. A call
    * returns the same promise while the node leaves and after it has left.
@@ -38,9 +38,9 @@ export interface Mesh {
   /**
    * Takes the node out of the mesh if `mustLeave` is set. Peers that do not know yet that the node left may dial it again: for `forMs`, and
    * for at least 10 s, the node leaves again whenever members are connected. After that, their sources may really list it. So the node leaves
-   * again only if `isSure`, and each wait is twice as long as all the time before. Without `mustLeave`, the node may leave again another time.
+   * again only if `areSourcesTrusted`, and each wait is twice as long as all the time before. Without `mustLeave`, the node may leave again another time.
    */
-  ensureLeft(options: { mustLeave: boolean; forMs: number; isSure: boolean }): void
+  ensureLeft(options: { mustLeave: boolean; forMs: number; areSourcesTrusted: boolean }): void
   /** When to list the connections again, or to leave again, in ms since the Unix epoch. Infinity if neither is due. */
   retryAt(): number
 }
@@ -58,7 +58,7 @@ const LEFT_CHECK_MS = 250
 export function createMesh({ distribution, clock, signal, emit, isMember }: MeshOptions): Mesh {
   let links: ReadonlySet<NodeName> = new Set()
   const reported = new Set<NodeName>()
-  let trouble: { code: string; message: string } | undefined
+  let trouble: ErrorInfo | undefined
   let unanswered = 0
   let isUp = false
   let departure: Promise<void> | undefined
@@ -80,7 +80,7 @@ export function createMesh({ distribution, clock, signal, emit, isMember }: Mesh
     }
   }
 
-  function noteTrouble(error: { code: string; message: string } | undefined): void {
+  function noteTrouble(error: ErrorInfo | undefined): void {
     const before = trouble
     trouble = error
     isUp = error === undefined
@@ -143,7 +143,7 @@ export function createMesh({ distribution, clock, signal, emit, isMember }: Mesh
 
     leave,
 
-    ensureLeft({ mustLeave, forMs, isSure }) {
+    ensureLeft({ mustLeave, forMs, areSourcesTrusted }) {
       if (!mustLeave) {
         departure = leaveAt = undefined
         departures = 0
@@ -156,7 +156,7 @@ export function createMesh({ distribution, clock, signal, emit, isMember }: Mesh
       const waitMs = Math.min(LEAVE_AGAIN.maxMs, LEAVE_AGAIN.baseMs * 2 ** (departures - 1))
       const isLate = now - firstLeftAt > soonMs
       const laterAt = isLate ? leftAt + Math.max(soonMs, leftAt - firstLeftAt) : 0
-      if (isAlone || (isLate && !isSure)) leaveAt = undefined
+      if (isAlone || (isLate && !areSourcesTrusted)) leaveAt = undefined
       else if (departures > 0) leaveAt ??= Math.max(now + waitMs, laterAt)
       if (leaveAt !== undefined && leaveAt > now) return
       if (leaveAt !== undefined) departure = undefined

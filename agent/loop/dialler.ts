@@ -1,5 +1,5 @@
 import type { Added } from '../../core/common/added.ts'
-import { describeError } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
 import { type Clock } from '../../runtime/clock.ts'
@@ -51,7 +51,7 @@ export interface DiallerOptions {
   dialTimeoutMs: number
   emit: (event: AgentEvent) => void
   /** A better reason for the failed dial of a peer, if one is known and reported already. */
-  causeOf?: (node: NodeName) => { code: string; message: string } | undefined
+  causeOf?: (node: NodeName) => ErrorInfo | undefined
   /** Called after each dial and disconnect, so that the next plan can use its outcome. */
   wake: () => void
 }
@@ -135,7 +135,7 @@ export function createDialler(options: DiallerOptions): Dialler {
     wake()
   }
 
-  function noteFailure(node: NodeName, thrown: { code: string; message: string }): void {
+  function noteFailure(node: NodeName, thrown: ErrorInfo): void {
     const before = failures.get(node)
     const cause = causeOf?.(node)
     const { code, message } = cause ?? thrown

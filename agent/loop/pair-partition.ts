@@ -1,14 +1,15 @@
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { DialFailure } from './dialler.ts'
-import type { Complaint, PairInquiry } from '../distributions/distribution.ts'
+import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
 /** What this node and the rest of the mesh need to know of each other. */
 export interface ApartOptions {
   self: NodeName
-  pairs: PairInquiry | undefined
+  pairs: PairProbe | undefined
   clock: Clock
   signal: AbortSignal
   emit: (event: AgentEvent) => void
@@ -26,12 +27,12 @@ export interface Apart {
   /** Why it stays out, one sentence for each peer. */
   reasons(): string[]
   /** Why a dial of the peer fails, if this is known to be a pair apart. */
-  readonly causeOf: (peer: NodeName) => { code: string; message: string } | undefined
+  readonly causeOf: (peer: NodeName) => ErrorInfo | undefined
   /** Looks at the dials that fail now. `members` are all that the sources list, and `links` the connected nodes. */
   review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
 }
 
-type DatedComplaint = Complaint & { readonly at: number }
+type DatedComplaint = UnreachableReport & { readonly at: number }
 
 // These say nothing about the network: the peer does not run, has left, or was connected for a moment.
 const NOT_APART = new Set(['not_registered', 'leaving', 'connection_lost'])
@@ -50,7 +51,7 @@ const MAX_ASKED = 5
  * Whether the first of two nodes that are apart stays out: the one that is apart from more members, and of two with the same number the one whose name
  * sorts last. So both come to the same result.
  */
-function staysOut(own: Complaint, other: Complaint): boolean {
+function staysOut(own: UnreachableReport, other: UnreachableReport): boolean {
   if (other.isOut) return false
   return own.apart.length === other.apart.length ? own.node > other.node : own.apart.length > other.apart.length
 }
@@ -61,7 +62,7 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   let failing = new Set<NodeName>()
   let members: readonly NodeName[] = []
   /** The peers that are known to be apart from this node, with the error that names both. */
-  let causes = new Map<NodeName, { code: string; message: string }>()
+  let causes = new Map<NodeName, ErrorInfo>()
   let isOut = false
   let isLooking = false
   /** Since when no member is connected. */
@@ -71,9 +72,9 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
   /** Ends the wait for the next look. */
   let news = new AbortController()
 
-  const ownComplaint = (): Complaint => ({ node: self, apart: [...failing], isOut })
+  const ownComplaint = (): UnreachableReport => ({ node: self, apart: [...failing], isOut })
 
-  function note(complaint: Complaint): void {
+  function note(complaint: UnreachableReport): void {
     const { node, apart } = complaint
     if (apart.includes(self) && members.includes(node)) complaints.set(node, { ...complaint, at: clock.now() })
     else complaints.delete(node)

@@ -1,4 +1,4 @@
-import { needsPerson } from '../../core/model/dial-errors.ts'
+import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
 import { knownNodes, type State } from '../../core/plan/state.ts'
@@ -59,7 +59,7 @@ export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName
   const states = new Map<NodeName, Omit<PeerReport, 'node'>>()
   const dials = plan.connect.map((dial): AgentPlan['hold'][number] => ({ ...dial, reason: 'dialling' }))
   for (const { node, reason, until, lastError } of [...dials, ...plan.hold]) {
-    const state = needsPerson(lastError?.code) ? 'refused' : HELD[reason]
+    const state = needsOperator(lastError?.code) ? 'refused' : HELD[reason]
     if (state === undefined) continue
     states.set(node, { state, ...(until !== undefined && { until }), ...(lastError && { lastError }) })
   }

@@ -1,4 +1,4 @@
-import { describeError, RollcallError } from '../../core/common/error.ts'
+import { describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -24,7 +24,7 @@ export interface MeshReport {
 export type NodeReport = { readonly node: NodeName; readonly group?: string } & (
   | { readonly missing: readonly NodeName[] }
   | {
-      readonly error: { readonly code: string; readonly message: string }
+      readonly error: Readonly<ErrorInfo>
       /** Why the last dial of this node failed, if it is not connected. */
       readonly lastError?: DialFailure
     }

@@ -4,7 +4,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { canonicalHost, hostOf } from '../../core/model/node-name.ts'
 import { type EpmdSourceOptions, epmdOptionsSchema, nodesAt, readHosts } from '../../core/sources/epmd.ts'
-import { type ParsedAnswer, outcomeOf, together } from '../../core/sources/outcome.ts'
+import { type ParsedResponse, outcomeOf, together } from '../../core/sources/outcome.ts'
 import { decodeText } from '../../runtime/decode.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
@@ -52,7 +52,7 @@ async function ask(
   host: string,
   { port, match, timeout, openSocket }: EpmdSourceOptions & SocketSeam & { port: number },
   { self, source, signal }: SourceContext,
-): Promise<ParsedAnswer | RollcallError> {
+): Promise<ParsedResponse | RollcallError> {
   // Other nodes cannot reach this machine as localhost. Its nodes have the same host in their names as this node.
   const known = host === 'localhost' ? self && hostOf(self) : host
   if (known === undefined) {

@@ -1,4 +1,4 @@
-import { isLasting } from '../../core/model/dial-errors.ts'
+import { isPersistent } from '../../core/model/dial-errors.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -80,7 +80,7 @@ export async function discover(
   }
 
   async function refusal(own: AbortSignal): Promise<void> {
-    while (!own.aborted && !isLasting(mesh.trouble()?.code)) await nextRound()
+    while (!own.aborted && !isPersistent(mesh.trouble()?.code)) await nextRound()
   }
 
   try {

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 
 /** What a running agent does on request. */
-export type ControlOrder = 'leave' | 'discover' | 'pause' | 'resume'
+export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume'
 
 // Longer than the 10 s in which an agent tries to leave the mesh, and than the 30 s of a round.
 const TIMEOUT_MS = { leave: 15_000, discover: 35_000, pause: 5_000, resume: 5_000 }
@@ -19,7 +19,7 @@ export function addressOf(path: string, platform: string = process.platform): st
  * Gives an order to the agent at a control socket, and returns its answer. Undefined if no agent answers there. Throws the code of the agent
  * if it could not do it, and `agent_unreachable` if the socket is not an agent's, or not this user's.
  */
-export async function orderAgent(path: string, order: ControlOrder): Promise<unknown> {
+export async function sendCommand(path: string, order: ControlCommand): Promise<unknown> {
   let answer: string
   try {
     answer = await post(addressOf(path), order)
@@ -39,7 +39,7 @@ export async function orderAgent(path: string, order: ControlOrder): Promise<unk
 }
 
 /** Whether a program accepts connections at this address. Rejects if this user may not connect to the socket there. */
-export async function isAnswering(address: NetConnectOpts): Promise<boolean> {
+export async function isAgentListening(address: NetConnectOpts): Promise<boolean> {
   return await new Promise((done, reject) => {
     const socket = connect(address)
     socket.on('connect', () => {
@@ -50,7 +50,7 @@ export async function isAnswering(address: NetConnectOpts): Promise<boolean> {
   })
 }
 
-function unreachable(path: string, order: ControlOrder, got: string, cause?: unknown): RollcallError {
+function unreachable(path: string, order: ControlCommand, got: string, cause?: unknown): RollcallError {
   const advice = got === 'EACCES' ? 'run this command as the user of the agent' : "is it rollcall's?"
   const message = `[${order}] expected the agent on ${path} to answer, got ${got}: ${advice}`
   return new RollcallError('agent_unreachable', message, { cause })
@@ -65,7 +65,7 @@ function parse(text: string): unknown {
 }
 
 /** Sends a POST and returns the whole answer, head and body. It uses a socket: `node:http` takes longer to load than the answer needs. */
-function post(path: string, order: ControlOrder): Promise<string> {
+function post(path: string, order: ControlCommand): Promise<string> {
   return new Promise((done, reject) => {
     let answer = ''
     const ms = TIMEOUT_MS[order]

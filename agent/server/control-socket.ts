@@ -4,12 +4,12 @@ import { dirname } from 'node:path'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { closeWith, createAnswering, type AgentAnswer, json, problem } from './respond.ts'
-import { addressOf, type ControlOrder, isAnswering } from './control-client.ts'
+import { addressOf, type ControlCommand, isAgentListening } from './control-client.ts'
 import type { Discovery } from '../run/discover.ts'
 import type { AnswerReport } from './reports.ts'
 
 /** What the control socket can make an agent do. */
-export interface Controls extends Record<ControlOrder, () => unknown> {
+export interface Controls extends Record<ControlCommand, () => unknown> {
   leave: () => Promise<void>
   discover: () => Promise<Discovery>
   pause: () => void
@@ -109,7 +109,7 @@ async function findDeadSocket(path: string): Promise<number | undefined> {
     const message = `[agent] expected a socket or nothing at ${path}, got another file: remove it, or set agent.control to another path`
     throw new RollcallError('control_failed', message)
   }
-  if (await isAnswering({ path })) throw running(path)
+  if (await isAgentListening({ path })) throw running(path)
   return found.ino
 }
 

@@ -1,4 +1,5 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http'
+import type { HostPort } from '../../core/common/host-port.ts'
 import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import { isLoopback, isNodeName } from '../../core/model/node-name.ts'
 import { closeWith, createAnswering, type AgentAnswer, json, problem } from './respond.ts'
@@ -109,7 +110,7 @@ export async function requireFree(listen: string): Promise<void> {
   server.close()
 }
 
-function addressIn(listen: string): { host: string; port: number } {
+function addressIn(listen: string): HostPort {
   const [, bracketed, plain = '', port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(listen) ?? []
   return { host: bracketed ?? plain, port: Number(port) }
 }

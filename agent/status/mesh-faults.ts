@@ -1,4 +1,4 @@
-import { needsPerson } from '../../core/model/dial-errors.ts'
+import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { countMissing, isWhole, type MeshReport } from '../loop/survey.ts'
 
@@ -39,7 +39,7 @@ export function faultsOf({ nodes, by }: MeshReport): MeshFaults {
     if ('error' in row) {
       // A member asks only over its own connections. If others see the node, it runs, and a connection is missing.
       const wasAsked = row.error.code !== 'not_connected' || !missing.has(by)
-      const kind = needsPerson(row.lastError?.code) ? refusing : silent
+      const kind = needsOperator(row.lastError?.code) ? refusing : silent
       if (wasAsked || isCutOff(row.node)) kind.add(row.node)
     } else if (answering.length > 1 && isCutOff(row.node)) alone.add(row.node)
   }

@@ -1,8 +1,9 @@
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { SourceState } from '../../core/plan/state.ts'
 import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { OddNodes } from '../distributions/distribution.ts'
+import type { UnexpectedNodes } from '../distributions/distribution.ts'
 import type { BootStats } from '../loop/boot-rules.ts'
 import type { AgentPlan } from '../loop/dialler.ts'
 import type { Events } from '../loop/events.ts'
@@ -43,7 +44,7 @@ export interface ExportOptions {
 /** What the HTTP endpoints show of an agent. */
 export interface HealthView extends MetricsView {
   /** Why there is no plan, or why the last plan is out of date: the distribution does not answer, or planning fails. */
-  trouble(): { code: string; message: string } | undefined
+  trouble(): ErrorInfo | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
   /** The same as `missing`, as data. */
@@ -53,7 +54,7 @@ export interface HealthView extends MetricsView {
   /** As `confirm` of the distribution. */
   confirm?(node: NodeName): Promise<void>
   /** As `oddNodes` of the distribution. Undefined if it does not know them. */
-  oddNodes?(): OddNodes | undefined
+  oddNodes?(): UnexpectedNodes | undefined
   readonly survey: Survey
   /** The current time in ms since the Unix epoch. */
   now(): number

@@ -1,3 +1,4 @@
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown, type SourceState } from '../../core/plan/state.ts'
@@ -22,7 +23,7 @@ export interface AgentStatus {
   /** The same as `missing`, with the topology that each cause is about. Absent if there is none. */
   causes?: readonly NotReadyCause[]
   /** Why there is no plan, or why the last plan is out of date. */
-  error?: { code: string; message: string }
+  error?: ErrorInfo
   /** The agent changes no connection until `rollcall resume`. */
   paused?: true
   /** Empty before the first plan. */

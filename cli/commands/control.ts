@@ -1,5 +1,5 @@
 import { RollcallError } from '../../core/common/error.ts'
-import { type ControlOrder, orderAgent } from '../../agent/server/control-client.ts'
+import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
@@ -35,10 +35,10 @@ export async function resume(given: CommonOptions): Promise<number> {
   return 0
 }
 
-async function order(given: CommonOptions, name: ControlOrder): Promise<unknown> {
+async function order(given: CommonOptions, name: ControlCommand): Promise<unknown> {
   const { config } = await openAsNode(given)
   const control = findControl(config, given.config)
-  const answer = control && (await orderAgent(control, name))
+  const answer = control && (await sendCommand(control, name))
   if (answer !== undefined) return answer
   const message = `[${name}] expected a running agent on ${control ?? 'a control socket'}, got none: start rollcall agent as this user with this config, or restart one of an older version`
   throw new RollcallError('agent_unreachable', message)

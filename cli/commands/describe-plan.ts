@@ -4,7 +4,7 @@ import type { PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import type { AgentPlan, DialFailure } from '../../agent/loop/dialler.ts'
 import { describeTopology } from '../../agent/loop/formation.ts'
 import type { PeerReport } from '../../agent/loop/peer-states.ts'
-import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeReason, type StepReason } from '../../agent/status/plan-reasons.ts'
 import type { KnownLinks } from './known-links.ts'
 import { describeOutcome } from './look.ts'
@@ -43,7 +43,7 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
   const notes = [
     // The lines of the sources have their failures.
     ...plan.events.filter(({ type }) => type !== 'member_listed' && type !== 'source_failed').map(describeNote),
-    ...describeOddNodes(known).map(({ message }) => message),
+    ...describeUnexpectedNodes(known).map(({ message }) => message),
   ]
   return [
     `${self}, ${describeLinks(summary, plan.groups?.length ?? 1)}`,

@@ -1,7 +1,7 @@
 // Without a running agent, `rollcall plan` asks the nodes themselves, over hidden connections that end at once.
 import type { BeamConfig, Config } from '../../core/config/config.ts'
 import type { Plan, PlanTopology } from '../../core/plan/types.ts'
-import { describeError } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { knownNodes, ownEntry, type State } from '../../core/plan/state.ts'
@@ -122,9 +122,7 @@ async function askCluster(
   return { links, by: 'the nodes say', failures, unlisted }
 }
 
-function failuresOf(
-  errors: readonly (readonly [NodeName, { code: string; message: string } | undefined])[],
-): Map<NodeName, DialFailure> {
+function failuresOf(errors: readonly (readonly [NodeName, ErrorInfo | undefined])[]): Map<NodeName, DialFailure> {
   const at = Date.now()
   const failures = new Map<NodeName, DialFailure>()
   for (const [node, error] of errors) {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { controlPathOf } from '../../core/config/control-path.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
-import { orderAgent } from '../../agent/server/control-client.ts'
+import { sendCommand } from '../../agent/server/control-client.ts'
 import { findConfig } from '../../agent/config/find.ts'
 import { explain } from '../shared/print-error.ts'
 
@@ -20,7 +20,7 @@ export async function leaveByAgent(args: readonly string[]): Promise<number | un
   const control = given && (await findControl(given.config))
   if (given === undefined || control === undefined) return undefined
   try {
-    return (await orderAgent(control, 'leave')) === undefined ? undefined : 0
+    return (await sendCommand(control, 'leave')) === undefined ? undefined : 0
   } catch (error) {
     return explain(error, given)
   }

@@ -2,7 +2,7 @@ import { isController } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { createAgent } from '../../agent/agent.ts'
-import { isAnswering, orderAgent } from '../../agent/server/control-client.ts'
+import { isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
 import { CONTROLLER_STAYS } from '../../agent/config/node-name.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, openToDial, refuseMember } from '../shared/load-config.ts'
@@ -19,7 +19,7 @@ export async function leave(given: CommonOptions): Promise<number> {
     throw configError(given.config, ['distribution', 'beam', 'mode'], sentence)
   }
   const control = findControl(config, given.config)
-  if (control !== undefined && (await orderAgent(control, 'leave')) !== undefined) return 0
+  if (control !== undefined && (await sendCommand(control, 'leave')) !== undefined) return 0
   await refuseDeafAgent(config.agent.listen, control)
   refuseMember(config, { file: given.config, command: 'leave without an agent on agent.control' })
   const agent = createAgent(config, { log })
@@ -34,7 +34,7 @@ export async function leave(given: CommonOptions): Promise<number> {
 /** Throws if an agent listens, but takes no orders on the control socket. It is of an older version, or could not make its socket. */
 async function refuseDeafAgent(listen: string | undefined, control: string | undefined): Promise<void> {
   if (listen === undefined) return
-  if (!(await isAnswering(nearbyAddress(listen)))) return
+  if (!(await isAgentListening(nearbyAddress(listen)))) return
   const expected = `[leave] expected the agent on ${listen} to take orders on ${control ?? 'a control socket'}, got no socket there`
   const advice =
     'that agent would connect the node again. Restart it with this version, set agent.control if its log says control_failed, and run this command as its user'

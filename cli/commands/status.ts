@@ -7,7 +7,7 @@ import { describeRemoval } from '../../agent/status/plan-reasons.ts'
 import { isApart, isMissing, type PeerCondition, type PeerReport, peersIn } from '../../agent/loop/peer-states.ts'
 import type { GroupReport } from '../../agent/loop/dialler.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
-import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
 import { describeMesh } from './describe-mesh.ts'
@@ -59,7 +59,7 @@ export function describeStatus(found: AgentStatus): string[] {
     ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, found)),
     '',
     ...describePeers(peers, { now: at, isController: found.controller === true, groups }),
-    ...describeOddNodes(found).map(({ message }) => message),
+    ...describeUnexpectedNodes(found).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'last events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
   ]

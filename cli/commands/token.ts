@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { stringify } from 'yaml'
-import { parseServedConfig } from '../../core/config/served.ts'
+import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { printJson } from '../shared/print.ts'
 
 interface TokenOptions {
@@ -24,7 +24,7 @@ export async function token({ json = false, name, topology, verbs, nodes }: Toke
     ...(nodes !== undefined && { nodes }),
   }
   // A function validates the entry in the same way.
-  parseServedConfig({ topologies: { any: { sources: [] } }, auth: [entry] }, { file: 'rollcall token', env: {} })
+  parseFunctionConfig({ topologies: { any: { sources: [] } }, auth: [entry] }, { file: 'rollcall token', env: {} })
   if (json) printJson({ token: made, sha256, entry })
   else process.stdout.write(explain(made, entry))
   return 0

@@ -9,7 +9,7 @@ import { isInPlugin, ownKeys, withoutNames } from '../../core/schema/option-path
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from './schema-rules.ts'
-import { readWritten, withCookie } from '../../agent/config/read.ts'
+import { readRawConfig, withCookie } from '../../agent/config/read.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -31,7 +31,7 @@ type Mapping = Record<string, unknown>
  * prints what a function takes as ROLLCALL_CONFIG. Warnings go to stderr.
  */
 export async function config({ config: file, json }: CommonOptions): Promise<number> {
-  const raw = await readWritten(file)
+  const raw = await readRawConfig(file)
   if (json) {
     const served = configForFunction(raw, file)
     printJson(served)
@@ -41,7 +41,7 @@ export async function config({ config: file, json }: CommonOptions): Promise<num
   const origin = { file, env: withCookie(process.env) }
   const parsed = parseConfig(raw, origin)
   printLines(
-    stringify(understoodConfig(raw, origin, parsed), { lineWidth: 0 })
+    stringify(resolveConfig(raw, origin, parsed), { lineWidth: 0 })
       .trimEnd()
       .split('\n'),
   )
@@ -57,7 +57,7 @@ function printWarnings(warnings: readonly ConfigWarning[]): void {
 }
 
 /** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` for a mistake. */
-export function understoodConfig(
+export function resolveConfig(
   raw: unknown,
   origin: { file: string; env: Readonly<Record<string, string | undefined>> },
   config = parseConfig(raw, origin),

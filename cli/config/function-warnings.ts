@@ -1,5 +1,5 @@
 import { tooManyMistakes, warnIn } from '../../core/config/config.ts'
-import { servedSchema, servedSources, topologyConfigs } from '../../core/config/served.ts'
+import { functionConfigSchema, functionSourceSchemas, topologyConfigs } from '../../core/config/function-config.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { isMistake, locatedError } from '../../core/config/text/error-position.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
@@ -9,7 +9,7 @@ import { explainIssues, innermost, valueAt } from '../../core/schema/errors.ts'
 import { awsSources } from '../../core/sources/aws-sources.ts'
 
 /** The kinds of source that a function can query, with the schemas of their options. */
-export const functionSources = { ...servedSources, ...awsSources }
+export const functionSources = { ...functionSourceSchemas, ...awsSources }
 
 // More would scroll the first ones out of sight.
 const MAX_MISTAKES = 20
@@ -24,7 +24,7 @@ export function functionWarnings(served: object, raw: unknown, file: string): Co
   const isUnknown = (value: unknown) =>
     typeof value === 'string' &&
     [...value.matchAll(/\$\{(\w+)/g)].some(([, name = '']) => Object.hasOwn(origin.env, name))
-  const schema = servedSchema(functionSources)
+  const schema = functionConfigSchema(functionSources)
   const warn = warnIn(raw, file)
   const warnings = durationWarnings(schema, served, warn)
   const mistakes: unknown[] = []

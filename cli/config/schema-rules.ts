@@ -1,5 +1,5 @@
 import type * as z from 'zod/mini'
-import { GUESSABLE } from '../../core/config/served.ts'
+import { GUESSABLE } from '../../core/config/function-config.ts'
 import { ERLANG_NAME, IPV4, NODE_NAME } from '../../core/model/node-name.ts'
 
 /** A JSON Schema, or a part of one. */

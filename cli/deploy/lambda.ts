@@ -1,6 +1,6 @@
 import { awsSources } from '../../core/sources/aws-sources.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { parseServedConfig, type ServedConfig, servedSources } from '../../core/config/served.ts'
+import { parseFunctionConfig, type FunctionConfig, functionSourceSchemas } from '../../core/config/function-config.ts'
 import { isPlugin } from '../../core/sources/custom.ts'
 import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
@@ -55,7 +55,11 @@ const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
  */
 export function readDeployment(text: string, { file, env }: DeploymentOrigin): Deployment {
   const raw = servedPart(mappingOf(parseYaml(text, file), file))
-  const parsed = parseServedConfig(raw, { file, env: { ...STAND_INS, ...env } }, { ...servedSources, ...awsSources })
+  const parsed = parseFunctionConfig(
+    raw,
+    { file, env: { ...STAND_INS, ...env } },
+    { ...functionSourceSchemas, ...awsSources },
+  )
   const deployment = deploymentOf(raw, parsed, file)
   requireServable(parsed, { file, store: 'dynamodb', loaders: portableSources, transports })
   return deployment
@@ -92,7 +96,7 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
   return { ...deployment, warnings: [...(deployment.warnings ?? []), warning] }
 }
 
-function deploymentOf(raw: RawConfig, parsed: ServedConfig, file: string): Deployment {
+function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Deployment {
   const config = JSON.stringify(raw)
   const bytes = Buffer.byteLength(config)
   if (bytes > MAX_BYTES) {

@@ -1,5 +1,5 @@
 import { configError } from '../../core/schema/errors.ts'
-import type { ServedConfig } from '../../core/config/served.ts'
+import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { type AppOptions, createApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 
@@ -29,7 +29,7 @@ export function variablesOf(config: string): string[] {
 
 /** Throws `config` if a host would answer every call with 503. It builds the app as the host does, which queries no source and opens no store. */
 export function requireServable(
-  { topologies, auth }: ServedConfig,
+  { topologies, auth }: FunctionConfig,
   { file, store, ...host }: { file: string; store: string } & Pick<AppOptions, 'loaders' | 'transports' | 'ownerOf'>,
 ): void {
   if (auth === undefined) {

@@ -1,6 +1,6 @@
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { parseServedConfig, type ServedConfig } from '../../core/config/served.ts'
+import { parseFunctionConfig, type FunctionConfig } from '../../core/config/function-config.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
@@ -58,9 +58,9 @@ export function checkWorker(
 }
 
 /** Validates the config. If a mistake is in the stand-in of one of the `unset` secrets, the error says so. */
-function parseWithout(unset: readonly string[], raw: unknown, origin: ConfigOrigin): ServedConfig {
+function parseWithout(unset: readonly string[], raw: unknown, origin: ConfigOrigin): FunctionConfig {
   try {
-    return parseServedConfig(raw, origin)
+    return parseFunctionConfig(raw, origin)
   } catch (cause) {
     if (!(cause instanceof RollcallError) || unset.length === 0) throw cause
     const advice = `if the value comes from a secret (${unset.join(', ')}), export any valid one for this check`
@@ -69,7 +69,7 @@ function parseWithout(unset: readonly string[], raw: unknown, origin: ConfigOrig
 }
 
 // The Worker itself finds this mistake only when it queries the source.
-function requireHttps({ topologies }: ServedConfig, file: string): void {
+function requireHttps({ topologies }: FunctionConfig, file: string): void {
   for (const [name, { sources }] of Object.entries(topologies)) {
     for (const {
       id,

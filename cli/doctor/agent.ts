@@ -10,7 +10,7 @@ import { requireFree } from '../../agent/server/http.ts'
 import { readState } from '../../agent/loop/state-file.ts'
 import { describeTopology } from '../../agent/loop/formation.ts'
 import { isMissing, peersIn } from '../../agent/loop/peer-states.ts'
-import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isStaleSocket } from '../shared/running-agent.ts'
@@ -65,7 +65,7 @@ function describeCluster(running: AgentStatus): CheckResult[] {
   return [
     ...formed,
     ...removals,
-    ...describeOddNodes({ selfUnlisted: running.selfUnlisted === true }).map(({ message, code }) =>
+    ...describeUnexpectedNodes({ selfUnlisted: running.selfUnlisted === true }).map(({ message, code }) =>
       warned(message, code),
     ),
   ]

@@ -8,7 +8,7 @@ import { checkNode } from './node.ts'
 import { checkPeers } from './peers.ts'
 import { describeSources, lookAtSources, planAnew } from './sources.ts'
 import { describeStart, type StartHelp } from './start-help.ts'
-import { exposureOf } from '../../agent/config/security-warnings.ts'
+import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from '../shared/find-control.ts'
@@ -114,7 +114,7 @@ function describeConfig(config: Config & { node: NodeName }, file: string): Chec
         : `this node is ${node}, which is a ${kind} name (${flag})`,
     ),
     ...(config.warnings ?? []).map(({ code, message }) => warned(message, code)),
-    ...exposureOf(config, node).map((cause) => warned(cause, 'exposed')),
+    ...securityWarningsOf(config, node).map((cause) => warned(cause, 'exposed')),
   ]
 }
 

@@ -7,7 +7,7 @@ import { isLongName } from '../../beam/name-kind.ts'
 import { createClusterView, type LinkView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { configuredGroups } from '../../agent/loop/groups.ts'
-import { describeOddNodes } from '../../agent/status/odd-nodes.ts'
+import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { checkBoot } from './boot.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 import { describeClocks } from './clock.ts'
@@ -72,7 +72,7 @@ export async function checkListedNodes(
   const sorted = [...views].toSorted(([one], [other]) => (one < other ? -1 : 1))
   const results = sorted.map(([node, view]) => check(node, view))
   const seen = sorted.flatMap(([node, view]) => ('error' in view ? [] : [{ node, ...view }]))
-  const odds = describeOddNodes({
+  const odds = describeUnexpectedNodes({
     // The running agent also knows the nodes that the last response omits, and keeps for their grace period. With `boot`, only it knows which
     // callers are still within theirs.
     unlisted:

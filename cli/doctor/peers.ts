@@ -1,6 +1,6 @@
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown } from '../../core/plan/state.ts'
 import { isLongName } from '../../beam/name-kind.ts'
@@ -76,7 +76,7 @@ async function checkPeer(
 export async function probePeer(
   { node, address }: Pick<Plan['connect'][number], 'node' | 'address'>,
   { self, beam, env }: { self: NodeName; beam: BeamConfig; env: CheckContext['env'] },
-): Promise<{ code: string; message: string } | undefined> {
+): Promise<ErrorInfo | undefined> {
   if (isLongName(node) !== isLongName(self)) return describeError(otherKind(self, node))
   const { cookie, tls } = beam
   // The own node finds a peer by its name alone. Only a member uses the address of a source.

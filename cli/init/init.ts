@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
-import { readWritten } from '../../agent/config/read.ts'
+import { readRawConfig } from '../../agent/config/read.ts'
 import { mappingOf } from '../deploy/served.ts'
 import { CONFIG, type FirstFiles } from './first-files.ts'
 import { lambdaFiles } from './lambda.ts'
@@ -36,7 +36,7 @@ async function filesFor(place: string | undefined, file: string): Promise<FirstF
   if (place !== 'worker' && place !== 'lambda')
     return await firstFiles(place as InitPlace | undefined, { folder: '.', env, pack: packRunningPackage })
   // A file that the user has named must exist.
-  const raw = file === CONFIG && !existsSync(file) ? undefined : mappingOf(await readWritten(file), file)
+  const raw = file === CONFIG && !existsSync(file) ? undefined : mappingOf(await readRawConfig(file), file)
   return (place === 'worker' ? workerFiles : lambdaFiles)(
     { raw, file, env },
     { archive: await packRunningPackage(), runsTypeScript: Boolean(process.features.typescript) },

@@ -1,4 +1,5 @@
 import { get, type IncomingMessage, type RequestOptions } from 'node:http'
+import type { HostPort } from '../../core/common/host-port.ts'
 import type { Config } from '../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
@@ -57,7 +58,7 @@ export async function readReport<Report>(path: string, place: AgentPlace): Promi
 }
 
 /** The address at which a program on this machine reaches a server that listens on `listen` (`host:port`). */
-export function nearbyAddress(listen: string): { host: string; port: number } {
+export function nearbyAddress(listen: string): HostPort {
   const [, host = '', port] = /^(.+):(\d+)$/.exec(listen) ?? []
   const bound = host.replace(/^\[|\]$/g, '')
   return { host: { '0.0.0.0': '127.0.0.1', '::': '::1' }[bound] ?? bound, port: Number(port) }

@@ -4,7 +4,7 @@ import { excerpt, factOf, firstLine } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { livingOf } from '../../core/sources/newest-incarnation.ts'
+import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import {
   listedMemberSchema,
   type MembersDocument,
@@ -14,7 +14,7 @@ import {
   registeredDocumentSchema,
 } from '../../core/api/documents.ts'
 import { backoffMs, type Clock, spread, systemClock } from '../../runtime/clock.ts'
-import { type HttpAnswer, jsonOf, refusal, send } from '../../runtime/http/request.ts'
+import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
 
 /** Which function to call, for which topology, and how. */
 export interface ClientOptions {
@@ -203,7 +203,7 @@ export function createClient(options: ClientOptions): Client {
   async function call(
     request: ApiRequest,
     { signal = new AbortController().signal }: RequestOptions,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     for (let failures = 0; ; failures++) {
       const outcome = await attempt(request, signal)
       if (!('error' in outcome)) return outcome.answer
@@ -220,7 +220,7 @@ export function createClient(options: ClientOptions): Client {
   async function attempt(
     given: ApiRequest,
     signal: AbortSignal,
-  ): Promise<{ answer: HttpAnswer } | { error: RollcallError; passes: boolean }> {
+  ): Promise<{ answer: HttpResponse } | { error: RollcallError; passes: boolean }> {
     const { path, query = '', waitMs = 0, headers, ...request } = given
     try {
       const token = readToken ? await readToken() : options.token
@@ -252,7 +252,7 @@ export function createClient(options: ClientOptions): Client {
     }
   }
 
-  function read(answer: HttpAnswer, heldMs = 0): Listing {
+  function read(answer: HttpResponse, heldMs = 0): Listing {
     const document = parseDocument(answer)
     const listing = { ...document, asked: askedWhen(answer, { ageMs: document.ageMs, heldMs }), waits: waitsOf(answer) }
     known = { etag: answer.headers.get('etag') ?? `W/"${document.revision}"`, listing }
@@ -306,7 +306,7 @@ export function createClient(options: ClientOptions): Client {
   }
 }
 
-function refused(answer: HttpAnswer): RollcallError {
+function refused(answer: HttpResponse): RollcallError {
   const { data } = problemSchema.safeParse(parseJson(answer.text))
   if (data === undefined) return refusal(answer, { advice: ADVICE })
   const code = CODE.test(data.code) ? data.code : undefined
@@ -320,7 +320,7 @@ function refused(answer: HttpAnswer): RollcallError {
 }
 
 /** Gives the known listing with its new age, after an answer without a body. */
-function aged(listing: Listing, answer: HttpAnswer, heldMs: number): Listing {
+function aged(listing: Listing, answer: HttpResponse, heldMs: number): Listing {
   const elapsedMs = Math.max(0, answer.receivedAt - listing.asked.latest)
   const asked = askedWhen(answer, { ageMs: elapsedMs, heldMs })
   const ageMs = Math.max(0, answer.receivedAt - asked.latest)
@@ -332,7 +332,7 @@ function aged(listing: Listing, answer: HttpAnswer, heldMs: number): Listing {
 
 /** Finds when the sources were queried: the local time minus the age of the answer. A cache on the way adds its time in `Age`, in whole seconds. */
 function askedWhen(
-  { headers, sentAt, receivedAt }: HttpAnswer,
+  { headers, sentAt, receivedAt }: HttpResponse,
   { ageMs: documentAgeMs, heldMs }: { ageMs: number; heldMs: number },
 ): Asked {
   const ageMs = headers.has('rollcall-age-ms') ? Number(headers.get('rollcall-age-ms')) : documentAgeMs
@@ -342,7 +342,7 @@ function askedWhen(
   return { earliest: sentAt + heldMs - cachedMs - 1_000, latest: receivedAt - cachedMs }
 }
 
-function waitsOf({ headers }: HttpAnswer): boolean {
+function waitsOf({ headers }: HttpResponse): boolean {
   return headers.get('rollcall-wait') !== 'no'
 }
 
@@ -350,10 +350,10 @@ function waitsOf({ headers }: HttpAnswer): boolean {
 const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
 
 // `readEntries` would drop `since` and `ends`, and its advice for those who write a list would add 1 kB to the compressed client.
-function parseDocument(answer: HttpAnswer) {
+function parseDocument(answer: HttpResponse) {
   const { members: entries, ...document } = parsed(answer, documentSchema)
   const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
-  const members = mergeMembers([livingOf(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
+  const members = mergeMembers([newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
   const first = results.findIndex(({ success }) => !success)
   if (first === -1) return { ...document, members }
   if (members.length === 0) throw notADocument(answer, 'members')
@@ -364,13 +364,13 @@ function parseDocument(answer: HttpAnswer) {
   return { ...document, members, warning, flaw: warning }
 }
 
-function parsed<Parsed>(answer: HttpAnswer, schema: z.ZodMiniType<Parsed>): Parsed {
+function parsed<Parsed>(answer: HttpResponse, schema: z.ZodMiniType<Parsed>): Parsed {
   const { data, error } = schema.safeParse(jsonOf(answer))
   if (error === undefined) return data
   throw notADocument(answer, error.issues[0]?.path.join('.') || 'its root')
 }
 
-function notADocument({ target }: HttpAnswer, where: string): RollcallError {
+function notADocument({ target }: HttpResponse, where: string): RollcallError {
   const expected = `[function] expected an answer of a rollcall function from ${target}`
   return new RollcallError('bad_answer', `${expected}, got something else at ${where}: check url`)
 }

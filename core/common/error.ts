@@ -8,9 +8,15 @@ interface Details {
   retryAfterMs?: number | undefined
 }
 
+/** An error as plain data, for JSON documents, stored state and reports. */
+export interface ErrorInfo {
+  code: string
+  message: string
+}
+
 /**
- * The one error type of rollcall. Programs read `code`, which is stable. People read the message: `[part] expected …, got …`, then what to
- * check.
+ * The one error type of rollcall. Programs read `code`, which is stable. People read the message: its first sentence says what failed, and
+ * the rest what to do.
  */
 export class RollcallError extends Error {
   override readonly name = 'RollcallError'
@@ -40,7 +46,7 @@ export const AnyCodeError = RollcallError as typeof RollcallError &
 export type AnyCodeError = RollcallError
 
 /** Describes anything that was thrown, as it is sent over HTTP: with the code of a {@link RollcallError}, else `internal`. */
-export function describeError(error: unknown): { code: string; message: string; retryAfterMs?: number } {
+export function describeError(error: unknown): ErrorInfo & { retryAfterMs?: number } {
   if (!(error instanceof RollcallError)) {
     return describeError(new RollcallError('internal', error instanceof Error ? error.message : String(error)))
   }

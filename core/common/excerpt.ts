@@ -3,6 +3,8 @@ const MAX_NAMES = 5
 const MAX_CHARACTERS = 80
 // The end of a text after its last word boundary. Dots, colons and slashes are no boundary: half an address would be another address.
 const LAST_WORD = /[^\s"',;(){}[\]<>|]*$/
+// Up to a period that ends a word. A period inside quotes belongs to the quoted value.
+const FIRST_SENTENCE = /^(?:"(?:\\.|[^"\\])*"|[^"])+?(?=\.(?: |$))/
 // Control characters, direction marks, line separators, and all that takes no space. They can hide text, reorder it, or control a terminal.
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{DI}]/gu
 
@@ -17,7 +19,7 @@ export function excerpt(value: unknown, max = MAX_CHARACTERS): string {
   if (typeof value !== 'object') return `a ${typeof value}`
   if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : `a list of ${value.length}`
   const keys = Object.keys(value)
-  return keys.length === 0 ? 'an empty mapping' : `a mapping with ${listNames(keys)}`
+  return keys.length === 0 ? 'an empty map' : `a map with ${listNames(keys)}`
 }
 
 /** Returns a name unchanged if it is plain, else in quotes, so that the sentence stays on one line. */
@@ -70,20 +72,16 @@ export function printableJson(json: string): string {
   return json.replace(UNPRINTABLE, (character) => (character < ' ' ? character : character.replace(/[^]/g, escaped)))
 }
 
-/** Returns the fact in a rollcall message, without its part and its advice, for use in another message that has both. */
+/** Returns the first sentence of a message without its period: what failed, without the advice. It is for use inside another message. */
 export function factOf(message: string): string {
-  const sentence = message.replace(/^\[[^\s\]]+\] /, '')
-  return /^.+?, got .+?(?=: )/.exec(sentence)?.[0] ?? sentence
+  return FIRST_SENTENCE.exec(message)?.[0] ?? message
 }
 
-/** Joins several messages into one text. Each reads whole, but for the `[part]` that the message before it has too. */
+/** Joins several messages into one text, adding a period to each that needs one. The last message stays as it is. */
 export function joinMessages(messages: readonly string[]): string {
   return messages
-    .map((message, index) => {
-      const [part = ''] = /^\[\S+\] /.exec(message) ?? []
-      return messages[index - 1]?.startsWith(part) ? message.slice(part.length) : message
-    })
-    .join('; ')
+    .map((message, index) => (index < messages.length - 1 && !/[.?]$/.test(message) ? `${message}.` : message))
+    .join(' ')
 }
 
 /**

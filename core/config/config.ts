@@ -14,13 +14,13 @@ import { expectedName } from '../model/parse-name.ts'
 import { memberSchema, portNumber } from '../model/member-schema.ts'
 import {
   hasOneKey,
-  type ServedConfig,
+  type FunctionConfig,
   servedShape,
-  servedSources,
+  functionSourceSchemas,
   type SourceConfig,
   topologyConfigs,
   validate,
-} from './served.ts'
+} from './function-config.ts'
 import { name, node, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from '../sources/base-url.ts'
 import { consulOptionsSchema } from '../sources/consul.ts'
@@ -34,10 +34,10 @@ import { fileAt, placeOf } from './text/positions.ts'
 import { requireUsable, valueWarnings } from './text/value-checks.ts'
 import { createWarn, durationWarnings, type Warn } from './warnings.ts'
 
-export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './served.ts'
+export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './function-config.ts'
 
 /** The whole config after parsing: durations in ms, defaults filled in, each source with its id. */
-export interface Config extends ServedConfig {
+export interface Config extends FunctionConfig {
   node?: string | undefined
   /** Whether `node` was filled in because the file has none. @default false */
   isDefaultName?: boolean
@@ -187,7 +187,7 @@ const listen = z.string().check(
 )
 
 const allSources = {
-  ...servedSources,
+  ...functionSourceSchemas,
   ...awsSources,
   function: functionOptionsSchema,
   exec: execOptionsSchema,
@@ -199,7 +199,7 @@ const allSources = {
   postgres: postgresOptionsSchema,
 }
 /** The kinds of source that every host can query. The others need access to the machine or the network of a node. */
-export type PortableKind = Exclude<keyof typeof servedSources | keyof typeof awsSources, 'registry' | 'none'>
+export type PortableKind = Exclude<keyof typeof functionSourceSchemas | keyof typeof awsSources, 'registry' | 'none'>
 /** The kinds of source that an agent can query. */
 export type SourceKind = Exclude<keyof typeof allSources, 'registry' | 'none'>
 const { $schema, topologies, auth, cors, log } = servedShape(allSources, unknownSource, customSourceSchema)

@@ -1,7 +1,7 @@
 import { matches } from '../common/glob.ts'
 import { basenameOf, type NodeName } from '../model/node-name.ts'
 import { type ConfigPath, configError } from '../schema/errors.ts'
-import type { SourceConfig, TopologyConfig } from './served.ts'
+import type { SourceConfig, TopologyConfig } from './function-config.ts'
 
 // A controller reaches all nodes at once. `global` needs some seconds to connect hundreds of them.
 const LEAST_DIAL_TIMEOUT_MS = 60_000

@@ -17,7 +17,7 @@ const DOWN: ReadonlySet<string> = new Set<ErrorCode>([
 ])
 
 /** Whether a peer that runs repeats this error until somebody changes a config. Each dial writes a line into its log. */
-export function isLasting(code = ''): boolean {
+export function isPersistent(code = ''): boolean {
   return REFUSALS.has(code)
 }
 
@@ -25,8 +25,8 @@ export function isLasting(code = ''): boolean {
  * Whether a person has to look at this error. With `connect_refused` the peer accepts the agent, and not its node. That can also pass by itself, so it
  * is no reason to dial less often.
  */
-export function needsPerson(code = ''): boolean {
-  return isLasting(code) || code === 'connect_refused'
+export function needsOperator(code = ''): boolean {
+  return isPersistent(code) || code === 'connect_refused'
 }
 
 /** Whether this is the error of a node that does not run, or whose host does not. */

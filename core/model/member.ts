@@ -1,3 +1,4 @@
+import type { HostPort } from '../common/host-port.ts'
 import type { NodeName } from './node-name.ts'
 import type { Remarks } from './notice.ts'
 
@@ -8,7 +9,7 @@ export interface Member {
   status: 'up' | 'leaving'
   id?: string
   /** Where to dial the node if its name is not enough. */
-  address?: { host: string; port: number }
+  address?: HostPort
   meta?: Record<string, string>
   /** Since when a function lists this start of the node, in ms since the Unix epoch. Absent if the function does not know. */
   since?: number

@@ -11,7 +11,7 @@ export type MeshShape = 'full' | { readonly to: readonly MemberPattern[] } | { r
 export type MemberPattern = string | Readonly<Record<string, string>>
 
 /** Whether `to` of the mesh matches a member. */
-export function isMeant({ node, meta = {} }: Member, mesh: MeshShape): boolean {
+export function matchesMeshTarget({ node, meta = {} }: Member, mesh: MeshShape): boolean {
   if (mesh === 'full' || !('to' in mesh)) return false
   return mesh.to.some((entry) => {
     if (typeof entry === 'string') return matches(entry, node)

@@ -1,3 +1,5 @@
+import { joinMessages } from '../common/excerpt.ts'
+
 /** The kinds of a {@link Notice}. */
 export const NOTICE_KINDS = ['partial', 'empty', 'warning', 'info'] as const
 
@@ -43,8 +45,6 @@ export function noticesOf(
 export function remarksOf(notices: Notice[]): Remarks {
   if (notices.length === 0) return {}
   const code = notices.find((notice) => notice.code !== undefined)?.code
-  const sentences = notices.map(({ message }, index) =>
-    index < notices.length - 1 && !/[.?]$/.test(message) ? `${message}.` : message,
-  )
-  return { reason: sentences.join(' '), ...(code !== undefined && { code }), notices }
+  const reason = joinMessages(notices.map(({ message }) => message))
+  return { reason, ...(code !== undefined && { code }), notices }
 }

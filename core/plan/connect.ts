@@ -1,5 +1,5 @@
 import { whyNotDialable } from '../model/allowlist.ts'
-import { isLasting } from '../model/dial-errors.ts'
+import { isPersistent } from '../model/dial-errors.ts'
 import { hasLeft } from './leave-notice.ts'
 import { hash32 } from '../common/hash.ts'
 import type { Member } from '../model/member.ts'
@@ -33,7 +33,7 @@ function settleDial(node: NodeName, before: PeerState, policy: Policy, context: 
   const { dialledAt: _over, refusedAt = now, ...rest } = peer
   // The dial succeeded, but the connection was lost before the distribution reported it.
   if (outcome?.ok) return penalised(node, { ...rest, attempt: 0, lost: true }, policy, context)
-  return penalised(node, isLasting(outcome?.code) ? { ...rest, refusedAt } : rest, policy, context)
+  return penalised(node, isPersistent(outcome?.code) ? { ...rest, refusedAt } : rest, policy, context)
 }
 
 /** The longest wait before a peer is dialled again that refuses for a lasting reason, in ms: 5 min by default. */

@@ -1,7 +1,7 @@
 import { diffAnswer } from './diff.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member, MemberUpdate, Observation } from '../model/member.ts'
-import { isMeant, type MeshShape } from '../model/mesh-shape.ts'
+import { matchesMeshTarget, type MeshShape } from '../model/mesh-shape.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 import type { PlanContext, Emit } from './types.ts'
 import { confirmOf, graceOf, type Policy } from '../model/policy.ts'
@@ -56,7 +56,7 @@ export function fold(source: SourceState, observation: Observation, context: Fol
     emit('members_skipped', message)
   }
   const members = tooMany ? observation.members.slice(0, policy.maxMembers) : observation.members
-  readAnswer(source, members, { ...context, complete, isCopy: age === 'copy' })
+  readResponse(source, members, { ...context, complete, isCopy: age === 'copy' })
   // Partial answers are checked too. When the next complete answer comes, a node that was brought back may be stopped and forgotten.
   const found = doubtOf(source, observation, { ...context, periodMs })
   const doubt = complete ? found : undefined
@@ -175,7 +175,7 @@ export function applyUpdates(source: SourceState, updates: readonly MemberUpdate
 /** `isCopy`: a cache repeats a statement that was counted before. */
 type AnswerContext = FoldContext & { isCopy?: boolean; complete?: boolean }
 
-function readAnswer(source: SourceState, answer: readonly Member[], context: AnswerContext): void {
+function readResponse(source: SourceState, answer: readonly Member[], context: AnswerContext): void {
   const { clock, linked, emit, mesh } = context
   const nobodyLeaves = Object.keys(source.leavingClocks).length === 0
   const repeats = (each: Member) => nobodyLeaves && each?.status === 'up' && saysNoMore(each, source.details, mesh)
@@ -231,14 +231,14 @@ function adoptDetails(source: SourceState, member: Member, context: AnswerContex
     ...known,
     ...(id !== undefined && { id }),
     ...(address && { address }),
-    ...(isMeant(member, mesh) && { meant: true }),
+    ...(matchesMeshTarget(member, mesh) && { meant: true }),
   }
 }
 
 /** Whether a member has no id and no address beyond the known ones, and `to` of the mesh matches it as before. */
 function saysNoMore(member: Member, details: SourceState['details'], mesh: MeshShape): boolean {
   const { node, id, address } = member
-  if (mesh !== 'full' && isMeant(member, mesh) !== (details[node]?.meant === true)) return false
+  if (mesh !== 'full' && matchesMeshTarget(member, mesh) !== (details[node]?.meant === true)) return false
   if (id === undefined && address === undefined) return true
   const known = details[node]
   if (id !== undefined && known?.id !== id) return false

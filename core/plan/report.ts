@@ -80,7 +80,7 @@ function reportSource(source: SourceState): SourceReport {
 }
 
 /** Whether every source gives whole answers that are not in doubt. */
-export function isSure(plan: Pick<Plan, 'topologies'>): boolean {
+export function areSourcesTrusted(plan: Pick<Plan, 'topologies'>): boolean {
   return Object.values(plan.topologies).every(({ sources }) => Object.values(sources).every(isTrusted))
 }
 

@@ -1,3 +1,5 @@
+import type { HostPort } from '../common/host-port.ts'
+import type { ErrorInfo } from '../common/error.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Remarks } from '../model/notice.ts'
 
@@ -49,7 +51,7 @@ export interface SourceState extends Remarks {
   /** The `at` of the newest counted observation that was dated in the future. It must not count a second time. */
   ahead?: number
   outcome?: 'complete' | 'partial' | 'failed'
-  error?: { code: string; message: string }
+  error?: ErrorInfo
   /** The last answer was `complete` but is in doubt: it removes no node. */
   doubted?: true
   /** Until when the answers are in doubt because nodes came back. */
@@ -72,7 +74,7 @@ export interface SourceState extends Remarks {
   /** The nodes that an earlier answer listed and the last one omitted. */
   missing: Record<NodeName, Missing>
   /** What the source says about nodes. `meant`: `to` of the topology's mesh matches the node. */
-  details: Record<NodeName, { id?: string; address?: { host: string; port: number }; meant?: true }>
+  details: Record<NodeName, { id?: string; address?: HostPort; meant?: true }>
   /** The nodes that the source reported as leaving, and since when. */
   leavingClocks: Record<NodeName, number>
   /** The last two nodes that the source omitted and then listed again while their connections stayed up. */

@@ -1,3 +1,5 @@
+import type { HostPort } from '../common/host-port.ts'
+import type { ErrorInfo } from '../common/error.ts'
 import type { Dialable } from '../model/allowlist.ts'
 import type { Observation } from '../model/member.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
@@ -66,7 +68,7 @@ export type HoldReason =
 
 /** The decision of one call of `plan`. Apply `connect` and `disconnect`, and pass `state` to the next call. */
 export interface Plan {
-  connect: { node: NodeName; address?: { host: string; port: number }; attempt: number; reason: ConnectReason }[]
+  connect: { node: NodeName; address?: HostPort; attempt: number; reason: ConnectReason }[]
   disconnect: { node: NodeName; reason: DisconnectReason }[]
   hold: { node: NodeName; reason: HoldReason; until?: number }[]
   /** This node itself should leave the mesh. */
@@ -102,7 +104,7 @@ export interface SourceReport extends Remarks {
   /** How many members its last successful response listed, including skipped ones. Absent if there was none. */
   listed?: number
   doubted?: true
-  error?: { code: string; message: string }
+  error?: ErrorInfo
 }
 
 /** Something that changed. `type` is stable. */

@@ -7,7 +7,7 @@ import { text } from '../schema/fields.ts'
 import { awsOptions } from './aws.ts'
 import { withTls } from './base-url.ts'
 import { addressFor, type Family } from './family.ts'
-import { type ParsedAnswer, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
 
 /** Options of the `cloudmap` source after parsing; `timeout` in ms. */
 export type CloudmapOptions = z.infer<typeof cloudmapOptionsSchema>
@@ -42,7 +42,7 @@ export interface InstanceNaming {
 }
 
 /** The content of one answer of DiscoverInstances. */
-export interface CloudmapAnswer extends ParsedAnswer {
+export interface CloudmapResponse extends ParsedResponse {
   /** Changes when an instance is registered or deregistered, but not when its health changes. Absent if the answer has none. */
   readonly revision: number | undefined
 }
@@ -53,7 +53,7 @@ export interface CloudmapAnswer extends ParsedAnswer {
  * `bad_answer` if the answer has no list.
  * https://docs.aws.amazon.com/cloud-map/latest/api/API_DiscoverInstances.html
  */
-export function readInstances(answer: unknown, naming: InstanceNaming): CloudmapAnswer {
+export function readInstances(answer: unknown, naming: InstanceNaming): CloudmapResponse {
   const { Instances: instances } = (answer ?? {}) as { Instances?: unknown }
   if (!Array.isArray(instances)) {
     throw new RollcallError(

@@ -8,7 +8,7 @@ import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import { registeredIn, textAt } from './consul-registration.ts'
 import { addressFor, type Family } from './family.ts'
-import { type ParsedAnswer, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
 
 /** Options of the `consul` source after parsing; `timeout` in ms. */
 export type ConsulOptions = z.infer<typeof consulOptionsSchema>
@@ -76,7 +76,7 @@ export function healthPath(
  * `bad_answer` if the answer is not a list.
  * https://developer.hashicorp.com/consul/api-docs/health#list-service-instances-for-service
  */
-export function readHealth(answer: unknown, naming: HealthNaming): ParsedAnswer {
+export function readHealth(answer: unknown, naming: HealthNaming): ParsedResponse {
   if (Array.isArray(answer)) {
     const latest = (answer as unknown[]).toSorted((a, b) => modifiedAt(b) - modifiedAt(a))
     return collect(latest.map((entry) => memberOf(entry, naming)))

@@ -6,7 +6,7 @@ import { up } from '../model/member.ts'
 import { isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { basename, name } from '../schema/fields.ts'
 import { caFile } from './base-url.ts'
-import type { ParsedAnswer, Nobody } from './outcome.ts'
+import type { ParsedResponse, EmptyReason } from './outcome.ts'
 
 /** Options of the `dns` source after parsing; `timeout` in ms. */
 export type DnsOptions = z.infer<typeof dnsOptionsSchema>
@@ -55,7 +55,7 @@ export interface DnsQuestion {
   readonly type: 'A' | 'AAAA' | 'SRV' | 'PTR'
 }
 
-/** A DNS message as a codec like dns-packet decodes it, with the fields that `readAnswer` uses. */
+/** A DNS message as a codec like dns-packet decodes it, with the fields that `readResponse` uses. */
 export interface DnsMessage {
   readonly id?: number | undefined
   readonly type?: 'query' | 'response' | undefined
@@ -86,16 +86,16 @@ export interface DnsRecord {
 }
 
 /** The content of an answer to one question. */
-export interface DnsAnswer {
+export interface DnsResult {
   /** Addresses, SRV targets or PTR names. Empty if the server said that there are none. */
   readonly hosts: readonly string[]
-  /** The server sent {@link MOST_HOSTS} records, so there may be more. It stays true if some of `hosts` are left out later. */
+  /** The server sent {@link MAX_DNS_HOSTS} records, so there may be more. It stays true if some of `hosts` are left out later. */
   readonly isFull: boolean
   /**
    * How the server said that there are none. `dns_nxdomain`: the name does not exist. `dns_nodata`: it has no such records.
    * `dns_no_service`: the SRV record says that there is no service.
    */
-  readonly nobody?: readonly Nobody[]
+  readonly nobody?: readonly EmptyReason[]
   /** Why the name may have more hosts than these. */
   readonly warnings: readonly string[]
   /**
@@ -140,7 +140,7 @@ export function nameOfServer(server: string): string {
  * Reads an answer of `server`, and follows the aliases in it. Throws if it is not a usable answer: `dns_servfail`, `dns_refused` and other
  * response codes, `dns_lame`, `dns_alias_loop`, `dns_malformed`.
  */
-export function readAnswer(question: DnsQuestion, message: DnsMessage, server: string): DnsAnswer {
+export function readResponse(question: DnsQuestion, message: DnsMessage, server: string): DnsResult {
   const { type, flags = 0, questions = [], answers = [], authorities = [], additionals = [] } = message
   const fail = (code: ErrorCode, got: string) =>
     dnsError(code, `${question.type} ${question.name} from ${server}, got ${got}`)
@@ -161,7 +161,7 @@ export function readAnswer(question: DnsQuestion, message: DnsMessage, server: s
   const warnings = message.flag_tc ? [`[dns] the answer for ${about} is truncated`] : []
   // A server may make an alias from a DNAME record, and give it a TTL of 0.
   const aliases = answers.filter((record) => /^[CD]NAME$/.test(record.type)).map((alias) => [alias])
-  const answer = (hosts: readonly string[], records: readonly DnsRecord[], rest?: Partial<DnsAnswer>) => {
+  const answer = (hosts: readonly string[], records: readonly DnsRecord[], rest?: Partial<DnsResult>) => {
     return {
       hosts,
       isFull: isFull(records),
@@ -204,7 +204,7 @@ export function readAnswer(question: DnsQuestion, message: DnsMessage, server: s
 /** Makes a lookup for the addresses in an additional section. It gives no hosts for a name that is not there. */
 export function createAddressBook(
   additionals: readonly DnsRecord[],
-): (name: string, type: 'A' | 'AAAA') => Omit<DnsAnswer, 'additionals'> {
+): (name: string, type: 'A' | 'AAAA') => Omit<DnsResult, 'additionals'> {
   const key = (type: string, name: string) => `${type} ${canonical(name)}`
   const book = Map.groupBy(
     additionals.filter((record) => record.class === 'IN'),
@@ -217,7 +217,7 @@ export function createAddressBook(
 }
 
 /** Makes members of hosts, all with one basename. */
-export function membersOf(basename: string, answer: Omit<DnsAnswer, 'additionals'>): ParsedAnswer {
+export function membersOf(basename: string, answer: Omit<DnsResult, 'additionals'>): ParsedResponse {
   const { hosts, warnings, nobody } = answer
   const names = hosts.map((host) => nodeName(basename, host))
   const members = names.filter(isNodeName).map(up)
@@ -228,10 +228,10 @@ export function membersOf(basename: string, answer: Omit<DnsAnswer, 'additionals
 }
 
 /** The most hosts in a multivalue answer of Route 53 or Cloud Map. Each answer is a new random choice. */
-export const MOST_HOSTS = 8
+export const MAX_DNS_HOSTS = 8
 
 function isFull(records: readonly DnsRecord[]): boolean {
-  return records.length === MOST_HOSTS
+  return records.length === MAX_DNS_HOSTS
 }
 
 /** Returns the name whose PTR record belongs to an address (RFC 1035, section 3.5; RFC 3596, section 2.5). */

@@ -78,9 +78,9 @@ export function readReservations(page: unknown, naming: Ec2Naming): Entry[] {
 /** Returns the value of a tag of the only instance in an answer; undefined if the instance has no such tag. */
 export function readTag(page: unknown, tag: string): string | undefined {
   const [instance] = instancesOf(page)
-  if (typeof instance !== 'object') throw badAnswer('this instance', instance)
+  if (typeof instance !== 'object') throw invalidResponse('this instance', instance)
   const { Tags: tags = [] } = instance as { Tags?: unknown }
-  if (!Array.isArray(tags)) throw badAnswer('a list of tags', tags)
+  if (!Array.isArray(tags)) throw invalidResponse('a list of tags', tags)
   const found = (tags as unknown[]).find((each) => (each as { Key?: unknown } | null)?.Key === tag)
   const { Value: value } = (found ?? {}) as { Value?: unknown }
   return typeof value === 'string' ? value : undefined
@@ -97,7 +97,7 @@ function instancesOf(page: unknown): (object | string)[] {
   const { Reservations: reservations } = (page ?? {}) as { Reservations?: unknown }
   // EC2 sends this list even when it is empty. Another page with status 200, such as a login page, has none and must not count as an empty
   // answer.
-  if (!Array.isArray(reservations)) throw badAnswer('a list of reservations', reservations)
+  if (!Array.isArray(reservations)) throw invalidResponse('a list of reservations', reservations)
   return (reservations as unknown[]).flatMap((reservation) => {
     const { Instances: instances } = (reservation ?? {}) as { Instances?: unknown }
     // A reservation always has instances, so these could not be read.
@@ -159,6 +159,6 @@ function ipv6(value: unknown): string | undefined {
   return typeof value === 'string' && parseIpv6(value) !== undefined ? value : undefined
 }
 
-function badAnswer(expected: string, got: unknown): RollcallError {
+function invalidResponse(expected: string, got: unknown): RollcallError {
   return new RollcallError('bad_answer', `[ec2] expected ${expected}, got ${excerpt(got)}: is endpoint one of EC2?`)
 }

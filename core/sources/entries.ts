@@ -3,7 +3,7 @@ import { excerpt } from '../common/excerpt.ts'
 import { type Member, mergeMembers } from '../model/member.ts'
 import { memberSchema } from '../model/member-schema.ts'
 import { isNodeName } from '../model/node-name.ts'
-import { livingOf } from './newest-incarnation.ts'
+import { newestIncarnations } from './newest-incarnation.ts'
 
 /** The readable part of a list from outside. */
 export interface Entries {
@@ -16,7 +16,7 @@ export interface Entries {
 /** Reads each entry on its own, so that an invalid one does not hide the others. */
 export function readEntries(entries: readonly unknown[]): Entries {
   const listed = entries.map((entry) => memberSchema.safeParse(entry).data as Member | undefined)
-  const members = mergeMembers([livingOf(listed.filter((member) => member !== undefined))])
+  const members = mergeMembers([newestIncarnations(listed.filter((member) => member !== undefined))])
   const count = listed.filter((member) => member === undefined).length
   if (count === 0) return { members }
   const first = listed.indexOf(undefined)

@@ -7,7 +7,7 @@ import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
 import { alone, name, text } from '../schema/fields.ts'
 import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
-import { type ParsedAnswer, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
 
 /** Options of the `epmd` source after parsing; `timeout` in ms. */
 export type EpmdSourceOptions = z.infer<typeof epmdOptionsSchema>
@@ -85,7 +85,7 @@ const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-(.+)$/
  * Makes members of the names in an epmd that match. A name that is not valid in a node name is left out, with a warning. The commands of
  * Elixir releases are left out too.
  */
-export function nodesAt(host: string, names: readonly string[], match: EpmdSourceOptions['match']): ParsedAnswer {
+export function nodesAt(host: string, names: readonly string[], match: EpmdSourceOptions['match']): ParsedResponse {
   const patterns = [match].flat()
   const isCommand = (registered: string) => names.includes(COMMAND_NODE.exec(registered)?.[1] ?? '')
   const isWanted = (registered: string) => patterns.some((pattern) => matches(pattern, registered))

@@ -112,7 +112,7 @@ export function parseHeartbeat(body: string): { heartbeat: Required<Heartbeat>; 
 }
 
 /** The nodes that were heard lately. Heartbeats add nodes to it, and silence removes them. */
-export interface HeardNodes {
+export interface HeartbeatTable {
   /**
    * Records a heartbeat. `news`: the list has changed. `known`: it has not. `old`: the heartbeat is a duplicate, late or replayed.
    * `skewed`: its stamp is too far from this clock. `unproven`: it says that the node leaves, without a stamp. `full`: the limit is reached.
@@ -137,7 +137,13 @@ const MAX_ENTRIES = 20_000
 const STAMP_MS = 2 * CLOCK_TOLERANCE_MS + 1
 
 /** Makes a list that keeps a node for `heardMs` after its last heartbeat. */
-export function createHeardNodes({ heardMs, limit = MAX_ENTRIES }: { heardMs: number; limit?: number }): HeardNodes {
+export function createHeartbeatTable({
+  heardMs,
+  limit = MAX_ENTRIES,
+}: {
+  heardMs: number
+  limit?: number
+}): HeartbeatTable {
   const entries = new Map<NodeName, HeardNode>()
   const isListed = ({ heardAt }: HeardNode, now: number) => now - heardAt < heardMs
   return {

@@ -6,7 +6,7 @@ import { fill, isLike, pick } from './json-path.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { caFile, httpUrl, withTls } from './base-url.ts'
 import { addressFor, type Family } from './family.ts'
-import { type ParsedAnswer, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
 
 /** Options of the `http` source after parsing; `timeout` in ms. */
 export type HttpSourceOptions = z.infer<typeof httpOptionsSchema>
@@ -57,7 +57,7 @@ export const httpOptionsSchema = z
   )
 
 /** Makes the error for an answer without the value that an option describes. */
-export function badAnswer(expected: string, got: unknown, option: string): RollcallError {
+export function invalidResponse(expected: string, got: unknown, option: string): RollcallError {
   return new RollcallError('bad_answer', `[http] expected ${expected}, got ${excerpt(got)}: check ${option}`)
 }
 
@@ -67,7 +67,7 @@ export function readItems(page: unknown, items = ''): readonly unknown[] {
   if (Array.isArray(found)) return found
   // A server in Go sends null for an empty list.
   if (found === null && items) return []
-  throw badAnswer(`a list in ${items || 'the answer'}`, found ?? page, 'items')
+  throw invalidResponse(`a list in ${items || 'the answer'}`, found ?? page, 'items')
 }
 
 /**
@@ -78,7 +78,7 @@ export function readNodes(
   entries: readonly unknown[],
   { node, family }: { node: string; family?: Family | undefined },
   options: HttpSourceOptions,
-): ParsedAnswer {
+): ParsedResponse {
   const { id: idFrom = '', up, leaving } = options
   const found = collect(
     entries.map((entry) => {
@@ -96,15 +96,15 @@ export function readNodes(
     }),
   )
   if (found.members.length > 0 || entries.length === 0) return found
-  throw badAnswer('entries that match up', entries[0], 'up')
+  throw invalidResponse('entries that match up', entries[0], 'up')
 }
 
 /** Says which field of an entry the template of its name needs in vain. */
 function withoutHost(node: string, named: string | undefined, entry: unknown): string {
   const path = node.split(/[{}]/).find((each, index) => index % 2 && !fill(`{${each}}`, entry))
-  if (path === undefined) return badAnswer(node, named ?? entry, 'host or node').message
+  if (path === undefined) return invalidResponse(node, named ?? entry, 'host or node').message
   const { name, id = entry } = Object(entry) as Record<string, unknown>
-  return badAnswer(`${path} of ${excerpt(name ?? id)}`, pick(entry, path), 'host or node').message
+  return invalidResponse(`${path} of ${excerpt(name ?? id)}`, pick(entry, path), 'host or node').message
 }
 
 function holds(entry: unknown, wanted: z.infer<typeof conditions>): boolean {

@@ -2,7 +2,7 @@ import type { Member } from '../model/member.ts'
 import { canonicalHost, isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { addressFor, type Family, familyOf } from './family.ts'
 import { describe, type Fields, fieldsOf, type KubernetesOptions, type KubernetesResource } from './kubernetes.ts'
-import type { ParsedAnswer } from './outcome.ts'
+import type { ParsedResponse } from './outcome.ts'
 
 /** What the node names are made of, beside the objects of the API. */
 export interface Naming {
@@ -58,7 +58,7 @@ export function readObject(object: unknown, naming: Naming): ObjectReading {
 }
 
 /** Merges the members of all objects, each once. */
-export function membersOf(readings: Iterable<ObjectReading>, naming: Naming): ParsedAnswer {
+export function membersOf(readings: Iterable<ObjectReading>, naming: Naming): ParsedResponse {
   const { family = 4 } = naming
   const warnings = new Set<string>()
   const lives = new Map<string, Candidate>()

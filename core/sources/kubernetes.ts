@@ -94,15 +94,15 @@ export function selectorsOf({ resource, selector, service }: KubernetesOptions):
 /** Reads one page of a list. Throws `bad_answer` if it is not a list: it must not count as an empty one. */
 export function readPage(document: unknown, { listKind }: KubernetesKind): ListPage {
   const { kind, items, metadata } = fieldsOf(document)
-  if (kind !== listKind) throw badAnswer(`a ${listKind}, got ${describe(kind)}`)
+  if (kind !== listKind) throw invalidResponse(`a ${listKind}, got ${describe(kind)}`)
   const { resourceVersion, continue: next = '' } = fieldsOf(metadata)
   // A watch without a version would start at any point.
   if (typeof resourceVersion !== 'string' || resourceVersion === '') {
-    throw badAnswer(`a resourceVersion, got ${describe(resourceVersion)}`)
+    throw invalidResponse(`a resourceVersion, got ${describe(resourceVersion)}`)
   }
-  if (typeof next !== 'string') throw badAnswer(`a continue token, got ${describe(next)}`)
+  if (typeof next !== 'string') throw invalidResponse(`a continue token, got ${describe(next)}`)
   // Go writes an empty list as null.
-  if (items !== null && !Array.isArray(items)) throw badAnswer(`a list under items, got ${describe(items)}`)
+  if (items !== null && !Array.isArray(items)) throw invalidResponse(`a list under items, got ${describe(items)}`)
   return { items: items ?? [], resourceVersion, next }
 }
 
@@ -117,12 +117,13 @@ export function readEvent(document: unknown): WatchEvent {
   }
   const { resourceVersion, name } = fieldsOf(metadata)
   const kind = type === 'ADDED' || type === 'MODIFIED' ? 'set' : type === 'DELETED' ? 'deleted' : 'bookmark'
-  if (kind === 'bookmark' && type !== 'BOOKMARK') throw badAnswer(`an event of a known type, got ${describe(type)}`)
+  if (kind === 'bookmark' && type !== 'BOOKMARK')
+    throw invalidResponse(`an event of a known type, got ${describe(type)}`)
   if (typeof resourceVersion !== 'string' || resourceVersion === '') {
-    throw badAnswer(`an event with a resourceVersion, got ${describe(resourceVersion)}`)
+    throw invalidResponse(`an event with a resourceVersion, got ${describe(resourceVersion)}`)
   }
   if (kind === 'bookmark') return { type: kind, resourceVersion }
-  if (typeof name !== 'string' || name === '') throw badAnswer(`an object with a name, got ${describe(name)}`)
+  if (typeof name !== 'string' || name === '') throw invalidResponse(`an object with a name, got ${describe(name)}`)
   return kind === 'deleted' ? { type: kind, name, resourceVersion } : { type: kind, object, resourceVersion }
 }
 
@@ -152,6 +153,6 @@ function isPrivate(server: string): boolean {
   return !server.startsWith('http://') || isLoopback(host)
 }
 
-function badAnswer(expected: string): RollcallError {
+function invalidResponse(expected: string): RollcallError {
   return new RollcallError('bad_answer', `[kubernetes] expected ${expected}: is it a Kubernetes API server?`)
 }

@@ -2,14 +2,14 @@ import { type ErrorCode, RollcallError } from '../common/error.ts'
 import { excerpt, joinMessages } from '../common/excerpt.ts'
 import { type Member, mergeMembers, up } from '../model/member.ts'
 import { readName } from '../model/parse-name.ts'
-import { livingOf } from './newest-incarnation.ts'
+import { newestIncarnations } from './newest-incarnation.ts'
 
 /** The members in one answer, and warnings that say why there may be more. */
-export interface ParsedAnswer {
+export interface ParsedResponse {
   readonly members: readonly Member[]
   readonly warnings: readonly string[]
   /** How the answer says that there is no node. Only used if it has no members and no warnings. */
-  readonly nobody?: readonly Nobody[] | undefined
+  readonly nobody?: readonly EmptyReason[] | undefined
   /** What a reader should know about an answer with members, for example the name under which they were found. */
   readonly note?: string | undefined
   /** The answer has as many entries as it can have, so there may be more. */
@@ -17,7 +17,7 @@ export interface ParsedAnswer {
 }
 
 /** How an answer says that there is no node: `NXDOMAIN for A web.internal from udp://10.0.0.2:53`. */
-export interface Nobody {
+export interface EmptyReason {
   readonly reason: string
   /** A code for programs, if a source has several ways to say this. */
   readonly code?: ErrorCode
@@ -34,8 +34,8 @@ const MAX_REASONS = 3
  * Makes the outcome of an answer: `partial` if it has warnings, else `complete`. Members are sorted, each once, so that equal answers give
  * equal arrays.
  */
-export function outcomeOf({ members, warnings, nobody = [], note }: ParsedAnswer): Outcome {
-  const sorted = mergeMembers([livingOf(members)])
+export function outcomeOf({ members, warnings, nobody = [], note }: ParsedResponse): Outcome {
+  const sorted = mergeMembers([newestIncarnations(members)])
   if (warnings.length > 0) return { outcome: 'partial', members: sorted, reason: summaryOf(warnings) }
   if (sorted.length > 0 || nobody.length === 0) {
     return { outcome: 'complete', members: sorted, ...(note !== undefined && { reason: note }) }
@@ -46,8 +46,8 @@ export function outcomeOf({ members, warnings, nobody = [], note }: ParsedAnswer
 }
 
 /** Merges the answers of several servers. A failure becomes a warning. Throws the first failure if all failed. */
-export function together(parts: readonly (ParsedAnswer | RollcallError)[]): ParsedAnswer {
-  const answers = parts.filter((part): part is ParsedAnswer => !(part instanceof RollcallError))
+export function together(parts: readonly (ParsedResponse | RollcallError)[]): ParsedResponse {
+  const answers = parts.filter((part): part is ParsedResponse => !(part instanceof RollcallError))
   const [first] = parts
   if (answers.length === 0 && first instanceof RollcallError) throw first
   const notes = answers.flatMap(({ note }) => note ?? [])
@@ -64,7 +64,7 @@ export function together(parts: readonly (ParsedAnswer | RollcallError)[]): Pars
  * Collects the results for the entries of an answer: a member, a text that says why the entry is left out, or undefined for an entry that
  * is not a member. Throws `bad_answer` if there are warnings but no member: this must not count as an empty list.
  */
-export function collect(entries: readonly (Member | string | undefined)[]): ParsedAnswer {
+export function collect(entries: readonly (Member | string | undefined)[]): ParsedResponse {
   const members = entries.filter((entry) => typeof entry === 'object')
   const warnings = entries.filter((entry) => typeof entry === 'string')
   if (members.length === 0 && warnings.length > 0) throw new RollcallError('bad_answer', summaryOf(warnings))

@@ -13,7 +13,7 @@ const wrongChannel = { error: 'expected 1 to 63 letters, digits and _, without a
 export const postgresOptionsSchema = z.strictObject({
   name,
   url: postgresUrl.check(
-    z.refine((url) => mistakeIn(url) === undefined, { error: ({ input }) => mistakeIn(input as string) }),
+    z.refine((url) => findUrlMistake(url) === undefined, { error: ({ input }) => findUrlMistake(input as string) }),
   ),
   caFile,
   channel: z._default(z.string().check(z.regex(/^[A-Za-z_]\w{0,62}$/, wrongChannel)), 'cluster'),
@@ -21,7 +21,7 @@ export const postgresOptionsSchema = z.strictObject({
 })
 
 /** Says what is expected instead of an address that cannot be read, or in more than one way; undefined if it can be read. */
-export function mistakeIn(url: string): string | undefined {
+export function findUrlMistake(url: string): string | undefined {
   const { length } = readingsOf(url)
   if (length === 1) return undefined
   return length === 0

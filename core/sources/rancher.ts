@@ -6,7 +6,7 @@ import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
-import { type ParsedAnswer, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
 
 /** Options of the `rancher` source after parsing; `timeout` in ms. */
 export type RancherOptions = z.infer<typeof rancherOptionsSchema>
@@ -58,7 +58,7 @@ export function servicePath({ stack, service }: Pick<RancherOptions, 'stack' | '
  * `no_service` for an empty list, and `bad_answer` if this is not a service: neither means that there are no nodes.
  * https://rancher.com/docs/rancher/v1.6/en/rancher-services/metadata-service/
  */
-export function readService(answer: unknown, basename: string): ParsedAnswer {
+export function readService(answer: unknown, basename: string): ParsedResponse {
   const services: readonly unknown[] = Array.isArray(answer) ? answer : [answer]
   if (services.length === 0) {
     throw new RollcallError('no_service', '[rancher] expected a service, got an empty list: check stack and service')

@@ -1,5 +1,5 @@
 import type { Context } from 'hono'
-import type { AuthEntry } from '../../core/config/served.ts'
+import type { AuthEntry } from '../../core/config/function-config.ts'
 import { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import type { BodyShortcuts } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'

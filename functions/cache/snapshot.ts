@@ -1,3 +1,4 @@
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { Notice } from '../../core/model/notice.ts'
 import { revisionWith } from '../../core/api/revision.ts'
@@ -42,7 +43,7 @@ export interface SourceEntry {
   readonly outcome: Observation['outcome']
   /** The time of the query for its last answer, or of the failed query if there is no answer. */
   readonly at: number
-  readonly error?: { code: string; message: string }
+  readonly error?: ErrorInfo
   /** How long after `at` this function may repeat the same answer, in ms. */
   readonly holdsMs?: number | undefined
   /** The most members that an answer of this source can have. */

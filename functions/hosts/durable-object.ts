@@ -1,6 +1,6 @@
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
-import type { TopologyConfig } from '../../core/config/served.ts'
+import type { TopologyConfig } from '../../core/config/function-config.ts'
 import type { Bindings, Owner } from '../api/context.ts'
 import { createEdgeApp, type Env } from './edge-app.ts'
 import { edgeSources } from './edge-sources.ts'

@@ -1,6 +1,6 @@
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
-import { parseServedConfig } from '../../core/config/served.ts'
+import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { type AppOptions, createApp } from '../api/app.ts'
 import { type Bindings } from '../api/context.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
@@ -16,7 +16,7 @@ export interface EdgeOptions
     'loaders' | 'stores' | 'transports' | 'freshWaitMs' | 'longPoll' | 'ownerOf' | 'routes' | 'compress' | 'basePath'
   > {
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
-  sources?: Parameters<typeof parseServedConfig>[2]
+  sources?: Parameters<typeof parseFunctionConfig>[2]
   /** Finds the warnings of a valid config, as it is written. The Worker has none, to keep its bundle small. @default none */
   warningsOf?: (raw: unknown) => AppOptions['warnings']
 }
@@ -32,7 +32,7 @@ export function createEdgeApp(
   try {
     const origin = { file: 'ROLLCALL_CONFIG', env }
     const raw = read(env.ROLLCALL_CONFIG)
-    const { log, ...config } = parseServedConfig(raw, origin, sources)
+    const { log, ...config } = parseFunctionConfig(raw, origin, sources)
     return createApp({
       ...options,
       ...config,

@@ -1,5 +1,5 @@
 import type { AuthEntry, Config } from '../../core/config/config.ts'
-import { endOf } from '../../core/config/token-expiry.ts'
+import { expiryOf } from '../../core/config/token-expiry.ts'
 import { matches } from '../../core/common/glob.ts'
 import { describeNonToken, TOKEN_HEADER, tokenOf } from './credentials.ts'
 import { problem } from './problem.ts'
@@ -43,7 +43,7 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
     if (entry === undefined) throw refusal(authorization)
     const { name, until } = entry
     named?.(name)
-    if (until === undefined || now() < endOf(until)) return entry
+    if (until === undefined || now() < expiryOf(until)) return entry
     throw problem('unauthenticated', `a valid token, got token ${name}, which was valid until ${until}`, 'auth')
   }
 }

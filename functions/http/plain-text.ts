@@ -1,4 +1,5 @@
 import { parseAccept } from 'hono/utils/accept'
+import type { HostPort } from '../../core/common/host-port.ts'
 import { NEVER_MS } from '../../core/plan/plan.ts'
 import type { SourceState } from '../../core/plan/state.ts'
 import type { Plan } from '../../core/plan/types.ts'
@@ -93,6 +94,6 @@ function sourcesOf({ state }: Plan): SourceState[] {
   return Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
 }
 
-function textOf({ host, port }: { host: string; port: number }): string {
+function textOf({ host, port }: HostPort): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }

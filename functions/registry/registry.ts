@@ -11,7 +11,7 @@ import {
   release,
 } from '../../core/api/lease.ts'
 import type { Member } from '../../core/model/member.ts'
-import type { TopologyConfig } from '../../core/config/served.ts'
+import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { Written } from '../cache/cached-source.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'

@@ -1,10 +1,10 @@
 import type { RollcallError } from '../../core/common/error.ts'
-import type { ServedConfig } from '../../core/config/served.ts'
+import type { FunctionConfig } from '../../core/config/function-config.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { SqliteStores } from './sqlite.ts'
 
-type Topologies = ServedConfig['topologies']
+type Topologies = FunctionConfig['topologies']
 
 /**
  * Chooses the store of each registry whose config names none: `sqlite`, or `memory` with one warning if there is no file that can be used,

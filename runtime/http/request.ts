@@ -42,7 +42,7 @@ export interface HttpContext {
 }
 
 /** An answer of any status, with its whole body. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly part: string
   /** The URL for messages, with the proxy that the request went through. */
   readonly target: string
@@ -60,7 +60,7 @@ export interface HttpAnswer {
  * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link noAnswer}, or the reason of the signal if it was
  * aborted.
  */
-export async function send(given: HttpRequest, context: HttpContext): Promise<HttpAnswer> {
+export async function send(given: HttpRequest, context: HttpContext): Promise<HttpResponse> {
   const { part, target, timeoutMs, clock } = given
   const proxy = proxyOf(context.fetch, target)
   const shown = `${given.shown ?? target}${through(proxy)}`
@@ -77,7 +77,7 @@ export async function send(given: HttpRequest, context: HttpContext): Promise<Ht
 }
 
 /** Parses the body as JSON. Throws `bad_answer` with the beginning of the body. */
-export function jsonOf({ part, target, text }: HttpAnswer): unknown {
+export function jsonOf({ part, target, text }: HttpResponse): unknown {
   const parsed = parseJson(text)
   if (parsed !== undefined) return parsed
   const got = text === '' ? 'an empty body' : excerpt(text)
@@ -96,7 +96,7 @@ export interface HttpRefusal {
 
 /** Makes the error for an answer whose status is not 200. It says what to check, and how long the other side asked to wait. */
 export function refusal(
-  { part, target, status, headers, text, receivedAt }: HttpAnswer,
+  { part, target, status, headers, text, receivedAt }: HttpResponse,
   { advice, code = `http_${status}`, detail = firstLine(text) }: HttpRefusal,
 ): RollcallError {
   const location = headers.get('location')
@@ -113,7 +113,7 @@ export function refusal(
 async function exchange(
   request: HttpRequest & { shown: string; secrets: string[] },
   { fetch, signal, now }: HttpContext,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const { part, target, shown, secrets, method = 'GET', body, maxBytes } = request
   const type = body !== undefined && { 'Content-Type': 'application/json' }
   const headers = { Accept: 'application/json', ...type, ...request.headers }

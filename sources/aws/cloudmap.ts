@@ -1,5 +1,5 @@
 import {
-  type CloudmapAnswer,
+  type CloudmapResponse,
   type CloudmapOptions,
   cloudmapOptionsSchema,
   MAX_INSTANCES,
@@ -28,7 +28,7 @@ export interface CloudmapSeams {
 const FULL_MS = 30_000
 
 /** The last list, and its time. */
-interface Listed extends CloudmapAnswer {
+interface Listed extends CloudmapResponse {
   readonly at: number
 }
 

@@ -1,4 +1,4 @@
-import { type DnsAnswer, type DnsQuestion, dnsError, isDnsName } from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsQuestion, dnsError, isDnsName } from '../../core/sources/dns.ts'
 
 // Enough for the reverse lookups of a /22 network. Further questions fail, and the answer is then `partial`.
 const MAX_QUESTIONS = 1_000
@@ -8,14 +8,14 @@ const MAX_IN_FLIGHT = 32
 const MAX_ALIASES = 16
 
 /** Sends one question, and waits at most `ms` for its answer. Throws if no server answers. */
-export type DnsClient = (question: DnsQuestion, ms: number) => Promise<DnsAnswer>
+export type DnsClient = (question: DnsQuestion, ms: number) => Promise<DnsResult>
 
 /** Makes the client for one look. It follows aliases from answer to answer, and limits how many questions it sends, in total and at once. */
 export function createDnsClient(ask: DnsClient): DnsClient {
   const run = createSemaphore(MAX_IN_FLIGHT)
   let questions = 0
 
-  async function askBounded(question: DnsQuestion, ms: number): Promise<DnsAnswer> {
+  async function askBounded(question: DnsQuestion, ms: number): Promise<DnsResult> {
     // A target or an alias comes from a server and may contain any bytes. Encoded again, they could make another message.
     if (!isDnsName(question.name)) {
       throw dnsError('dns_malformed', `a name to ask for, got ${JSON.stringify(question.name)}`)

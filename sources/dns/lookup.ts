@@ -2,8 +2,8 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import {
   createAddressBook,
-  type DnsAnswer,
-  MOST_HOSTS,
+  type DnsResult,
+  MAX_DNS_HOSTS,
   type DnsOptions,
   type DnsQuestion,
   longest,
@@ -12,20 +12,20 @@ import {
   reverseName,
 } from '../../core/sources/dns.ts'
 import { ownFamily } from '../../core/sources/family.ts'
-import { type ParsedAnswer, outcomeOf, together } from '../../core/sources/outcome.ts'
+import { type ParsedResponse, outcomeOf, together } from '../../core/sources/outcome.ts'
 import { createDnsClient, type DnsClient } from './client.ts'
 import { basenameFor } from '../shared/basename.ts'
 import type { SourceContext } from '../source.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 
 /** Finds the members of a full name. Each of its questions may take `ms`. Throws if no question gets an answer. */
-export type FindName = (name: string, ms: number) => Promise<ParsedAnswer>
+export type FindName = (name: string, ms: number) => Promise<ParsedResponse>
 
 /** Sends questions to the nameservers. */
 export interface Nameservers {
   readonly ask: DnsClient
   /** Finds the full name of a query. Absent: each query is a full name. */
-  readonly search?: (query: string, find: FindName) => Promise<ParsedAnswer>
+  readonly search?: (query: string, find: FindName) => Promise<ParsedResponse>
 }
 
 /** The values that all parts of one look share. */
@@ -35,9 +35,9 @@ interface Lookup {
   readonly types: readonly DnsQuestion['type'][]
   /** The IP families of an SRV target, the preferred one first. */
   readonly families: readonly ('A' | 'AAAA')[]
-  readonly resolve: (question: DnsQuestion) => Promise<DnsAnswer>
+  readonly resolve: (question: DnsQuestion) => Promise<DnsResult>
   /** Notes for how long an answer holds on which this look depends. */
-  readonly noted: <Answer extends Pick<DnsAnswer, 'holdsMs'>>(answer: Answer) => Answer
+  readonly noted: <Answer extends Pick<DnsResult, 'holdsMs'>>(answer: Answer) => Answer
 }
 
 /**
@@ -77,14 +77,14 @@ export async function lookUp(
   const [holdsMs, { members }] = [longest(holds), outcome]
   // If one answer is full, there may be more members than all answers list together. The decision compares `most` with the
   // number of members, so they are counted last, each once.
-  const most = found.isFull ? members.length : MOST_HOSTS
+  const most = found.isFull ? members.length : MAX_DNS_HOSTS
   const isOpen = members.length > 0 && (found.isFull || members.length !== most)
   return { source, at, ...outcome, ...(holdsMs !== undefined && { holdsMs }), ...(isOpen && { most }) }
 }
 
 /** Looks up one type after the other, until the rest cannot add a node. */
-async function findName(name: string, look: Lookup): Promise<ParsedAnswer> {
-  const parts: (ParsedAnswer | RollcallError)[] = []
+async function findName(name: string, look: Lookup): Promise<ParsedResponse> {
+  const parts: (ParsedResponse | RollcallError)[] = []
   for (const type of look.types) {
     const part = await findMembers({ name, type }, look).catch(failure)
     parts.push(part)
@@ -94,11 +94,11 @@ async function findName(name: string, look: Lookup): Promise<ParsedAnswer> {
 }
 
 /** Whether the name does not exist, which is so for all types (RFC 8020), or has addresses and each node must have only one. */
-function isLastPart({ members, nobody = [] }: ParsedAnswer, { options }: Lookup): boolean {
+function isLastPart({ members, nobody = [] }: ParsedResponse, { options }: Lookup): boolean {
   return nobody.some(({ code }) => code === 'dns_nxdomain') || (options.types === undefined && members.length > 0)
 }
 
-async function findMembers(question: DnsQuestion, look: Lookup): Promise<ParsedAnswer> {
+async function findMembers(question: DnsQuestion, look: Lookup): Promise<ParsedResponse> {
   const answer = await look.resolve(question)
   const natural = question.type === 'SRV' ? 'hostname' : 'ip'
   if ((look.options.host ?? natural) === natural) return membersOf(look.basename, answer)
@@ -118,7 +118,7 @@ async function findByAddress(
   name: string,
   addresses: ReturnType<typeof createAddressBook>,
   { basename, families, resolve, noted }: Lookup,
-): Promise<ParsedAnswer> {
+): Promise<ParsedResponse> {
   for (const type of families) {
     const known = addresses(name, type)
     // A server may omit addresses from the additional section to save space. Query those that are not there.
@@ -128,7 +128,7 @@ async function findByAddress(
   return leftOut(`an address of ${name}`)
 }
 
-async function findByName(address: string, domain: string, { basename, resolve }: Lookup): Promise<ParsedAnswer> {
+async function findByName(address: string, domain: string, { basename, resolve }: Lookup): Promise<ParsedResponse> {
   const { hosts, warnings } = await resolve({ name: reverseName(address), type: 'PTR' })
   const name = nameUnder(domain, hosts)
   return name === undefined
@@ -136,12 +136,12 @@ async function findByName(address: string, domain: string, { basename, resolve }
     : membersOf(basename, { hosts: [name], isFull: false, warnings })
 }
 
-function leftOut(wanted: string): ParsedAnswer {
+function leftOut(wanted: string): ParsedResponse {
   return { members: [], warnings: [`[dns] expected ${wanted}, got none: its node is left out`] }
 }
 
 /** Joins the answers of all parts. A part that fails becomes a warning. Throws the first failure if all fail. */
-async function all(parts: readonly Promise<ParsedAnswer>[]): Promise<ParsedAnswer> {
+async function all(parts: readonly Promise<ParsedResponse>[]): Promise<ParsedResponse> {
   return together(await Promise.all(parts.map((part) => part.catch(failure))))
 }
 

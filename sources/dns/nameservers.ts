@@ -1,5 +1,5 @@
 import { RollcallError } from '../../core/common/error.ts'
-import { type DnsAnswer, type DnsOptions, type DnsQuestion, dnsError } from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsOptions, type DnsQuestion, dnsError } from '../../core/sources/dns.ts'
 import type { DnsClient } from './client.ts'
 import type { Nameservers } from './lookup.ts'
 import { timeout } from './message.ts'
@@ -51,7 +51,7 @@ function createFailover({ servers, attempts, timeoutMs }: SystemResolver, contex
     const tryMs = Math.min(timeoutMs, Math.ceil(ms / (servers.length * attempts)))
     let candidates = order
     let failure: unknown = timeout(question, ...order)
-    let part: DnsAnswer | undefined
+    let part: DnsResult | undefined
     for (let round = 0; round < attempts; round++) {
       const again: string[] = []
       for (const server of candidates) {
@@ -80,7 +80,7 @@ async function askOnce(
   server: string,
   question: DnsQuestion,
   { ms, ...context }: Context & SocketContext & { ms: number },
-): Promise<DnsAnswer> {
+): Promise<DnsResult> {
   return await withTimeout({ ms, signal: context.signal }, async (signal) => {
     try {
       const ask = server.startsWith('http') ? askOverHttps : askOverSockets

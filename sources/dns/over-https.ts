@@ -2,12 +2,12 @@
 import { Buffer } from 'buffer'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import {
-  type DnsAnswer,
+  type DnsResult,
   type DnsQuestion,
   dnsError,
   longest,
   nameOfServer,
-  readAnswer,
+  readResponse,
 } from '../../core/sources/dns.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { retryAfter } from '../../runtime/http/request.ts'
@@ -27,7 +27,7 @@ export async function askOverHttps(
   server: string,
   question: DnsQuestion,
   { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
-): Promise<DnsAnswer> {
+): Promise<DnsResult> {
   const name = nameOfServer(server) + through(proxyOf(fetch, server))
   let url = server
   try {
@@ -47,7 +47,7 @@ export async function askOverHttps(
     const type = response.headers.get('content-type') ?? 'no content type'
     if (!type.toLowerCase().startsWith(DNS_MESSAGE)) throw malformed(name, type)
     if (bytes === undefined) throw malformed(name, `more than ${MAX_ANSWER_BYTES} bytes`)
-    const answer = readAnswer(question, decodeMessage(Buffer.from(bytes.buffer), 0, name), name)
+    const answer = readResponse(question, decodeMessage(Buffer.from(bytes.buffer), 0, name), name)
     return { ...answer, holdsMs: holdOf(answer, response.headers) }
   } catch (error) {
     if (error instanceof RollcallError) throw error
@@ -76,7 +76,7 @@ function requestTo(server: string): { url: string; headers: Record<string, strin
  * Returns for how long an answer may be repeated, in ms. An HTTP cache on the way, which adds `Age`, does so until `max-age`, even if all TTLs are
  * shorter.
  */
-function holdOf({ holdsMs }: DnsAnswer, headers: Headers): number | undefined {
+function holdOf({ holdsMs }: DnsResult, headers: Headers): number | undefined {
   if (!headers.has('age')) return holdsMs
   const maxAges = (headers.get('cache-control') ?? '').matchAll(/max-?age=(\d+)/gi)
   return longest([holdsMs, ...Array.from(maxAges, ([, seconds]) => 1_000 * Number(seconds))])

@@ -1,6 +1,6 @@
 import type { Answer } from 'dns-packet'
 import { RollcallError } from '../../core/common/error.ts'
-import { type DnsAnswer, type DnsMessage, type DnsQuestion, dnsError, readAnswer } from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsMessage, type DnsQuestion, dnsError, readResponse } from '../../core/sources/dns.ts'
 import type { SourceContext } from '../source.ts'
 import { decodeMessage, encodeQuestion } from './message.ts'
 
@@ -32,19 +32,19 @@ export async function askOverSockets(
   server: string,
   question: DnsQuestion,
   context: SocketContext,
-): Promise<DnsAnswer> {
+): Promise<DnsResult> {
   const message = await exchangeMessage(server, question, context)
   const isTruncated = server.startsWith('udp:') && message.flag_tc
-  if (!isTruncated) return readAnswer(question, message, server)
+  if (!isTruncated) return readResponse(question, message, server)
   const overTcp = server.replace('udp:', 'tcp:')
   let whole: DnsMessage
   try {
     whole = await exchangeMessage(overTcp, question, context)
   } catch (error) {
     if (!(error instanceof RollcallError || context.signal.aborted)) throw error
-    return withoutTcp(question, { answer: readAnswer(question, message, server), server: overTcp, cause: error })
+    return withoutTcp(question, { answer: readResponse(question, message, server), server: overTcp, cause: error })
   }
-  return readAnswer(question, whole, overTcp)
+  return readResponse(question, whole, overTcp)
 }
 
 async function exchangeMessage(
@@ -78,8 +78,8 @@ function lengthOf(bytes: Uint8Array): number {
 
 function withoutTcp(
   { type, name }: DnsQuestion,
-  { answer, server, cause }: { answer: DnsAnswer; server: string; cause: unknown },
-): DnsAnswer {
+  { answer, server, cause }: { answer: DnsResult; server: string; cause: unknown },
+): DnsResult {
   if (answer.alias !== undefined) return answer
   const [, port = '53'] = /:(\d+)\/?$/.exec(server) ?? []
   const failure = dnsError(

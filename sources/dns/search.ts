@@ -1,5 +1,5 @@
 import { RollcallError } from '../../core/common/error.ts'
-import type { Nobody, ParsedAnswer } from '../../core/sources/outcome.ts'
+import type { EmptyReason, ParsedResponse } from '../../core/sources/outcome.ts'
 import type { FindName } from './lookup.ts'
 
 interface SearchOptions {
@@ -13,8 +13,8 @@ interface SearchOptions {
  * Finds the members of the first name that has records. As in glibc and Go, a name that fails does not end the search. Throws if one fails
  * and no other exists.
  */
-export async function search(query: string, { names, timeoutMs, find }: SearchOptions): Promise<ParsedAnswer> {
-  const nobody: Nobody[] = []
+export async function search(query: string, { names, timeoutMs, find }: SearchOptions): Promise<ParsedResponse> {
+  const nobody: EmptyReason[] = []
   const warnings: string[] = []
   let failure: RollcallError | undefined
   let leftMs = timeoutMs

@@ -4,7 +4,7 @@ import type { Client, DatabaseError } from 'pg'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { cleanError, secretsOf } from '../../core/schema/redact.ts'
-import { mistakeIn, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
+import { findUrlMistake, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
 import { readCa } from '../../runtime/http/ca.ts'
 import { noAnswer } from '../../runtime/http/failure.ts'
 import { readPem } from '../../runtime/pem-file.ts'
@@ -61,7 +61,7 @@ export async function connectPostgres(
   options: Pick<PostgresOptions, 'url' | 'caFile'>,
   given: ConnectOptions,
 ): Promise<PostgresConnection> {
-  const mistake = mistakeIn(options.url)
+  const mistake = findUrlMistake(options.url)
   // A registry does not check its address before, because that would make each Worker larger.
   if (mistake !== undefined) throw new RollcallError('config', `[${given.part}] ${mistake}: check url`)
   const load = await loadPostgres(given.part)

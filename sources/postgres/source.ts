@@ -4,7 +4,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { isNodeName } from '../../core/model/node-name.ts'
-import { createHeardNodes } from '../../core/sources/gossip.ts'
+import { createHeartbeatTable } from '../../core/sources/gossip.ts'
 import { type PostgresOptions, postgresOptionsSchema } from '../../core/sources/postgres.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
@@ -88,7 +88,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
   const { channel, heartbeat } = options
   const { source, self, now } = context
   const isSender = self !== undefined && !context.listenOnly
-  const nodes = createHeardNodes({ heardMs: heardMsOf(heartbeat) })
+  const nodes = createHeartbeatTable({ heardMs: heardMsOf(heartbeat) })
   const closing = new AbortController()
   const given = { part: 'postgres', timeoutMs: TIMEOUT_MS, signal: closing.signal }
   let connection: PostgresConnection | undefined

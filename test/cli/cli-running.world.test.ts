@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { orderAgent } from '../../agent/server/control-client.ts'
+import { sendCommand } from '../../agent/server/control-client.ts'
 import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
 import { type Running, runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
@@ -69,7 +69,7 @@ describe('rollcall events', () => {
     const seen: unknown[] = []
     void reader.says(pattern).then((found) => seen.push(found))
     await until(`the reader to print ${pattern}`, async () => {
-      for (const order of ['pause', 'resume'] as const) await orderAgent(join(folder.path, 'control.sock'), order)
+      for (const order of ['pause', 'resume'] as const) await sendCommand(join(folder.path, 'control.sock'), order)
       return seen.length > 0
     })
     return reader

@@ -10,7 +10,7 @@ import { after, before, describe, it, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { decode, encode } from 'dns-packet'
 import { parse } from 'yaml'
-import { parseServedConfig } from '../../core/config/served.ts'
+import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
@@ -331,7 +331,7 @@ describe('rollcall schema and rollcall token', () => {
       const [, sha256] = /^sha256 {2}(\w{64})$/m.exec(stdout) ?? []
       const [text = ''] = /^auth:\n.*$/m.exec(stdout) ?? []
       const raw = { topologies: { web: { sources: [] } }, ...(parse(text) as object) }
-      assert.deepEqual(parseServedConfig(raw, { file: '', env: {} }).auth, [{ sha256, ...expected }])
+      assert.deepEqual(parseFunctionConfig(raw, { file: '', env: {} }).auth, [{ sha256, ...expected }])
     }
   })
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import fc from 'fast-check'
 import { main } from '../../cli/program.ts'
-import { understoodConfig } from '../../cli/config/config.ts'
+import { resolveConfig } from '../../cli/config/config.ts'
 import { createAgent } from '../../agent/index.ts'
 import { createExecDistribution } from '../../agent/distributions/exec.ts'
 import { createLog } from '../../agent/loop/log.ts'
@@ -105,7 +105,7 @@ test('rollcall config hides them too', async (t) => {
   const texts = fc.sample(secret, { numRuns: secretOptions.length, seed: RUNS.seed })
   const { agent, served, secrets } = await fill(texts, 'http://host', await serveDatabase(t))
   for (const raw of [agent, served]) {
-    requireHidden(JSON.stringify(understoodConfig(raw, { file: 'rollcall.yaml', env: {} })), secrets, 'config')
+    requireHidden(JSON.stringify(resolveConfig(raw, { file: 'rollcall.yaml', env: {} })), secrets, 'config')
   }
 })
 
@@ -132,7 +132,7 @@ test('the programs that connect, disconnect and list show no part of their argum
         )
         requireHidden(`${error.message} ${error.stack}`, [text], 'a message')
       }
-      requireHidden(JSON.stringify(understoodConfig(raw, { file: 'rollcall.yaml', env: {} })), [text], 'config')
+      requireHidden(JSON.stringify(resolveConfig(raw, { file: 'rollcall.yaml', env: {} })), [text], 'config')
     }),
     { numRuns: 20, seed: RUNS.seed },
   )

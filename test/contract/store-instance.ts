@@ -1,6 +1,6 @@
 import type { Claim } from '../../core/api/lease.ts'
 import type { Observation } from '../../core/model/member.ts'
-import { parseServedConfig, type TopologyConfig } from '../../core/config/served.ts'
+import { parseFunctionConfig, type TopologyConfig } from '../../core/config/function-config.ts'
 import { createApp } from '../../functions/api/app.ts'
 import { createRegistry } from '../../functions/registry/registry.ts'
 import type { Stores } from '../../functions/stores/store.ts'
@@ -68,5 +68,5 @@ export function createFunction(
 
 function configOf(topology: string, source: object, maxMembers: number): Record<string, TopologyConfig> {
   const topologies = { [topology]: { interval: '1h', sources: [source], policy: { maxMembers } } }
-  return parseServedConfig({ topologies }, { file: 'test', env: {} }).topologies
+  return parseFunctionConfig({ topologies }, { file: 'test', env: {} }).topologies
 }

@@ -16,7 +16,7 @@ import type { Distribution, PlannedMembers } from '../distribution.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, wireNames } from '../erlang/identity.ts'
-import { createFarewells, type Farewells, SPEAKER, type Word } from '../erlang/leave-notices.ts'
+import { createLeaveNotices, type LeaveNotices, SPEAKER, type Intent } from '../erlang/leave-notices.ts'
 import { type BootCalls, createBootCalls } from './boot-calls.ts'
 import { haveStrayLink, unlistedPeers } from './cluster-view.ts'
 import { type Connector, createConnector, type NodeAddress } from './connector.ts'
@@ -74,7 +74,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Di
   const { signal } = ending
   const subscribers = new Set<() => void>()
   const evictions = createEvictions()
-  const farewells = createFarewells(clock.now)
+  const farewells = createLeaveNotices(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) hearFarewells(local, farewells)
   const connector = seams.connector ?? createConnector(config, { ...seams, identity, cookies, asksNames, clock, env })
@@ -315,12 +315,12 @@ function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
 }
 
 /** Notes the nodes that say whether they stay or leave. They say it to all nodes that they are connected to, also to hidden ones. */
-function hearFarewells(local: LocalNode, farewells: Farewells): void {
+function hearFarewells(local: LocalNode, farewells: LeaveNotices): void {
   const mailbox = local.open((signal, { peer }) => {
     const [says, about, word, speaker] =
       signal.type === 'message' && isTuple(signal.term, 4) ? signal.term.elements : []
     if (!isAtom(says, 'says') || !isAtom(about, peer) || !isKind(speaker, 'pid')) return
-    if (isAtom(word, 'stays') || isAtom(word, 'leaves')) farewells.note(peer, word.name as Word)
+    if (isAtom(word, 'stays') || isAtom(word, 'leaves')) farewells.note(peer, word.name as Intent)
   })
   local.register(SPEAKER, mailbox)
 }

@@ -1,5 +1,5 @@
 // The hidden connections of a controller: one to each node that its plan knows, opened again when it ends.
-import { isDown, isLasting } from '../../../core/model/dial-errors.ts'
+import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
@@ -293,7 +293,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
 }
 
 function retryWaitMs(code: string, downForMs: number): number {
-  if (isLasting(code) || code === 'rpc_failed') return REFUSED_MS
+  if (isPersistent(code) || code === 'rpc_failed') return REFUSED_MS
   if (downForMs >= OFTEN.forMs) return SELDOM_MS
   if (code === 'name_in_use') return NAME_IN_USE_MS
   return downForMs < AT_FIRST.forMs ? AT_FIRST.everyMs : OFTEN.everyMs

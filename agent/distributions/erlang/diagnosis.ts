@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { needsPerson } from '../../../core/model/dial-errors.ts'
+import { needsOperator } from '../../../core/model/dial-errors.ts'
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
@@ -83,7 +83,7 @@ export function createDiagnosis(
       const [oldest] = remembered.keys()
       if (remembered.size >= MAX_REMEMBERED && oldest !== undefined) remembered.delete(oldest)
       // A certificate can be replaced while the peer runs.
-      if (needsPerson(error.code) && error.code !== 'tls_failed') remembered.set(peer, { port, error })
+      if (needsOperator(error.code) && error.code !== 'tls_failed') remembered.set(peer, { port, error })
       return error
     } catch (error) {
       signal.throwIfAborted()

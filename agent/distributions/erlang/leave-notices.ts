@@ -1,12 +1,12 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 
 /** What a node says about itself to every node that it is connected to. */
-export type Word = 'stays' | 'leaves'
+export type Intent = 'stays' | 'leaves'
 
 /** The nodes that have said that they leave. */
-export interface Farewells {
+export interface LeaveNotices {
   /** Records the word of a node. */
-  readonly note: (node: NodeName, word: Word) => void
+  readonly note: (node: NodeName, word: Intent) => void
   /** How many ms ago each node said that it leaves, for `plan`. A node that has said since that it stays is left out. */
   readonly ages: () => Readonly<Record<NodeName, number>>
 }
@@ -18,7 +18,7 @@ export const SPEAKER = 'rollcall_agent'
 const KEPT_MS = 3_600_000
 
 /** Makes an empty list of farewells. */
-export function createFarewells(now: () => number): Farewells {
+export function createLeaveNotices(now: () => number): LeaveNotices {
   const saidAt = new Map<NodeName, number>()
   return {
     note(node, word) {

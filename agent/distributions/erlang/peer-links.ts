@@ -1,10 +1,10 @@
-import { RollcallError } from '../../../core/common/error.ts'
+import { RollcallError, type ErrorInfo } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isAtom, type Term } from '../../../beam/etf/term.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 
 /** The connections of another node, or why they are not known. */
-export type PeerLinks = readonly NodeName[] | { readonly code: string; readonly message: string }
+export type PeerLinks = readonly NodeName[] | Readonly<ErrorInfo>
 
 /** The node names in a list of atoms. Throws `list_malformed` for any other term. */
 export function namesOf(term: Term | undefined): NodeName[] {

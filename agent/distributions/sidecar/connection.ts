@@ -11,7 +11,7 @@ import type { DialOptions } from '../../../beam/dial.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Identity } from '../erlang/identity.ts'
-import type { Word } from '../erlang/leave-notices.ts'
+import type { Intent } from '../erlang/leave-notices.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
 /** A node that was connected (`up`) or disconnected. */
@@ -30,7 +30,7 @@ export interface SidecarConnection {
    */
   changes(signal: AbortSignal): AsyncIterable<LinkChange>
   /** Tells all connected nodes whether this node stays or leaves, and each one that connects later. Never rejects. */
-  say(word: Word): Promise<void>
+  say(word: Intent): Promise<void>
   /** Keeps the complaint of the node, as the answer to those of its peers. */
   complain(own: Term): Promise<void>
   /** Sets the function that gets the complaints of peers. */
@@ -51,7 +51,7 @@ export interface SidecarConnectionOptions {
   /** Called when the node has connected to another node. */
   onUp: (node: NodeName) => void
   /** Called when a node has said whether it stays or leaves. */
-  onWord: (node: NodeName, word: Word) => void
+  onWord: (node: NodeName, word: Intent) => void
 }
 
 // A node boots in about a second, and the mesh is formed only when its last node is there. So the agent first tries often.
@@ -75,7 +75,7 @@ export function createSidecarConnection({
   let opening: Promise<Connection> | undefined
   let watcher: NodeWatcher | undefined
   let creation: number | undefined
-  let word: Word = 'stays'
+  let word: Intent = 'stays'
   let hear: WatcherOptions['onComplaint'] | undefined
 
   async function connection(): Promise<Connection> {

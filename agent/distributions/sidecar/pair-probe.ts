@@ -4,7 +4,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
-import type { Complaint, PairInquiry } from '../distribution.ts'
+import type { UnreachableReport, PairProbe } from '../distribution.ts'
 import type { Identity } from '../erlang/identity.ts'
 import { SPEAKER } from '../erlang/leave-notices.ts'
 import { namesOf } from '../erlang/peer-links.ts'
@@ -53,14 +53,14 @@ const ASK = `
   receive {'$gen_call', From, {Asked, Own}} -> gen_server:reply(From, Ask(Asked, Own, 10)) after 5000 -> ok end.`
 
 /** Reads `{Node, Apart, IsOut}`. Any other term is no complaint. */
-function complaintsIn(term: Term | undefined): Complaint[] {
+function complaintsIn(term: Term | undefined): UnreachableReport[] {
   const [node, apart, isOut] = isTuple(term, 3) ? term.elements : []
   if (!isAtom(node) || !Array.isArray(apart) || !apart.every((each) => isAtom(each))) return []
   return [{ node: node.name, apart: namesOf(apart), isOut: isAtom(isOut, 'true') }]
 }
 
 /** What a node can find out about a peer that it cannot connect to. It makes no connection that `global` notices. */
-export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOptions): PairInquiry {
+export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOptions): PairProbe {
   const { self, identity, epmdPort, sidecar, requireOpen } = options
   const dialOptions = { cookie, port, tls, epmd: { port: epmdPort }, stepTimeoutMs: ANSWER_MS }
   /** The step at which the last check of each peer failed. */
@@ -115,7 +115,7 @@ export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOpt
     async exchange({ node, apart, isOut }, { peers, witnesses, signal }) {
       const own = tuple(atom(node), apart.map(atom), atom(String(isOut)))
       await sidecar.complain(own)
-      const answers: Complaint[] = []
+      const answers: UnreachableReport[] = []
       for (const witness of witnesses.slice(0, MAX_WITNESSES)) {
         const silent = peers.filter((peer) => answers.every((answer) => answer.node !== peer))
         if (silent.length === 0) break

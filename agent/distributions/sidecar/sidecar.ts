@@ -17,7 +17,7 @@ import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairs } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
-import { createFarewells, SPEAKER } from '../erlang/leave-notices.ts'
+import { createLeaveNotices, SPEAKER } from '../erlang/leave-notices.ts'
 import { leaveGlobal, refuseUnsafe } from '../erlang/leave-mesh.ts'
 
 /** What a program or a test gives to the distribution beside its config. */
@@ -52,7 +52,7 @@ export function createBeamDistribution(config: BeamConfig, seams: BeamSeams): Di
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
   const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
   const evictions = createEvictions()
-  const farewells = createFarewells(clock.now)
+  const farewells = createLeaveNotices(clock.now)
   /** The last connection whose node does not connect all nodes by itself. */
   let checked: Connection | undefined
   const sidecar = createSidecarConnection({

@@ -5,7 +5,7 @@ import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
 import { evaluateLinked, showTerm } from '../../../beam/rpc.ts'
-import { SPEAKER, type Word } from '../erlang/leave-notices.ts'
+import { SPEAKER, type Intent } from '../erlang/leave-notices.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 
 /** A process at a BEAM node that reports the node's connections, and speaks for the node. It ends with the connection of this agent. */
@@ -14,7 +14,7 @@ export interface NodeWatcher {
    * Tells all connected nodes whether the node stays or leaves, and each node that connects later. Resolves when those that can answer have
    * heard it. While the node leaves, the watcher is not registered, so others may disconnect the node.
    */
-  say(word: Word): Promise<void>
+  say(word: Intent): Promise<void>
   /** Keeps the complaint of the node, as the answer to those of its peers. */
   complain(own: Term): Promise<void>
 }
@@ -22,13 +22,13 @@ export interface NodeWatcher {
 /** What a watcher reports. */
 export interface WatcherOptions {
   /** Whether the node stays or leaves. */
-  readonly word: Word
+  readonly word: Intent
   /** The connected nodes, at the start. */
   readonly onLinks: (nodes: NodeName[]) => void
   /** A node was connected, or disconnected for a reason. */
   readonly onChange: (change: { node: NodeName; up: boolean }, reason?: Term) => void
   /** A node has said whether it stays or leaves. */
-  readonly onWord: (node: NodeName, word: Word) => void
+  readonly onWord: (node: NodeName, word: Intent) => void
   /** A peer has said over a witness that it cannot connect to the node. */
   readonly onComplaint: (complaint: Term | undefined) => void
 }
@@ -41,7 +41,7 @@ export interface WatcherOptions {
  * node again. So the node looks again for some seconds, each time after twice the wait. A peer that hears it for the first time does not wait for
  * that. `nosuspend`, because a peer that hangs must not stop the watcher.
  */
-const codeOf = (word: Word) => `
+const codeOf = (word: Intent) => `
   case whereis(${SPEAKER}) of
     undefined -> ok;
     Other ->
@@ -122,7 +122,7 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
       options.onLinks(namesOf(subject).filter((node) => node !== self.name))
       resolve(third)
     } else if (isAtom(kind, 'says') && isAtom(subject)) {
-      if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onWord(subject.name, third.name as Word)
+      if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onWord(subject.name, third.name as Intent)
     } else if (isAtom(kind, 'complains')) {
       options.onComplaint(subject)
     } else if (isAtom(subject)) {

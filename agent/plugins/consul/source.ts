@@ -9,10 +9,10 @@ import {
   readIndex,
 } from '../../../core/sources/consul.ts'
 import { ownFamily } from '../../../core/sources/family.ts'
-import { type ParsedAnswer, outcomeOf, together } from '../../../core/sources/outcome.ts'
+import { type ParsedResponse, outcomeOf, together } from '../../../core/sources/outcome.ts'
 import { basenameFor } from '../../../sources/shared/basename.ts'
 import { namingProxy, proxyOf, through } from '../../../runtime/http/failure.ts'
-import { type HttpAnswer, jsonOf, refusal, send } from '../../../runtime/http/request.ts'
+import { type HttpResponse, jsonOf, refusal, send } from '../../../runtime/http/request.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter, systemClock } from '../../../runtime/clock.ts'
 import { createStream } from '../../../runtime/stream.ts'
@@ -40,14 +40,14 @@ const ADVICE: Readonly<Record<number, string>> = {
   500: 'check filter, that the cluster has a leader, and that the datacenter exists',
 }
 
-interface HealthAnswer extends ParsedAnswer {
+interface HealthAnswer extends ParsedResponse {
   /** How long the query took, in ms. */
   readonly tookMs: number
   /** Absent if the endpoint cannot wait for changes. */
   readonly index: number | undefined
 }
 
-type Part = ParsedAnswer | RollcallError
+type Part = ParsedResponse | RollcallError
 
 /**
  * Lists the instances of a service in Consul, through the health endpoint. `watch` waits for changes with a blocking query in each
@@ -199,7 +199,7 @@ async function ask(
  * so. Without a token only the header with the default policy gives a hint.
  */
 function hiddenBy(
-  { target, headers }: HttpAnswer,
+  { target, headers }: HttpResponse,
   { isAnonymous, isEmpty }: { isAnonymous: boolean; isEmpty: boolean },
 ): string | undefined {
   const isFiltered = headers.get('x-consul-results-filtered-by-acls') === 'true'
@@ -212,7 +212,7 @@ function hiddenBy(
  * Why the list may be out of date. A server that has lost its leader answers with what it knew, if `discovery_max_stale` or a proxy allows
  * that. https://developer.hashicorp.com/consul/api-docs/features/consistency
  */
-function staleness({ target, headers }: HttpAnswer): string | undefined {
+function staleness({ target, headers }: HttpResponse): string | undefined {
   // The answers of a stream always say that there is no leader.
   const isStreamed = headers.get('x-consul-query-backend') === 'streaming'
   const hasLeader = isStreamed || headers.get('x-consul-knownleader') !== 'false'

@@ -2,7 +2,7 @@ import { RollcallError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import {
   type Heartbeat,
-  createHeardNodes,
+  createHeartbeatTable,
   DEFAULT_GROUP,
   type GossipOptions,
   gossipOptionsSchema,
@@ -94,7 +94,7 @@ function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
   const { self, now } = context
   const isSender = self !== undefined && !context.listenOnly
   const wire = wireOf(options)
-  const nodes = createHeardNodes({ heardMs: heardMsOf(options.heartbeat) })
+  const nodes = createHeartbeatTable({ heardMs: heardMsOf(options.heartbeat) })
   const channel = openChannel({ ...gossip, receive })
   let [allowance, allowedAt] = [MAX_DATAGRAMS, now()]
   let unheard = 0

@@ -12,7 +12,7 @@ import {
 import { withoutSecrets } from '../../../core/schema/redact.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { type HttpAnswer, refusal, send } from '../../../runtime/http/request.ts'
+import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
 import { noAnswer } from '../../../runtime/http/failure.ts'
 import { type Connections, createConnections } from '../../../runtime/http/node-fetch.ts'
 import { parseBoundedJson, readLines, readStart } from './json.ts'
@@ -70,7 +70,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
     return { target, headers, fetch: connections.fetch }
   }
 
-  function refused(answer: HttpAnswer, verb: Verb): RollcallError {
+  function refused(answer: HttpResponse, verb: Verb): RollcallError {
     return refusal(answer, { advice: adviceFor(verb, options, namespace), detail: messageOf(answer.text) })
   }
 
@@ -132,11 +132,11 @@ async function* eventsOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<WatchE
 
 async function* empty(): AsyncGenerator<Uint8Array> {}
 
-function isJson({ headers }: Pick<HttpAnswer, 'headers'>): boolean {
+function isJson({ headers }: Pick<HttpResponse, 'headers'>): boolean {
   return headers.get('content-type')?.startsWith('application/json') === true
 }
 
-function noJson({ headers, target }: Pick<HttpAnswer, 'headers' | 'target'>): RollcallError {
+function noJson({ headers, target }: Pick<HttpResponse, 'headers' | 'target'>): RollcallError {
   const type = firstLine(headers.get('content-type') ?? 'no content type')
   const message = `[kubernetes] expected JSON from ${target}, got ${type}: is it a Kubernetes API server?`
   return new RollcallError('bad_answer', message)

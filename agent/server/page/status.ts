@@ -5,7 +5,7 @@ import { ownEntry } from '../../../core/plan/state.ts'
 import type { SourceReport } from '../../../core/plan/types.ts'
 import type { RecentEvent } from '../../loop/events.ts'
 import { describeGroup } from '../../status/describe-group.ts'
-import { describeOddNodes } from '../../status/odd-nodes.ts'
+import { describeUnexpectedNodes } from '../../status/unexpected-nodes.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import { describeConnected, describeTopology } from '../../loop/formation.ts'
 import { isExpected, isMissing, type PeerReport } from '../../loop/peer-states.ts'
@@ -81,7 +81,7 @@ function summarize(
 ${describeHealth(view, words, status.peers)}
 ${groups.length > 1 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
 ${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isWhole(report)).map(summarizeGroup)}
-${describeOddNodes(status).map(({ message }) => html`<p class="wait">${message}</p>`)}
+${describeUnexpectedNodes(status).map(({ message }) => html`<p class="wait">${message}</p>`)}
 <dl>${view.isUp() ? fact(words.connected, `${connected} of ${wanted.length}`, connected < wanted.length) : fact(words.connected, 'unknown', true)}
 ${fact('Sources that answer', `${answering} of ${all}`, answering < all)}
 ${fact('Nodes that do not answer', silent ?? 'unknown', (silent ?? 0) > 0)}

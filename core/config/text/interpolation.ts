@@ -75,6 +75,6 @@ export function substitute(text: string, { file, env }: ConfigOrigin, path: Conf
 function asItLooks(replaced: string, written: string, path: ConfigPath): string {
   const plain = visible(replaced).trim()
   // A header or a parameter may need quotes around a variable, as in If-Match: '"${ETAG}"'.
-  const isMeant = replaced === written ? QUOTE.test(plain) : isUserKey(path) && QUOTE.test(written)
-  return isMeant ? plain : unquoted(plain)
+  const matchesMeshTarget = replaced === written ? QUOTE.test(plain) : isUserKey(path) && QUOTE.test(written)
+  return matchesMeshTarget ? plain : unquoted(plain)
 }

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { configForFunction, understoodConfig } from '../../../cli/config/config.ts'
+import { configForFunction, resolveConfig } from '../../../cli/config/config.ts'
 import { configJsonSchema } from '../../../cli/config/schema.ts'
 import { readConfig } from '../../../agent/config/read.ts'
 import { requireSelf } from '../../../agent/config/node-name.ts'
@@ -239,7 +239,7 @@ describe('the config of a JSON API with a token', () => {
 
   it('is printed without any header', () => {
     const raw = configOf({ Authorization: 'Bearer ${TOKEN}', 'X-Pass': 'hunter2' })
-    const shown = JSON.stringify(understoodConfig(raw, { file: 'a.yaml', env: { TOKEN: 'hunter2' } }))
+    const shown = JSON.stringify(resolveConfig(raw, { file: 'a.yaml', env: { TOKEN: 'hunter2' } }))
     assert.match(shown, /"Authorization":"\(hidden\)"/)
     assert.doesNotMatch(shown, /hunter2/)
   })

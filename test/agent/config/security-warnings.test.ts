@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { exposureOf } from '../../../agent/config/security-warnings.ts'
+import { securityWarningsOf } from '../../../agent/config/security-warnings.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 
 const SELF = 'app@10.0.0.5'
@@ -12,7 +12,7 @@ function causes(source: object, { beam = {}, topology = {}, self = SELF } = {}):
     { distribution: { beam: { cookie: COOKIE, ...beam } }, topologies },
     { file: 'x', env: {} },
   )
-  return exposureOf(config, self).join('\n')
+  return securityWarningsOf(config, self).join('\n')
 }
 
 test('a source whose answers others can change is named, unless something limits who is dialled', () => {

@@ -8,7 +8,7 @@ const MINUTE = 60_000
 const [SELF, PEER] = ['a@h', 'b@h'] as const
 
 /** Lets a node leave whose peer may connect it again within 10 s. Returns after how many minutes the node has left. */
-async function leaveFor(totalMs: number, isBack: (ms: number) => boolean, isSure = true): Promise<number[]> {
+async function leaveFor(totalMs: number, isBack: (ms: number) => boolean, areSourcesTrusted = true): Promise<number[]> {
   const clock = createManualClock()
   const distribution = createFakeMesh(SELF)
   distribution.links.add(PEER)
@@ -20,7 +20,7 @@ async function leaveFor(totalMs: number, isBack: (ms: number) => boolean, isSure
   while (clock.now() - begin < totalMs) {
     if (isBack(clock.now() - begin)) distribution.links.add(PEER)
     await mesh.look()
-    mesh.ensureLeft({ mustLeave: true, forMs: MINUTE, isSure })
+    mesh.ensureLeft({ mustLeave: true, forMs: MINUTE, areSourcesTrusted })
     await clock.advance(10_000)
   }
   return left

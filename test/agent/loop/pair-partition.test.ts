@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createApart } from '../../../agent/loop/pair-partition.ts'
-import type { Complaint } from '../../../agent/distributions/distribution.ts'
+import type { UnreachableReport } from '../../../agent/distributions/distribution.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const DEAD = 'dead@h'
@@ -21,7 +21,7 @@ async function watch(
   const met = new Set<string>()
   const named: (string | undefined)[] = []
   const woken: boolean[] = []
-  let hear: ((complaint: Complaint) => void) | undefined
+  let hear: ((complaint: UnreachableReport) => void) | undefined
   const apart = createApart({
     self,
     pairs: {

@@ -7,7 +7,7 @@ import { openSource } from '../../../agent/plugins/open.ts'
 import { loadCustomSource } from '../../../agent/plugins/custom.ts'
 import { type Config, parseConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { parseServedConfig } from '../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import type { Source } from '../../../sources/source.ts'
 import { sourceContract, type Fixture } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
@@ -372,7 +372,7 @@ describe('a mistake with a custom source gives one sentence', () => {
 
   it('a function that should serve it refuses it, with its path', () => {
     const raw = { topologies: { web: { sources: [{ './a.ts': {} }] } } }
-    assert.throws(() => parseServedConfig(raw, { file: 'rollcall.yaml', env: {} }), {
+    assert.throws(() => parseFunctionConfig(raw, { file: 'rollcall.yaml', env: {} }), {
       code: 'config',
       message: /sources\[0\]\["\.\/a\.ts"\]: unknown source "\.\/a\.ts"; known: static, dns/,
     })

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type Controls, serveControl } from '../../../agent/server/control-socket.ts'
-import { addressOf, type ControlOrder, orderAgent } from '../../../agent/server/control-client.ts'
+import { addressOf, type ControlCommand, sendCommand } from '../../../agent/server/control-client.ts'
 import { describeDiscovery } from '../../../cli/commands/control.ts'
 import { explain } from '../../../cli/shared/print-error.ts'
 import { createAgent } from '../../../agent/index.ts'
@@ -16,7 +16,7 @@ import { soon, until } from '../../support/until.ts'
 import { configOf, createFakeMesh, createFakeLog, listing } from '../../support/fakes.ts'
 
 const LIMIT = { timeoutMs: 10_000 }
-const ORDERS = ['leave', 'discover', 'pause', 'resume'] as const satisfies readonly ControlOrder[]
+const ORDERS = ['leave', 'discover', 'pause', 'resume'] as const satisfies readonly ControlCommand[]
 
 function folderOf(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'rollcall-control-'))
@@ -50,7 +50,7 @@ test('each order reaches the agent, and its answer comes back', async (t) => {
   const path = join(folderOf(t), 'control.sock')
   const { asked } = await serve(t, path)
   for (const order of ORDERS) {
-    const answer = await orderAgent(path, order)
+    const answer = await sendCommand(path, order)
     assert.deepEqual(answer, order === 'discover' ? { connected: ['b@h'], errors: [] } : {})
   }
   assert.deepEqual(asked, ORDERS)
@@ -62,7 +62,7 @@ test('an order that the agent cannot carry out is an error with its code', async
     throw new AnyCodeError('node_down', '[test] expected a node, got none')
   }
   await serve(t, path, { leave })
-  await assert.rejects(orderAgent(path, 'leave'), { code: 'node_down', message: /to leave, got 503: .* got none/ })
+  await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /to leave, got 503: .* got none/ })
 })
 
 test('the socket is for its user only from its first instant, and so is a folder that is made for it', async (t) => {
@@ -89,11 +89,11 @@ test('a live socket is agent_running, a dead one is replaced, and the file goes 
   const path = join(folderOf(t), 'control.sock')
   const first = await serve(t, path)
   await assert.rejects(serve(t, path), { code: 'agent_running', message: /stop it, or give this one/ })
-  assert.deepEqual(await orderAgent(path, 'pause'), {})
+  assert.deepEqual(await sendCommand(path, 'pause'), {})
   first.ended.abort()
   await first.closed
   assert.equal(statSync(path, { throwIfNoEntry: false }), undefined)
-  assert.equal(await orderAgent(path, 'pause'), undefined)
+  assert.equal(await sendCommand(path, 'pause'), undefined)
 
   // As a killed agent leaves it: the file is there, and nobody listens.
   const killed = createServer().listen(path)
@@ -103,9 +103,9 @@ test('a live socket is agent_running, a dead one is replaced, and the file goes 
   await once(killed, 'close')
   renameSync(`${path}.kept`, path)
   assert.ok(statSync(path).isSocket())
-  assert.equal(await orderAgent(path, 'pause'), undefined)
+  assert.equal(await sendCommand(path, 'pause'), undefined)
   const { asked } = await serve(t, path)
-  await orderAgent(path, 'resume')
+  await sendCommand(path, 'resume')
   assert.deepEqual(asked, ['resume'])
 })
 
@@ -144,7 +144,7 @@ test('a second agent with the same state stops before it touches the node, and t
   const second = createAgent(config, { loadSource, log: createFakeLog(), distribution: other })
   await assert.rejects(second.start(), { code: 'agent_running' })
   assert.deepEqual(other.calls, [])
-  assert.deepEqual(await orderAgent(join(state, '../control.sock'), 'resume'), {})
+  assert.deepEqual(await sendCommand(join(state, '../control.sock'), 'resume'), {})
 })
 
 test('a paused agent observes and changes nothing, and catches up when it resumes', async (t) => {
@@ -156,7 +156,7 @@ test('a paused agent observes and changes nothing, and catches up when it resume
   t.after(() => agent.stop())
   await agent.start()
   const control = join(state, '../control.sock')
-  await orderAgent(control, 'pause')
+  await sendCommand(control, 'pause')
   nodes.push('b@10.0.0.2')
   await until(
     'the plan to know the new node',
@@ -164,9 +164,9 @@ test('a paused agent observes and changes nothing, and catches up when it resume
     LIMIT,
   )
   assert.equal(agent.plan()?.paused, true)
-  await assert.rejects(orderAgent(control, 'discover'), { code: 'paused', message: /run rollcall resume/ })
+  await assert.rejects(sendCommand(control, 'discover'), { code: 'paused', message: /run rollcall resume/ })
   assert.ok(!mesh.calls.some((call) => call.startsWith('connect')), mesh.calls.join())
-  await orderAgent(control, 'resume')
+  await sendCommand(control, 'resume')
   await until('the new node to be connected', () => mesh.links.has('b@10.0.0.2'), LIMIT)
   assert.equal(agent.plan()?.paused, undefined)
 })

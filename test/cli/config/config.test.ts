@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { configForFunction, understoodConfig } from '../../../cli/config/config.ts'
+import { configForFunction, resolveConfig } from '../../../cli/config/config.ts'
 import { parseConfig } from '../../../core/config/config.ts'
-import { parseServedConfig } from '../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 
 const file = 'rollcall.yaml'
 const distribution = { beam: { cookie: '${COOKIE}', epmd: { port: '${PORT}' } } }
@@ -11,7 +11,7 @@ const env = { COOKIE: 'canary', PORT: '4370', QUERY: 'web.internal', RELEASE_NOD
 
 test('the understood config has every default and the values of variables, and no secret', () => {
   const raw = { $schema: './s.json', distribution, topologies: { 'token-shop': { sources } } }
-  const shown = understoodConfig(raw, { file, env })
+  const shown = resolveConfig(raw, { file, env })
   const { policy, ...shop } =
     (shown as { topologies: Record<string, { policy: object }> }).topologies['token-shop'] ?? {}
   assert.deepEqual(shown, {
@@ -33,7 +33,7 @@ test('the understood config has every default and the values of variables, and n
 test('the understood config of a controller has the rules that it uses', () => {
   const controller = { beam: { ...distribution.beam, mode: 'controller' } }
   const raw = { distribution: controller, topologies: { web: { sources } } }
-  const shown = understoodConfig(raw, { file, env }) as { topologies: { web: { policy: Record<string, unknown> } } }
+  const shown = resolveConfig(raw, { file, env }) as { topologies: { web: { policy: Record<string, unknown> } } }
   const { policy } = shown.topologies.web
   assert.deepEqual([policy['dialTimeout'], policy['dialsPerRound'], policy['readiness']], ['60s', undefined, undefined])
   const [before, after] = [raw, shown].map((each) => parseConfig(each, { file, env }).topologies)
@@ -43,7 +43,7 @@ test('the understood config of a controller has the rules that it uses', () => {
 test('the understood config hides the secrets of a plugin, also those in a URL', () => {
   const options = { token: 'canary', url: 'https://me:canary@nomad.test/v1?key=canary', node: 'app@10.0.0.5' }
   const plugins = [{ '@acme/nomad': options }, { './nomad.mjs': options }, { 'rollcall-secret-store': null }]
-  const shown = understoodConfig({ topologies: { web: { sources: plugins } } }, { file, env })
+  const shown = resolveConfig({ topologies: { web: { sources: plugins } } }, { file, env })
   const hidden = { ...options, token: '(hidden)', url: 'https://…@nomad.test/v1?…' }
   assert.deepEqual((shown as { topologies: { web: { sources: unknown } } }).topologies.web.sources, [
     { '@acme/nomad': hidden },
@@ -57,7 +57,10 @@ test('a function gets its part of the config, with each variable as written', ()
   const auth = [{ name: 'agents', sha256: 'a1'.repeat(32) }]
   const served = configForFunction({ node: 'a@h', distribution, agent: { state: 's' }, topologies, auth }, file)
   assert.deepEqual(served, { topologies, auth })
-  assert.equal(parseServedConfig(served, { file, env }).topologies['web']?.sources[0]?.options['query'], 'web.internal')
+  assert.equal(
+    parseFunctionConfig(served, { file, env }).topologies['web']?.sources[0]?.options['query'],
+    'web.internal',
+  )
 })
 
 test('a secret that is written out is no config for a function, and its key is named', () => {

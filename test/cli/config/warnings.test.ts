@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
-import { config, understoodConfig } from '../../../cli/config/config.ts'
+import { config, resolveConfig } from '../../../cli/config/config.ts'
 import { examine } from '../../../cli/doctor/doctor.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
@@ -102,5 +102,5 @@ test('an agent and a function log a warning once', async () => {
 
 test('rollcall config hides what may be a password before the @ in the path of a URL with a port', () => {
   const raw = { topologies: { web: { sources: [{ function: { url: 'https://me:7/zebra@api.test' } }] } } }
-  assert.doesNotMatch(JSON.stringify(understoodConfig(raw, origin)), /zebra/)
+  assert.doesNotMatch(JSON.stringify(resolveConfig(raw, origin)), /zebra/)
 })

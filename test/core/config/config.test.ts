@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { parseConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
-import { parseServedConfig } from '../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 
 const FILE = 'rollcall.yaml'
 const COOKIE = 'a-cookie-that-nobody-may-read'
@@ -73,7 +73,7 @@ describe('a config', () => {
   it('may contain the address of its JSON Schema', () => {
     const raw = { $schema: './rollcall.schema.json', ...topology({}) }
     assert.deepEqual(parse(raw), parse(topology({})))
-    assert.deepEqual(parseServedConfig(raw, { file: FILE, env: {} }).topologies, parse(raw).topologies)
+    assert.deepEqual(parseFunctionConfig(raw, { file: FILE, env: {} }).topologies, parse(raw).topologies)
     assert.match(mistake({ ...raw, schema: 1 }), /unknown key schema; known: node, /)
   })
 
@@ -437,7 +437,7 @@ describe('a mistake in a config gives one sentence with the file, the path, what
 })
 
 describe('the part of a config that a function uses', () => {
-  const served = (raw: unknown) => parseServedConfig(raw, { file: FILE, env: {} })
+  const served = (raw: unknown) => parseFunctionConfig(raw, { file: FILE, env: {} })
   const sentenceOf = (raw: unknown) => {
     try {
       served(raw)
@@ -606,7 +606,7 @@ describe('a variable in a config', () => {
     assert.deepEqual(parse(raw, { DNS_CLUSTER_QUERY: '' }).topologies['web']?.sources, [])
     const [dns] = parse(raw, { DNS_CLUSTER_QUERY: 'web.internal' }).topologies['web']?.sources ?? []
     assert.equal(dns?.options['query'], 'web.internal')
-    assert.deepEqual(parseServedConfig(raw, { file: FILE, env: {} }).topologies['web']?.sources, [])
+    assert.deepEqual(parseFunctionConfig(raw, { file: FILE, env: {} }).topologies['web']?.sources, [])
   })
 })
 

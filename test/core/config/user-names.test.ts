@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parseYaml } from '../../../agent/config/yaml.ts'
-import { configForFunction, understoodConfig } from '../../../cli/config/config.ts'
+import { configForFunction, resolveConfig } from '../../../cli/config/config.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { locatedError } from '../../../core/config/text/error-position.ts'
 import { configError } from '../../../core/schema/errors.ts'
@@ -24,7 +24,7 @@ describe('the name of a topology', () => {
   it('does not change how its options are read, shown or passed to a function', () => {
     const readAs = (name: string) => {
       const raw = { topologies: { [name]: topology } }
-      const results = [parseConfig(raw, origin), understoodConfig(raw, origin), configForFunction(raw, origin.file)]
+      const results = [parseConfig(raw, origin), resolveConfig(raw, origin), configForFunction(raw, origin.file)]
       return results.map((each) => Object.values((each as { topologies: object }).topologies))
     }
     for (const name of NAMES) assert.deepEqual(readAs(name), readAs('web'), name)

@@ -11,7 +11,7 @@ import {
   membersOf,
   nameOfServer,
   nameUnder,
-  readAnswer,
+  readResponse,
   reverseName,
 } from '../../../core/sources/dns.ts'
 
@@ -33,7 +33,7 @@ function message(question: DnsQuestion, { flags = AA, ...rest }: Packet = {}) {
 }
 
 function read(question: DnsQuestion, packet: Packet = {}) {
-  const { hosts, warnings, alias } = readAnswer(question, message(question, packet), SERVER)
+  const { hosts, warnings, alias } = readResponse(question, message(question, packet), SERVER)
   return alias === undefined ? { hosts, warnings } : { hosts, warnings, alias }
 }
 
@@ -166,14 +166,14 @@ describe('an answer', () => {
   ]
   for (const [how, question, packet, code, reason] of silences) {
     test(`with ${how} means no node, and the reason has the name, the question and the server`, () => {
-      const { hosts, nobody } = readAnswer(question, message(question, packet), SERVER)
+      const { hosts, nobody } = readResponse(question, message(question, packet), SERVER)
       assert.deepEqual({ hosts, nobody }, { hosts: [], nobody: [{ code, reason }] })
     })
   }
 })
 
 describe('an answer holds', () => {
-  const holdsMs = (packet: Packet) => readAnswer(WEB, message(WEB, packet), SERVER).holdsMs
+  const holdsMs = (packet: Packet) => readResponse(WEB, message(WEB, packet), SERVER).holdsMs
   const alias = (ttl: number) => ({ ...cname('web.test', 'b.test'), ttl })
   const hosts = (...ttls: number[]) => ttls.map((ttl, index) => ({ ...a('b.test', `10.0.0.${index}`), ttl }))
   const zone = (ttl: number, minimum: number): Answer => ({
@@ -208,7 +208,7 @@ describe('an answer holds', () => {
   test('for the TTL of the record that says that there is no service', () => {
     const question = { name: 'web.test', type: 'SRV' } as const
     const answers = [{ ...srv('web.test', '.'), ttl: 300 } as Answer]
-    assert.equal(readAnswer(question, message(question, { answers }), SERVER).holdsMs, 300_000)
+    assert.equal(readResponse(question, message(question, { answers }), SERVER).holdsMs, 300_000)
   })
 })
 
@@ -310,7 +310,7 @@ describe('a full answer', () => {
   test('has exactly 8 records, also in an additional section', () => {
     for (const count of [7, 8, 9]) {
       const sent = message(WEB, { answers: records(count), additionals: records(count) })
-      const { isFull, additionals } = readAnswer(WEB, sent, SERVER)
+      const { isFull, additionals } = readResponse(WEB, sent, SERVER)
       assert.deepEqual([isFull, createAddressBook(additionals)(WEB.name, 'A').isFull], [count === 8, count === 8])
     }
   })

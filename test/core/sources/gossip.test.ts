@@ -6,7 +6,7 @@ import { defaultPolicy } from '../../../core/model/policy.ts'
 import {
   type Heartbeat,
   CLOCK_TOLERANCE_MS,
-  createHeardNodes,
+  createHeartbeatTable,
   encodeHeartbeat,
   parseHeartbeat,
   stampAfter,
@@ -118,11 +118,11 @@ describe('the list of heard nodes', () => {
   const heartbeat = (node: string, at: number, sequence = 0, status: Heartbeat['status'] = 'up'): Heartbeat => {
     return { node, status, stamp: { at, sequence } }
   }
-  const names = (nodes: ReturnType<typeof createHeardNodes>, now: number) =>
+  const names = (nodes: ReturnType<typeof createHeartbeatTable>, now: number) =>
     nodes.members(now).map(({ node, status }) => (status === 'up' ? node : `${node} ${status}`))
 
   test('has the nodes in the order in which they were heard, and says which heartbeats are news', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     assert.equal(nodes.note(heartbeat('b@h', NOW), NOW), 'news')
     assert.equal(nodes.note(heartbeat('a@h', NOW), NOW), 'news')
     assert.equal(nodes.note(heartbeat('b@h', NOW + 1), NOW + 1), 'known')
@@ -130,7 +130,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('ignores duplicate and late heartbeats', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     nodes.note(heartbeat('a@h', NOW, 1), NOW)
     assert.equal(nodes.note(heartbeat('a@h', NOW, 1, 'leaving'), NOW), 'old')
     assert.equal(nodes.note(heartbeat('a@h', NOW, 0, 'leaving'), NOW), 'old')
@@ -140,7 +140,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('notices that a node leaves, and that it comes back', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     nodes.note(heartbeat('a@h', NOW), NOW)
     assert.equal(nodes.note(heartbeat('a@h', NOW + 1, 0, 'leaving'), NOW), 'news')
     assert.deepEqual(names(nodes, NOW), ['a@h leaving'])
@@ -149,7 +149,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('drops a node that was silent for too long, and reports its return as news', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     nodes.note(heartbeat('a@h', NOW), NOW)
     assert.deepEqual(names(nodes, NOW + 59_999), ['a@h'])
     assert.deepEqual(names(nodes, NOW + 60_000), [])
@@ -158,7 +158,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('accepts the leave of a node only once, for as long as it could be replayed', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     const at = NOW + CLOCK_TOLERANCE_MS
     nodes.note(heartbeat('a@h', at, 0, 'leaving'), NOW)
     for (let now = NOW; now < NOW + 4 * CLOCK_TOLERANCE_MS; now += 10_000) {
@@ -168,7 +168,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('has no node that leaves because of a heartbeat without a stamp, known or not', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW), 'unproven')
     assert.deepEqual(names(nodes, NOW), [])
     nodes.note({ node: 'a@h', status: 'up' }, NOW)
@@ -177,7 +177,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('recovers at the next heartbeat from recorded ones that are replayed to a new listener, and disconnects nobody', () => {
-    const [nodes, a] = [createHeardNodes({ heardMs: 60_000 }), 'a@h']
+    const [nodes, a] = [createHeartbeatTable({ heardMs: 60_000 }), 'a@h']
     const recorded = [heartbeat(a, NOW - 290_000), heartbeat(a, NOW - 240_000, 0, 'leaving')]
     let state: State | undefined
     for (let now = NOW; now < NOW + 300_000; now += 5_000) {
@@ -196,7 +196,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('ignores a node whose clock differs by more than the tolerance, in either direction', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     assert.equal(nodes.note(heartbeat('a@h', NOW + CLOCK_TOLERANCE_MS), NOW), 'news')
     assert.equal(nodes.note(heartbeat('b@h', NOW - CLOCK_TOLERANCE_MS), NOW), 'news')
     assert.equal(nodes.note(heartbeat('c@h', NOW + CLOCK_TOLERANCE_MS + 1), NOW), 'skewed')
@@ -205,7 +205,7 @@ describe('the list of heard nodes', () => {
   })
 
   test('accepts a heartbeat without a stamp each time, and forgets the node when it is no longer listed', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000, limit: 1 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000, limit: 1 })
     assert.equal(nodes.note({ node: 'a@h', status: 'up' }, NOW), 'news')
     assert.equal(nodes.note({ node: 'a@h', status: 'up' }, NOW + 1), 'known')
     nodes.sweep(NOW + 60_001)
@@ -213,13 +213,13 @@ describe('the list of heard nodes', () => {
   })
 
   test('has room for 20,000 nodes', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000 })
     const results = Array.from({ length: 20_001 }, (_, index) => nodes.note(heartbeat(`n${index}@h`, NOW), NOW))
     assert.deepEqual([results.at(-2), results.at(-1)], ['news', 'full'])
   })
 
   test('accepts no new node at its limit, keeps the known ones and has room again after their time', () => {
-    const nodes = createHeardNodes({ heardMs: 60_000, limit: 2 })
+    const nodes = createHeartbeatTable({ heardMs: 60_000, limit: 2 })
     nodes.note(heartbeat('a@h', NOW), NOW)
     nodes.note(heartbeat('b@h', NOW), NOW)
     assert.equal(nodes.note(heartbeat('c@h', NOW), NOW), 'full')

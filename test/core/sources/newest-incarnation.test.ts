@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member } from '../../../core/model/member.ts'
-import { livingOf } from '../../../core/sources/newest-incarnation.ts'
+import { newestIncarnations } from '../../../core/sources/newest-incarnation.ts'
 
 const up = (id?: string): Member => ({ node: 'a@h', status: 'up', ...(id && { id }) })
 const leaving = (id?: string): Member => ({ ...up(id), status: 'leaving' })
@@ -15,7 +15,7 @@ for (const [what, members, wanted] of [
   ['runs if another start left two registrations', [up('old'), leaving('old'), up('new')], [up('new')]],
 ] as const) {
   test(`a node ${what}, in either order`, () => {
-    assert.deepEqual(livingOf([...members, other]), [...wanted, other])
-    assert.deepEqual(livingOf([other, ...members.toReversed()]), [other, ...wanted.toReversed()])
+    assert.deepEqual(newestIncarnations([...members, other]), [...wanted, other])
+    assert.deepEqual(newestIncarnations([other, ...members.toReversed()]), [other, ...wanted.toReversed()])
   })
 }

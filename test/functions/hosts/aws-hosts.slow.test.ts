@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { awsSources } from '../../../core/sources/aws-sources.ts'
-import { parseServedConfig, servedSources } from '../../../core/config/served.ts'
+import { parseFunctionConfig, functionSourceSchemas } from '../../../core/config/function-config.ts'
 import { createApp } from '../../../functions/api/app.ts'
 import { createHandler } from '../../../functions/lambda-host.ts'
 import { stores } from '../../../functions/stores/index.ts'
@@ -43,7 +43,10 @@ async function serveCloudmap(t: TestContext) {
 
 describe('a host', { timeout: 600_000 }, () => {
   it('on Lambda accepts ec2 and cloudmap in its config', () => {
-    const { topologies } = parseServedConfig(withSources(EC2, CLOUDMAP), origin, { ...servedSources, ...awsSources })
+    const { topologies } = parseFunctionConfig(withSources(EC2, CLOUDMAP), origin, {
+      ...functionSourceSchemas,
+      ...awsSources,
+    })
     assert.deepEqual(
       topologies['web']?.sources.map(({ kind }) => kind),
       ['ec2', 'cloudmap'],
@@ -52,7 +55,7 @@ describe('a host', { timeout: 600_000 }, () => {
 
   it('at the edge refuses them, and lists the kinds that it has', () => {
     for (const source of [EC2, CLOUDMAP]) {
-      assert.throws(() => parseServedConfig(withSources(source), origin), {
+      assert.throws(() => parseFunctionConfig(withSources(source), origin), {
         code: 'config',
         message: new RegExp(`sources\\[0\\].*unknown source ${Object.keys(source).join()}; known: static, dns, `),
       })
@@ -87,7 +90,7 @@ describe('a host', { timeout: 600_000 }, () => {
       [ca, 1],
     ] as const) {
       const registry = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: url, caFile }
-      const config = parseServedConfig({ ...withSources({ registry }), auth: 'none' }, { file: 'test', env: {} })
+      const config = parseFunctionConfig({ ...withSources({ registry }), auth: 'none' }, { file: 'test', env: {} })
       const app = createApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
       const { status } = await app.fetch(new Request('http://app/v1/topologies/web/members'))
       assert.deepEqual([status, asked()], [count === 0 ? 503 : 200, count])
@@ -105,7 +108,7 @@ describe('a host', { timeout: 600_000 }, () => {
       return { status: 400, body: JSON.stringify({ __type: `com.amazonaws.dynamodb.v20120810#${fault}` }) }
     })
     const registry = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: url }
-    const config = parseServedConfig({ ...withSources({ registry }), auth: 'none' }, origin)
+    const config = parseFunctionConfig({ ...withSources({ registry }), auth: 'none' }, origin)
     const app = createApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
     const address = 'http://app/v1/topologies/web/members/app@10.0.0.1'
     const { status } = await app.fetch(new Request(address, { method: 'PUT', body: '{"id":"a"}' }))

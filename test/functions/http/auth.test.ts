@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import type { AuthEntry } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { parseServedConfig } from '../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
 import { createGate } from '../../../functions/http/rate-limit.ts'
 
@@ -111,7 +111,7 @@ describe('authorization', () => {
 
 describe('the hash of a token in a config', () => {
   const parse = (...hashes: string[]) =>
-    parseServedConfig(
+    parseFunctionConfig(
       { topologies: { web: { sources: [] } }, auth: hashes.map((sha256) => ({ name: 'ci', sha256 })) },
       { file: 'ROLLCALL_CONFIG', env: {} },
     )

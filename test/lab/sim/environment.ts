@@ -1,5 +1,5 @@
 import type { ControllerSeams } from '../../../agent/distributions/controller/controller.ts'
-import type { PairInquiry } from '../../../agent/distributions/distribution.ts'
+import type { PairProbe } from '../../../agent/distributions/distribution.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { MeshShape } from '../../../core/model/mesh-shape.ts'
@@ -43,7 +43,7 @@ export interface AgentEnvironment {
   /** How many ms ago other nodes said that they leave. */
   readonly farewells: () => Readonly<Record<NodeName, number>>
   /** What this node can find out about a peer that it cannot connect to. */
-  readonly pairs: PairInquiry | undefined
+  readonly pairs: PairProbe | undefined
   readonly decide: Decide
   /** What a controller has instead of connections: see `ControllerSeams`. Undefined for the agent of a node. */
   readonly controls?: Required<Pick<ControllerSeams, 'connector' | 'known'>> | undefined

@@ -1,4 +1,4 @@
-import type { Complaint, PairInquiry } from '../../../agent/distributions/distribution.ts'
+import type { UnreachableReport, PairProbe } from '../../../agent/distributions/distribution.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { VirtualTime } from './virtual-time.ts'
@@ -13,13 +13,13 @@ export interface PairsWorld {
   /** Runs the code of the agent, unless it has ended. */
   readonly here: (run: () => void) => void
   /** The last complaint of each node with an agent, and how that agent hears those of others. */
-  readonly told: Map<NodeName, { own: Complaint; hear: (complaint: Complaint) => void }>
+  readonly told: Map<NodeName, { own: UnreachableReport; hear: (complaint: UnreachableReport) => void }>
   /** Whether a node has said that it leaves. Its watcher has no name then, and gets no message. */
   readonly hasLeft: (node: NodeName) => boolean
 }
 
 /** Returns what a sidecar has to find out about its pairs, over the simulated BEAM. */
-export function pairsOf(self: NodeName, world: PairsWorld): PairInquiry {
+export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
   const { time, beam, latencyMs, canAsk, here, told, hasLeft } = world
   const after = <T>(ms: number, answer: () => T) =>
     new Promise<T>((resolve) => void time.after(ms, () => here(() => resolve(answer()))))

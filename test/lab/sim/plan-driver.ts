@@ -2,7 +2,7 @@ import { describeError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'
-import { isSure } from '../../../core/plan/report.ts'
+import { areSourcesTrusted } from '../../../core/plan/report.ts'
 import { longestGrace } from '../../../core/plan/node-status.ts'
 import type { State } from '../../../core/plan/state.ts'
 import type { AgentEnvironment } from './environment.ts'
@@ -88,7 +88,8 @@ export function startPlanning(environment: AgentEnvironment): void {
     const { policy, intervalMs } = environment
     const soonMs = longestGrace(made.state, { web: { policy, intervalMs, sources: [], observations: [] } })
     const isLate = now - firstLeftAt > soonMs
-    if (isLate && (!(leaving || isSure(made)) || now - leftAt < Math.max(soonMs, leftAt - firstLeftAt))) return
+    if (isLate && (!(leaving || areSourcesTrusted(made)) || now - leftAt < Math.max(soonMs, leftAt - firstLeftAt)))
+      return
     leftAt = now
     environment.leave()
   }

@@ -1,4 +1,8 @@
-import { createFarewells, type Farewells, type Word } from '../../../agent/distributions/erlang/leave-notices.ts'
+import {
+  createLeaveNotices,
+  type LeaveNotices,
+  type Intent,
+} from '../../../agent/distributions/erlang/leave-notices.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import { type Machine, on } from './machine.ts'
@@ -12,21 +16,21 @@ export interface Words {
   /** The agent of a node ends. Nobody speaks for the node any more. */
   end(node: NodeName): void
   /** Tells all connected nodes. */
-  say(node: NodeName, word: Word): void
+  say(node: NodeName, word: Intent): void
   /** Two nodes are connected. Each says its word to the other. */
   meet(a: NodeName, b: NodeName): void
   readonly hasLeft: (node: NodeName) => boolean
   /** How many ms ago other nodes said to this one that they leave. */
-  heardBy(node: NodeName): ReturnType<Farewells['ages']>
+  heardBy(node: NodeName): ReturnType<LeaveNotices['ages']>
 }
 
 interface Speaker {
-  word: Word
+  word: Intent
   /** Set while the node leaves again, because somebody who did not know that it has left connected it. */
   leaver?: symbol | undefined
   /** The peers that were connected since its last word. */
   told: Set<NodeName>
-  readonly farewells: Farewells
+  readonly farewells: LeaveNotices
 }
 
 // The waits of the watcher, in ms.
@@ -78,7 +82,7 @@ export function createWords(world: {
 
   return {
     begin(node, wallClock) {
-      speakers.set(node, { word: 'stays', told: new Set(), farewells: createFarewells(wallClock) })
+      speakers.set(node, { word: 'stays', told: new Set(), farewells: createLeaveNotices(wallClock) })
       for (const peer of beam().links(node)) tell(node, peer)
     },
     end: (node) => void speakers.delete(node),

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { AUTHORITATIVE_ANSWER, decode, encode } from 'dns-packet'
-import { MOST_HOSTS } from '../../../core/sources/dns.ts'
+import { MAX_DNS_HOSTS } from '../../../core/sources/dns.ts'
 
 /** An authoritative DNS server that answers with at most eight of its addresses. Like Route 53, it draws them again for each query. */
 export interface Samples {
@@ -56,6 +56,6 @@ function draw(addresses: readonly string[], next: () => number): string[] {
   const lots = addresses.map((address) => ({ address, lot: next() }))
   return lots
     .toSorted((a, b) => a.lot - b.lot)
-    .slice(0, MOST_HOSTS)
+    .slice(0, MAX_DNS_HOSTS)
     .map(({ address }) => address)
 }

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { after, before, suite, test, type TestContext } from 'node:test'
 import { Client } from 'pg'
-import { parseServedConfig } from '../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import { claim, type Lease, type LeaseChange } from '../../../core/api/lease.ts'
 import type { RegistryOptions } from '../../../core/sources/registry.ts'
 import { openPostgresStore } from '../../../functions/stores/postgres.ts'
@@ -20,7 +20,7 @@ const TTL_MS = 600_000
 
 function optionsFor(url: string, topology: string, timeoutMs = 60_000): StoreOptions {
   const topologies = { [topology]: { sources: [{ registry: { store: 'postgres', url, ttl: `${TTL_MS}ms` } }] } }
-  const config = parseServedConfig({ topologies }, { file: 'test', env: {} }).topologies[topology]
+  const config = parseFunctionConfig({ topologies }, { file: 'test', env: {} }).topologies[topology]
   const options = config?.sources[0]?.options as RegistryOptions
   return { topology, options, context: { now: Date.now, log: createFakeLog(), fetch }, timeoutMs }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type DnsQuestion, dnsOptionsSchema, readAnswer } from '../../../core/sources/dns.ts'
+import { type DnsQuestion, dnsOptionsSchema, readResponse } from '../../../core/sources/dns.ts'
 import { lookUp } from '../../../sources/dns/lookup.ts'
 
 /** Looks up names with the same 8 addresses, of which a filter keeps some. The decision keeps nodes if both numbers are equal. */
@@ -16,7 +16,7 @@ async function listedAndMost(query: string[], kept: number) {
   }
   async function ask(question: DnsQuestion) {
     const answers = Array.from({ length: 8 }, (_, index) => ({ ...question, class: 'IN', data: `10.0.0.${index}` }))
-    const answer = readAnswer(question, { type: 'response', questions: [question], answers }, 'the test')
+    const answer = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')
     return { ...answer, hosts: answer.hosts.slice(0, kept) }
   }
   const { members, most } = await lookUp(dnsOptionsSchema.parse({ query }), context, async () => ({ ask }))

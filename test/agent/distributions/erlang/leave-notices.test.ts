@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createFarewells } from '../../../../agent/distributions/erlang/leave-notices.ts'
+import { createLeaveNotices } from '../../../../agent/distributions/erlang/leave-notices.ts'
 
 const HOUR_MS = 3_600_000
 
 test('a farewell has an age, and is over when the node says that it stays', () => {
   let now = 1_000
-  const farewells = createFarewells(() => now)
+  const farewells = createLeaveNotices(() => now)
   farewells.note('b@h', 'leaves')
   now += 500
   farewells.note('c@h', 'leaves')
@@ -18,7 +18,7 @@ test('a farewell has an age, and is over when the node says that it stays', () =
 
 test('a clock that is set back makes no farewell last longer than it would from then on', () => {
   let now = 10 * HOUR_MS
-  const farewells = createFarewells(() => now)
+  const farewells = createLeaveNotices(() => now)
   farewells.note('b@h', 'leaves')
   now -= HOUR_MS
   assert.deepEqual(farewells.ages(), { 'b@h': 0 })
@@ -28,7 +28,7 @@ test('a clock that is set back makes no farewell last longer than it would from 
 
 test('the farewells of a day of deploys are not kept', () => {
   let now = 0
-  const farewells = createFarewells(() => now)
+  const farewells = createLeaveNotices(() => now)
   for (let count = 0; count < 1_000; count++) {
     farewells.note(`n${count}@h`, 'leaves')
     now += HOUR_MS / 100

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { heartbeatOf, createLibclusterWire } from '../../../../agent/plugins/gossip/libcluster.ts'
 import { createRollcallWire } from '../../../../agent/plugins/gossip/wire.ts'
 import { isNodeName } from '../../../../core/model/node-name.ts'
-import { createHeardNodes } from '../../../../core/sources/gossip.ts'
+import { createHeartbeatTable } from '../../../../core/sources/gossip.ts'
 import type { Target } from '../target.ts'
 
 const node = 'app@10.0.0.1'
@@ -19,7 +19,7 @@ const wires = {
 /** Gossip datagrams: each is a node's heartbeat or is refused, in each format, and the list of known nodes has a limit. */
 export function gossipTarget(): Target {
   const heartbeats = (['up', 'leaving'] as const).map((status) => ({ node, status, stamp: { at: NOW, sequence: 1 } }))
-  const nodes = createHeardNodes({ heardMs: 60_000, limit: LIMIT })
+  const nodes = createHeartbeatTable({ heardMs: 60_000, limit: LIMIT })
   let now = NOW
   let beatsHeard = 0
   return {

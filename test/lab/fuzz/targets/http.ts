@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
-import { parseServedConfig } from '../../../../core/config/served.ts'
+import { parseFunctionConfig } from '../../../../core/config/function-config.ts'
 import { createApp } from '../../../../functions/api/app.ts'
 import { portableSources } from '../../../../sources/portable.ts'
 import { stores } from '../../../../functions/stores/index.ts'
@@ -35,7 +35,7 @@ interface Asked {
  * state of a plan.
  */
 export function httpTarget(): Target {
-  const { topologies, auth } = parseServedConfig(raw, { file: 'fuzz', env: {} })
+  const { topologies, auth } = parseFunctionConfig(raw, { file: 'fuzz', env: {} })
   let time = 1_700_000_000_000
   let planned = 0
   const failures: unknown[] = []

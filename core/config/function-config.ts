@@ -19,7 +19,7 @@ import type { ConfigWarning } from './warnings.ts'
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
 
 /** The part of the config that a function uses, after parsing: durations in ms, defaults filled in, each source with its id. */
-export interface ServedConfig {
+export interface FunctionConfig {
   topologies: Record<string, TopologyConfig>
   /** Who may call the function. Absent: hosts refuse all calls, or serve the loopback only. */
   auth?: 'none' | AuthEntry[] | undefined
@@ -73,7 +73,7 @@ export const staticOptionsSchema = z.strictObject({ name, nodes: z.array(z.union
 const noneOptionsSchema = z.nullable(z.strictObject({ name }))
 
 /** The sources that every host can query. */
-export const servedSources = {
+export const functionSourceSchemas = {
   static: staticOptionsSchema,
   dns: dnsOptionsSchema,
   http: httpOptionsSchema,
@@ -183,7 +183,7 @@ export function servedShape(
 const unread = z.optional(z.unknown())
 
 /** Makes the schema of the config of a function that can query `sources`. */
-export function servedSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
+export function functionConfigSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
   return z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
 }
 
@@ -191,12 +191,12 @@ export function servedSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
  * Validates the part of a config that a function uses, for a host that can query `sources`. Throws `config`, like `parseConfig`, which also
  * reads the keys for agents.
  */
-export function parseServedConfig(
+export function parseFunctionConfig(
   raw: unknown,
   origin: ConfigOrigin,
-  sources: Readonly<Record<string, z.ZodMiniType>> = servedSources,
-): ServedConfig {
-  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema: servedSchema(sources) })
+  sources: Readonly<Record<string, z.ZodMiniType>> = functionSourceSchemas,
+): FunctionConfig {
+  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema: functionConfigSchema(sources) })
   return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
 }
 

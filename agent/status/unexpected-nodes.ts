@@ -1,5 +1,6 @@
+import type { ErrorInfo } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import type { OddNodes } from '../distributions/distribution.ts'
+import type { UnexpectedNodes } from '../distributions/distribution.ts'
 
 const SELF_UNLISTED = {
   code: 'not_listed',
@@ -7,11 +8,11 @@ const SELF_UNLISTED = {
 }
 
 /** Describes each kind of odd node in one warning, for `status`, `doctor` and the page. */
-export function describeOddNodes({
+export function describeUnexpectedNodes({
   unlisted = [],
   hidden = [],
   selfUnlisted = false,
-}: Partial<OddNodes> & { selfUnlisted?: boolean } = {}): { code: string; message: string }[] {
+}: Partial<UnexpectedNodes> & { selfUnlisted?: boolean } = {}): ErrorInfo[] {
   const warnings = [
     {
       code: 'not_listed',
