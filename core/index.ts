@@ -30,7 +30,7 @@ export type { WrittenInput as PlanInput, WrittenTopology as PlanTopology }
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
- * Pass the returned `state` to the next call; `undefined` starts anew. docs/decision.md has the rules.
+ * Pass the returned `state` to the next call; `undefined` starts anew. docs/design/decisions.md has the rules.
  * Throws `plan_contradiction` if the plan breaks one of its own rules. The caller then keeps its old state and changes nothing.
  */
 export const plan = planWhole as (before: State | undefined, input: WrittenInput) => Plan

@@ -1,4 +1,4 @@
-// Writes docs/configuration.md and the table in docs/sources.md from the JSON Schema of the config: npm run reference
+// Writes docs/reference/configuration.md and the table in docs/reference/sources.md from the JSON Schema of the config: npm run reference
 import { readFileSync, writeFileSync } from 'node:fs'
 import { configJsonSchema } from '../cli/config/schema.ts'
 import type { JsonSchema } from '../cli/config/schema-rules.ts'
@@ -121,7 +121,7 @@ interface Option {
   readonly isRequired: boolean
 }
 
-/** The text of docs/configuration.md. */
+/** The text of docs/reference/configuration.md. */
 export function configurationPage(): string {
   const { general, ofSources } = allOptions()
   return `${HEAD}
@@ -144,7 +144,7 @@ ${generalTable(general.filter((option) => !isCommon(option) && !holdsCommon(opti
 ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 }
 
-/** The text of docs/sources.md, with its first table made anew. */
+/** The text of docs/reference/sources.md, with its first table made anew. */
 export function sourcesPage(page: string): string {
   const { kinds, ofSources } = allOptions()
   const rows = kinds.map(({ path: [kind], schema: { description = '' } }) => {
@@ -272,6 +272,6 @@ function escape(text: string): string {
 
 // npm runs a script in the root of the repository.
 if (import.meta.main) {
-  writeFileSync('docs/configuration.md', configurationPage())
-  writeFileSync('docs/sources.md', sourcesPage(readFileSync('docs/sources.md', 'utf8')))
+  writeFileSync('docs/reference/configuration.md', configurationPage())
+  writeFileSync('docs/reference/sources.md', sourcesPage(readFileSync('docs/reference/sources.md', 'utf8')))
 }

@@ -3,7 +3,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { type ComponentEvent, EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
 import type { Log } from '../../runtime/log.ts'
 
-/** An event, as listeners and the log receive it. `type` is stable across versions. docs/events.md lists all types. */
+/** An event, as listeners and the log receive it. `type` is stable across versions. docs/reference/monitoring.md lists all types. */
 export type AgentEvent =
   | PlanEvent
   | {

@@ -112,7 +112,7 @@ function checked(result: unknown, { source, at, given }: { source: string; at: n
 function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
   if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
-  const advice = 'Return an array of node names or members, or an observation. See docs/plugins.md.'
+  const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
   throw new RollcallError('bad_observation', `[${source}] The plugin returned ${excerpt(result)}. ${advice}`)
 }
 

@@ -1,5 +1,5 @@
 /**
- * The one description of each option, by its path. `rollcall schema`, docs/configuration.md and the table in docs/sources.md follow from it.
+ * The one description of each option, by its path. `rollcall schema`, docs/reference/configuration.md and the table in docs/reference/sources.md follow from it.
  * The path of a source's option begins with the kind of the source, or with `*` for every source that has the option. A sentence that begins
  * with `Default:` or `Replaces` goes into a column of its own. The texts stand apart from the checks, so that no function or client loads them.
  */
@@ -144,7 +144,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'dns.server':
     'The only server to query: udp://host:port, tcp://host:port or https://host/dns-query. Default: those of resolv.conf; on Workers Cloudflare’s.',
 
-  http: 'The entries of a list from any JSON API. docs/http.md has recipes. A path is made of keys with dots, like networks.v4[type=private].ip.',
+  http: 'The entries of a list from any JSON API. docs/guides/json-api.md has recipes. A path is made of keys with dots, like networks.v4[type=private].ip.',
   'http.url': 'The address of the list, without credentials and query.',
   'http.query': 'The parameters of the query, name: value.',
   'http.headers': 'The headers, name: value. Write "Bearer ${TOKEN}", not the token itself.',

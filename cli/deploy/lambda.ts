@@ -75,7 +75,7 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
   const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
   const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
   const parsed = parseScheduledConfig(raw, { file, env: { ...STAND_INS, ...env, ...anyCookie } })
-  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/scheduled.md'
+  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/guides/scheduled.md'
   if (cookieFile !== undefined) throw refused(file, 'cookie: "${RELEASE_COOKIE}"', `cookieFile: ${advice}`)
   if (variable === undefined) {
     throw refused(file, 'cookie: "${RELEASE_COOKIE}"', 'one that is written out: it would be readable in the template')

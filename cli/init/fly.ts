@@ -78,7 +78,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
         ...patternNotes(source.options.basename),
         ...(translation?.warnings ?? []),
         ...(node === undefined
-          ? ['No rel/env.sh.eex sets RELEASE_NODE. Nodes need names with their private address: docs/fly.md.']
+          ? ['No rel/env.sh.eex sets RELEASE_NODE. Nodes need names with their private address: docs/guides/fly.md.']
           : []),
         ...warnings,
       ]),

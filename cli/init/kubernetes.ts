@@ -150,7 +150,7 @@ function rbacFor({ kind, options }: FoundSource): string {
 function hostNotes(nodes: readonly (string | undefined)[]): string[] {
   if (nodes.includes(undefined)) {
     return [
-      "init found no RELEASE_NODE. By default a node is named after its pod, which other pods do not resolve. Use the pod's address: docs/kubernetes.md.",
+      "init found no RELEASE_NODE. By default a node is named after its pod, which other pods do not resolve. Use the pod's address: docs/guides/kubernetes.md.",
     ]
   }
   if (nodes.every((node) => AT_ADDRESS.test(node ?? ''))) return []

@@ -78,7 +78,7 @@ async function thisMachine(
   const { nodes, ...local } = await localFiles(env)
   const isProject = name !== undefined || clusterings.length > 0
   const only = isProject
-    ? ['This config is only for the nodes on this machine. docs/sources.md has the sources for production.']
+    ? ['This config is only for the nodes on this machine. docs/reference/sources.md has the sources for production.']
     : []
   return { ...local, notes: [...local.notes, ...only], hasNodes: nodes.length > 0 }
 }

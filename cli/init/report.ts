@@ -27,7 +27,7 @@ export function clusteringNotes(all: readonly Clustering[], taken: Clustering | 
     ...section('Clustering in this project:', lines),
     ...(production.some((each) => each !== taken)
       ? [
-          'init cannot tell what production uses. If the config misses nodes, add or change a source: docs/migrating.md.',
+          'init cannot tell what production uses. If the config misses nodes, add or change a source: docs/guides/migrating.md.',
         ]
       : []),
     ...(production.some(({ library, strategy = library }) => /postgres/i.test(strategy))

@@ -16,7 +16,7 @@ export function sourceFiles(taken: Clustering, more: readonly string[], env: Nod
   const from = describeClustering(taken)
   const { source, warnings = [] } = (taken.evidence === 'config' && translate(taken)) || {}
   if (source === undefined) {
-    const open = placeholder(`a source from docs/sources.md that replaces ${from}`)
+    const open = placeholder(`a source from docs/reference/sources.md that replaces ${from}`)
     return {
       files: { [CONFIG]: configText(open, from) },
       notes: [

@@ -1,4 +1,4 @@
-/** The code of an error that rollcall makes itself. docs/errors.md has the cause and the next step of each. */
+/** The code of an error that rollcall makes itself. docs/reference/errors.md has the cause and the next step of each. */
 export type ErrorCode =
   // Connections to other nodes
   | 'cookie_rejected'

@@ -6,7 +6,7 @@ import { type ConfigPath, configMessage, valueAt } from '../schema/errors.ts'
 
 /** A value in a config that loads, and probably does not mean what its author meant. */
 export interface ConfigWarning {
-  /** Stable, for programs. docs/errors.md lists the codes. */
+  /** Stable, for programs. docs/reference/errors.md lists the codes. */
   readonly code: string
   /** The keys and list positions that lead to the option. */
   readonly path: ConfigPath

@@ -50,7 +50,7 @@ export type ConnectReason = 'new' | 'lost' | 'retry'
  */
 export type DisconnectReason = 'leaving' | 'absent' | 'not_chosen'
 
-/** Why a node is left as it is for now. docs/events.md explains each reason. */
+/** Why a node is left as it is for now. docs/reference/monitoring.md explains each reason. */
 export type HoldReason =
   | 'dialling'
   | 'backoff'

@@ -201,7 +201,7 @@ async function createTable({ client, host }: PostgresConnection): Promise<void> 
     await client.query(`BEGIN; SELECT pg_advisory_xact_lock(${LOCKS}, 0); ${TABLE}; COMMIT`)
   } catch (cause) {
     if ((cause as DatabaseError).code !== '42501') throw cause
-    const message = `[registry] expected to create the table rollcall_leases at ${host}, got no permission: create it as docs/function.md shows`
+    const message = `[registry] expected to create the table rollcall_leases at ${host}, got no permission: create it as docs/guides/function.md shows`
     throw new RollcallError('postgres_refused', message, { cause })
   }
 }

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/operations.md says what to do for each. Load them with `rule_files` in prometheus.yml.
+# Alert rules for Prometheus. docs/guides/operations.md says what to do for each. Load them with `rule_files` in prometheus.yml.
 groups:
   - name: rollcall
     rules:

@@ -1,4 +1,4 @@
-// Chooses the proxy for a request from the environment, by the rules of curl where docs/sources.md names no difference.
+// Chooses the proxy for a request from the environment, by the rules of curl where docs/reference/sources.md names no difference.
 import { RollcallError } from '../../core/common/error.ts'
 import { basicCredentials } from './credentials.ts'
 

@@ -26,7 +26,7 @@ const ROOT = new URL('../..', import.meta.url)
 
 describe('the documents', () => {
   test('list the invariants that the simulator checks, in the same words', async () => {
-    const text = await readFile(new URL('docs/architecture.md', ROOT), 'utf8')
+    const text = await readFile(new URL('docs/design/architecture.md', ROOT), 'utf8')
     const listed = [...text.matchAll(/^- (\([a-z]\) .*(?:\n {2}.*)*)/gm)].map(([, rule = '']) => {
       return rule.replaceAll(/\n */g, ' ').replaceAll(/\[(.*?)\]\(.*?\)/g, '$1')
     })
@@ -87,7 +87,7 @@ describe('the documents', () => {
 
   test('the migration guide names only options that exist', async () => {
     const schema = JSON.stringify(configJsonSchema())
-    const page = await readFile(new URL('docs/migrating.md', ROOT), 'utf8')
+    const page = await readFile(new URL('docs/guides/migrating.md', ROOT), 'utf8')
     const cells = [...page.matchAll(/^\|.*\| (.+?) \|$/gm)].map(([, right = '']) => right)
     const options = cells.flatMap((cell) => [...cell.matchAll(/`([\w.]+)(?=`|: )/g)].map(([, option = '']) => option))
     const known = options
@@ -100,13 +100,14 @@ describe('the documents', () => {
     )
   })
 
-  test('docs/configuration.md describes the options as they are', async () => {
-    const page = await readFile(new URL('docs/configuration.md', ROOT), 'utf8')
-    assert.ok(page === configurationPage(), 'docs/configuration.md is out of date: run npm run reference')
+  test('docs/reference/configuration.md describes the options as they are', async () => {
+    const page = await readFile(new URL('docs/reference/configuration.md', ROOT), 'utf8')
+    assert.ok(page === configurationPage(), 'docs/reference/configuration.md is out of date: run npm run reference')
   })
 
-  test('docs/sources.md has a line to paste for every source', async () => {
-    const page = (await documents()).find(({ path }) => path === 'docs/sources.md') ?? assert.fail('expected the page')
+  test('docs/reference/sources.md has a line to paste for every source', async () => {
+    const page =
+      (await documents()).find(({ path }) => path === 'docs/reference/sources.md') ?? assert.fail('expected the page')
     const { path, raw } = configsIn(page)[0] ?? assert.fail('expected an example')
     const { web } = parseConfig(raw, { file: path, env }).topologies
     const kinds = web?.sources.map(({ kind }) => kind) ?? []
@@ -128,9 +129,9 @@ describe('the documents', () => {
     )
   })
 
-  test('the table in docs/sources.md has every source as it is', async () => {
-    const page = await readFile(new URL('docs/sources.md', ROOT), 'utf8')
-    assert.ok(page === sourcesPage(page), 'docs/sources.md is out of date: run npm run reference')
+  test('the table in docs/reference/sources.md has every source as it is', async () => {
+    const page = await readFile(new URL('docs/reference/sources.md', ROOT), 'utf8')
+    assert.ok(page === sourcesPage(page), 'docs/reference/sources.md is out of date: run npm run reference')
     for (const kind of Object.keys(allSources)) assert.ok(page.includes(`\n| \`${kind}\` |`), kind)
   })
 
@@ -159,7 +160,7 @@ describe('the documents', () => {
     t.after(close)
     const client = createClient({ url, topology: 'web' })
     await client.register({ node: 'app@10.0.0.2', id: 'other' })
-    return { url, client, folder, page: await readFile(new URL('docs/function.md', ROOT), 'utf8') }
+    return { url, client, folder, page: await readFile(new URL('docs/guides/function.md', ROOT), 'utf8') }
   }
 
   test('the example of the client runs, and leaves', async (t) => {
@@ -182,7 +183,7 @@ describe('the documents', () => {
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {
-    const [example = ''] = blocks(await readFile(new URL('docs/javascript.md', ROOT), 'utf8'), 'js')
+    const [example = ''] = blocks(await readFile(new URL('docs/guides/javascript.md', ROOT), 'utf8'), 'js')
     const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
     t.after(() => rm(folder, { recursive: true }))
     const file = join(folder, 'cart.ts')
@@ -205,9 +206,9 @@ describe('the documents', () => {
     assert.deepEqual(await once(child, 'exit'), [0, null])
   })
 
-  test('every reason and event of a plan stands in docs/events.md', async () => {
+  test('every reason and event of a plan stands in docs/reference/monitoring.md', async () => {
     const [source, decision] = await Promise.all(
-      ['core/plan/types.ts', 'docs/events.md'].map((file) => readFile(new URL(file, ROOT), 'utf8')),
+      ['core/plan/types.ts', 'docs/reference/monitoring.md'].map((file) => readFile(new URL(file, ROOT), 'utf8')),
     )
     const unions = [...(source ?? '').matchAll(/(?:type \w+Reason =|^ {2}type:)\s([^\n]*(?:\n\s+\| '[a-z_]+')*)/gm)]
     const words = unions.flatMap(([, union = '']) => [...union.matchAll(/'([a-z_]+)'/g)].map(([, word]) => word))
@@ -218,8 +219,8 @@ describe('the documents', () => {
     )
   })
 
-  test('every event of an agent stands in docs/events.md', async () => {
-    const decision = await readFile(new URL('docs/events.md', ROOT), 'utf8')
+  test('every event of an agent stands in docs/reference/monitoring.md', async () => {
+    const decision = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
     const types = [...createEvents(createFakeLog).counts().keys()]
     assert.ok(types.length > 30, types.join())
     assert.deepEqual(
@@ -228,8 +229,8 @@ describe('the documents', () => {
     )
   })
 
-  test('every metric of an agent stands in docs/operations.md', async () => {
-    const page = await readFile(new URL('docs/operations.md', ROOT), 'utf8')
+  test('every metric of an agent stands in docs/guides/operations.md', async () => {
+    const page = await readFile(new URL('docs/guides/operations.md', ROOT), 'utf8')
     const names = metricsOf(createFakeView()).map(({ name }) => name)
     assert.ok(names.length > 10, names.join())
     assert.deepEqual(

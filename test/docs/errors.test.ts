@@ -18,8 +18,8 @@ const program = globSync('{core,runtime,beam,sources,clients,functions,agent,cli
   .map(read)
   .join('\n')
 
-test('docs/errors.md has one cause and next step for every error code, and no others', () => {
-  const cells = found(read('docs/errors.md'), /^\| (`.*?) \| .+? \| .+? \|$/gm)
+test('docs/reference/errors.md has one cause and next step for every error code, and no others', () => {
+  const cells = found(read('docs/reference/errors.md'), /^\| (`.*?) \| .+? \| .+? \|$/gm)
   assert.deepEqual(found(cells.join(), /`(.+?)`/g).toSorted(), [...codes, ...FAMILIES].toSorted())
 })
 

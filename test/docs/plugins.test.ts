@@ -26,14 +26,14 @@ async function open(t: TestContext, raw: unknown) {
   })
 }
 
-test('the smallest plugin of docs/plugins.md has five lines, and lists the hosts of its config', async (t) => {
+test('the smallest plugin of docs/guides/plugins.md has five lines, and lists the hosts of its config', async (t) => {
   const guide = await readPluginGuide()
   assert.equal(guide['hosts.mjs'].trimEnd().split('\n').length, 5)
   const { outcome, members } = await (await open(t, parseYaml(guide.fileConfig, 'rollcall.yaml'))).look(signal)
   assert.deepEqual([outcome, members], ['complete', [up('10.0.0.5'), up('10.0.0.6')]])
 })
 
-test('the polling plugin of docs/plugins.md lists its inventory, fails with its code, and requires its option', async (t) => {
+test('the polling plugin of docs/guides/plugins.md lists its inventory, fails with its code, and requires its option', async (t) => {
   let status = 200
   const hosts = [{ ip: '10.0.0.5' }, { ip: '10.0.0.6', draining: true }]
   const { url } = await serveLoopback(t, (_request, response) => {
@@ -47,7 +47,7 @@ test('the polling plugin of docs/plugins.md lists its inventory, fails with its 
   await assert.rejects(open(t, configOf({ './inventory.ts': {} })), { code: 'config', message: /url is required/ })
 })
 
-test('the watching plugin of docs/plugins.md reports each change, and ends with its signal', async (t) => {
+test('the watching plugin of docs/guides/plugins.md reports each change, and ends with its signal', async (t) => {
   const inventory = await serveInventory(t, ['10.0.0.5'])
   const source = await open(t, configOf({ './inventory-watch.mjs': { url: inventory.url } }))
   const ending = new AbortController()

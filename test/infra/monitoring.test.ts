@@ -46,7 +46,7 @@ describe('the alert rules and the dashboard', () => {
   })
 
   test('are in the operations guide, each with a next step', async () => {
-    const guide = await readFile(join(FOLDER, '../../docs/operations.md'), 'utf8')
+    const guide = await readFile(join(FOLDER, '../../docs/guides/operations.md'), 'utf8')
     const { groups } = parse(await readFile(join(FOLDER, 'rules.yaml'), 'utf8')) as {
       groups: { rules: { alert: string }[] }[]
     }

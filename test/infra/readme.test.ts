@@ -80,8 +80,8 @@ describe('infra/README.md', () => {
     for (const name of scripts) assert.ok((aws.scripts[name] ?? root.scripts[name]) !== undefined, name)
   })
 
-  test('calculates correctly, and so does docs/scaling.md', async () => {
-    const scaling = await readFile(join(ROOT, 'docs/scaling.md'), 'utf8')
+  test('calculates correctly, and so does docs/design/performance.md', async () => {
+    const scaling = await readFile(join(ROOT, 'docs/design/performance.md'), 'utf8')
     const sums = [...blocks(section('What it costs'), 'text'), ...blocks(scaling, 'text')]
     const lines = sums.flatMap((block) => block.trimEnd().split('\n'))
     assert.ok(lines.length > 30)

@@ -7,13 +7,13 @@ import { bundleProgram, MARK } from '../lab/runtimes/bundle.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { type Installed, run } from './installed.ts'
 
-/** Runs the program of docs/core.md on every runtime. `bin` is the folder of `node`. */
+/** Runs the program of docs/reference/core.md on every runtime. `bin` is the folder of `node`. */
 export function checkCorePage({ folder, root }: Pick<Installed, 'folder' | 'root'>, bin: string): void {
   for (const host of hosts()) {
     it(`has a page for the core, whose program prints what it says on ${host.name}`, {
       skip: host.missing,
     }, async () => {
-      const page = await readFile(join(root, 'docs/core.md'), 'utf8')
+      const page = await readFile(join(root, 'docs/reference/core.md'), 'utf8')
       const cwd = await mkdtemp(join(folder, 'core-'))
       const program = join(cwd, 'program.js')
       const collects = 'export const lines = []\nconst console = { log: (line) => lines.push(line) }'

@@ -40,7 +40,7 @@ async function writeNode(directory: string, offsetMs: number): Promise<void> {
   })
 }
 
-/** Follows the steps of docs/cron.md. */
+/** Follows the steps of docs/guides/cron.md. */
 export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
   const rollcall = join(folder, 'node_modules/.bin/rollcall')
 
@@ -69,11 +69,11 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
     return { url: url.origin, token, stop: () => harness.close() }
   }
 
-  it('docs/cron.md connects four nodes, and then removes the one whose job has ended', {
+  it('docs/guides/cron.md connects four nodes, and then removes the one whose job has ended', {
     skip: missing || missingPrograms('erl', 'curl'),
     timeout: 900_000,
   }, async (t) => {
-    const page = await readFile(join(root, 'docs/cron.md'), 'utf8')
+    const page = await readFile(join(root, 'docs/guides/cron.md'), 'utf8')
     const programs = await mkdtemp(join(folder, 'programs-'))
     const { url, token, stop } = await deployFunction(t, page)
     const epmd = await startEpmd()

@@ -28,8 +28,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 // The programs by the page that has them.
 const PROGRAMS = {
-  'server.mjs': 'deno-bun',
-  'index.mjs': 'lambda',
+  'server.mjs': 'function-hosts',
+  'index.mjs': 'function-lambda',
   'controller.mjs': 'scheduled',
 }
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
@@ -56,9 +56,9 @@ describe('the programs of the guides, beside the installed package', { skip: mis
 
   before(async () => {
     for (const [name, page] of Object.entries(PROGRAMS)) {
-      const text = await readFile(join(folder, `node_modules/rollcall/docs/${page}.md`), 'utf8')
+      const text = await readFile(join(folder, `node_modules/rollcall/docs/guides/${page}.md`), 'utf8')
       const program = blocks(text, '\\w+').find((body) => /^(?:\/\/|#) (.*)/.exec(body)?.[1] === name)
-      assert.ok(program !== undefined, `expected ${name} in docs/${page}.md`)
+      assert.ok(program !== undefined, `expected ${name} in docs/guides/${page}.md`)
       await writeFile(join(folder, name), program)
     }
   })

@@ -21,7 +21,7 @@ after(remove)
 const PATH = [join(folder, 'node_modules/.bin'), bin, process.env['PATH']].join(':')
 const COOKIE = 'RELEASE_COOKIE=of-the-guides'
 
-const guide = (name: string) => readFile(join(root, `docs/${name}.md`), 'utf8')
+const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
 const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? assert.fail(`expected ${pattern}`)
 
 /** A new Elixir project with the lines that a page has for rel/env.sh.eex, and its release in the folder `app`. */
@@ -87,7 +87,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 describe('releases of Elixir are connected by a user who follows', {
   skip: missing || missingPrograms('elixir', 'named', 'systemd-analyze') || missingNamespaces(),
 }, () => {
-  it('docs/fly.md, in a network with only IPv6', async (t) => {
+  it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
     const page = await guide('fly')
     const cwd = await buildRelease('shop', page)
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
@@ -105,7 +105,7 @@ describe('releases of Elixir are connected by a user who follows', {
     await meshed((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
-  it('docs/controller.md, with the unit for systemd', async (t) => {
+  it('docs/guides/controller.md, with the unit for systemd', async (t) => {
     const page = await guide('controller')
     const cwd = await buildRelease('app', page)
     const [[config = ''], [unit = '']] = [blocks(page, 'yaml'), blocks(page, 'ini')]

@@ -28,14 +28,14 @@ function adapterFor(file: string, handler: string): string[] {
   return [NODE, '--input-type=module', '--eval', program]
 }
 
-/** Runs the programs of docs/hosts.md. */
+/** Runs the programs of docs/guides/function-hosts.md. */
 export function describeOtherHosts({ folder, root, missing }: Installed): void {
-  describe('docs/hosts.md', { skip: missing || missingPrograms('postgres') }, () => {
+  describe('docs/guides/function-hosts.md', { skip: missing || missingPrograms('postgres') }, () => {
     let [page, cwd] = ['', '']
     let postgres: Postgres
 
     before(async () => {
-      page = await readFile(join(root, 'docs/hosts.md'), 'utf8')
+      page = await readFile(join(root, 'docs/guides/function-hosts.md'), 'utf8')
       cwd = await mkdtemp(join(folder, 'hosts-'))
       // Node resolves rollcall's own imports from its real path, and other tests need the package without pg.
       await run(['cp', '-r', join(folder, 'node_modules'), join(folder, 'package.json'), cwd], {

@@ -8,7 +8,7 @@ import { writeTree } from '../support/plugin-packages.ts'
 import type { Command } from './command.ts'
 import { run } from './installed.ts'
 
-/** Packs the plugin of docs/plugins.md, installs the tarball beside the guide's config, and runs an agent from another directory. */
+/** Packs the plugin of docs/guides/plugins.md, installs the tarball beside the guide's config, and runs an agent from another directory. */
 export async function runPackedPlugin(t: TestContext, { program, env }: Command): Promise<void> {
   const { packageConfig, 'package.json': manifest, 'inventory-watch.mjs': code } = await readPluginGuide()
   const inventory = await serveInventory(t, ['127.0.0.1'])

@@ -91,7 +91,7 @@ const nodesOf = ({ members = [] }: Observation) => members.map(({ node, status }
 const wordsOf = (observation: Observation) =>
   observation.outcome === 'failed' ? `${observation.error.code} ${observation.error.message}` : observation.reason
 
-describe('the recipes of docs/http.md', () => {
+describe('the recipes of docs/guides/json-api.md', () => {
   it('list the nodes in the answers that each vendor documents', async (t) => {
     const { recipes, env } = await serveRecipes(t)
     assert.deepEqual(

@@ -6,7 +6,7 @@ import { stringify } from 'yaml'
 import type { CheckResult } from '../../cli/doctor/check.ts'
 import { runCli } from './cli-process.ts'
 
-const PAGE = readFileSync(new URL('../../docs/doctor.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
 const SIGNS = { ok: '√', warning: '!', error: '×' }
 
 /** A config with one fault, and what the page shows in place of the paths and ports of a test. */
@@ -19,7 +19,7 @@ export interface BrokenSetup {
 
 /**
  * Runs `rollcall doctor` in `folder`. The fault must be the only thing that it finds, apart from the agent that does not run. The page
- * docs/doctor.md must have both in a row.
+ * docs/guides/troubleshooting.md must have both in a row.
  */
 export async function requireRow(
   fault: string,
@@ -43,5 +43,5 @@ export async function requireRow(
     `${SIGNS[status]} ${message.replace(/\bport \d+/, 'port 9100')}`,
   )
   const row = `| ${fault} | ${line} |`
-  assert.ok(PAGE.includes(row), `expected this row in docs/doctor.md:\n${row}`)
+  assert.ok(PAGE.includes(row), `expected this row in docs/guides/troubleshooting.md:\n${row}`)
 }

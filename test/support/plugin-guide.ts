@@ -3,11 +3,11 @@ import type { TestContext } from 'node:test'
 import { blocks, readDocument } from './documents.ts'
 import { serveLoopback } from './loopback.ts'
 
-/** The files that docs/plugins.md shows, by name, and its two configs. */
+/** The files that docs/guides/plugins.md shows, by name, and its two configs. */
 export async function readPluginGuide() {
-  const page = await readDocument('docs/plugins.md')
+  const page = await readDocument('docs/guides/plugins.md')
   const block = (language: string, index: number) =>
-    blocks(page, language)[index] ?? assert.fail(`docs/plugins.md has no ${language} block ${index}`)
+    blocks(page, language)[index] ?? assert.fail(`docs/guides/plugins.md has no ${language} block ${index}`)
   return {
     'hosts.mjs': block('js', 0),
     'inventory.ts': block('ts', 0),

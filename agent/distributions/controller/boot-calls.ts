@@ -1,4 +1,4 @@
-// Joins the nodes that call the controller while they boot. docs/controller-design.md explains the protocol.
+// Joins the nodes that call the controller while they boot. docs/design/controller.md explains the protocol.
 //
 // Invariant: a caller is released as joined only after it has exchanged its `global` names with every member whose applications may run. That includes
 // the callers released before it, so of two nodes that boot together, the later one knows the earlier one.

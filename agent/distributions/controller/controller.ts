@@ -1,4 +1,4 @@
-// The controller: one agent that connects all nodes to each other, and is none of them. docs/controller-design.md explains its protocols.
+// The controller: one agent that connects all nodes to each other, and is none of them. docs/design/controller.md explains its protocols.
 //
 // To the agent's loop it is a distribution in which "connected" means connected to all others of its group. plan() decides who belongs to the cluster, and
 // planJoins() how a node gets in.

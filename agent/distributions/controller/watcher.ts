@@ -1,5 +1,5 @@
 // The process that a controller runs in each node. It is interpreted by erl_eval, so no module is loaded, and it is linked to the controller, so it
-// ends with the hidden connection. docs/controller-design.md describes its protocol.
+// ends with the hidden connection. docs/design/controller.md describes its protocol.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'

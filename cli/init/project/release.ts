@@ -15,7 +15,7 @@ const UNUSUAL: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /-proto_dist inet6?_tls/,
-    'can turn on TLS for the distribution. If it does, set distribution.beam.tls: docs/tls.md.',
+    'can turn on TLS for the distribution. If it does, set distribution.beam.tls: docs/guides/tls.md.',
   ],
   [/RELEASE_COOKIE=|^\s*-setcookie/m, 'sets the cookie. All nodes need the same one, and rollcall needs that value.'],
 ]

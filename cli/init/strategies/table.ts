@@ -1,4 +1,4 @@
-// Each strategy that `init` translates, with every option that its library documents. A test checks that docs/migrating.md has the same
+// Each strategy that `init` translates, with every option that its library documents. A test checks that docs/guides/migrating.md has the same
 // options, with the same translation.
 import * as read from './readers.ts'
 
@@ -26,7 +26,7 @@ export interface OptionRule {
 export interface StrategyRule {
   readonly modules: readonly string[]
   readonly library: string
-  /** Its heading in docs/migrating.md. */
+  /** Its heading in docs/guides/migrating.md. */
   readonly section: string
   readonly kind: string
   /** Options that the source always gets. */
@@ -44,7 +44,7 @@ export interface StrategyRule {
 const basenameFrom = (option: string): OptionRule => ({ from: [option], read: read.basename, role: 'names' })
 const RESOLVER: OptionRule = { from: ['resolver'], read: read.unreadable, asks: 'the DNS server that resolver asks' }
 
-/** The strategies, in the order of docs/migrating.md. */
+/** The strategies, in the order of docs/guides/migrating.md. */
 export const STRATEGIES: readonly StrategyRule[] = [
   {
     modules: ['Cluster.Strategy.Epmd'],

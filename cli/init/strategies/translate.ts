@@ -56,7 +56,7 @@ function valueOf({ from, read = text, role, default: usual }: OptionRule, given:
 function warningsOf({ strategy, options, callbacks = [] }: Clustering, rule: StrategyRule): string[] {
   const known = [...Object.values(rule.options).flatMap(({ from }) => from), ...rule.ignored]
   const others = [...Object.keys(options ?? {}).filter((key) => !known.includes(key)), ...callbacks].toSorted()
-  const guide = `See "${rule.section}" in docs/migrating.md.`
+  const guide = `See "${rule.section}" in docs/guides/migrating.md.`
   return [
     ...(options === undefined
       ? [`The options of ${strategy} are computed, so init has read none of them. ${guide}`]

@@ -7,7 +7,7 @@ const ELIXIR = /^(config :\w+,|import Config\b)/m
 const TABLE = /^\[\[?[\w.-]+\]\]?\s*$/
 
 const IS_ELIXIR =
-  'This is Elixir code, and rollcall reads YAML. Run rollcall init in the project to translate its libcluster config, or see docs/migrating.md.'
+  'This is Elixir code, and rollcall reads YAML. Run rollcall init in the project to translate its libcluster config, or see docs/guides/migrating.md.'
 const IS_TOML =
   'YAML has a colon between a key and its value, and no [sections]. Write interval: 5s, not interval = 5s, and indent to nest.'
 

@@ -101,12 +101,12 @@ test('a listed node that is no Erlang node connects itself, and one that is conn
   assert.deepEqual(start?.nodes, [D], 'a firewall needs no other start')
 })
 
-test('a node that is not ready for a mesh gets what its environment needs, as docs/doctor.md shows', async () => {
+test('a node that is not ready for a mesh gets what its environment needs, as docs/guides/troubleshooting.md shows', async () => {
   const help = (nodes: string[], beam = {}, isLong = true) => {
     return helpToStart(nodes, { beam: { mode: 'controller', cookie: 'secret', ...beam }, env: {}, isLong })
   }
   const shown = help(['app@10.0.0.5'])
-  const page = await readFile(new URL('../../../docs/doctor.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
   assert.ok(page.includes(`\n${describeStart(shown ?? assert.fail()).join('\n')}\n`))
   const safe = help(['app@fd00::5'], { tls: {}, epmd: { port: 4370 } })?.variables
   assert.deepEqual(

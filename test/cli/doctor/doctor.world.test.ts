@@ -181,7 +181,7 @@ const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => Broken
   },
 }
 
-describe('rollcall doctor says what is wrong and what to do, as docs/doctor.md shows', () => {
+describe('rollcall doctor says what is wrong and what to do, as docs/guides/troubleshooting.md shows', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
       const folder = await temporaryFolder()

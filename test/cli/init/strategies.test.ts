@@ -11,7 +11,7 @@ const ONLY_IN_GUIDE: Readonly<Record<string, readonly string[]>> = {
   libcluster_postgres: ['ssl', 'ssl_opts', 'socket_dir', 'socket'],
 }
 
-const parts = (await readDocument('docs/migrating.md')).split(/^##+ /m)
+const parts = (await readDocument('docs/guides/migrating.md')).split(/^##+ /m)
 
 /** The rows of a section's table, each with the options that its two cells name. */
 function rowsOf(section: string): { from: string[]; to: string[] }[] {
@@ -23,7 +23,7 @@ function rowsOf(section: string): { from: string[]; to: string[] }[] {
   }))
 }
 
-describe('docs/migrating.md translates each option as init does', () => {
+describe('docs/guides/migrating.md translates each option as init does', () => {
   for (const { modules, section, options, ignored } of STRATEGIES) {
     it(modules.join(' and '), () => {
       const rows = rowsOf(section)
@@ -40,7 +40,7 @@ describe('docs/migrating.md translates each option as init does', () => {
   }
 })
 
-describe('init knows each option in docs/migrating.md', () => {
+describe('init knows each option in docs/guides/migrating.md', () => {
   for (const section of new Set(STRATEGIES.map((rule) => rule.section))) {
     it(section, () => {
       const known = STRATEGIES.filter((rule) => rule.section === section).flatMap(({ options, ignored }) => [

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { runStory } from './story.ts'
 
-const FOLDER = new URL('../../../docs/stories/', import.meta.url)
+const FOLDER = new URL('../../../docs/design/stories/', import.meta.url)
 
 // REWRITE=1 writes the current results into the stories, so that a reviewer sees the changes as a diff.
 for (const file of readdirSync(FOLDER).toSorted()) {

@@ -11,8 +11,8 @@ import { libclusterFaults } from './scenarios/libcluster.ts'
 import { operator, prices } from './scenarios/operator.ts'
 
 const SEED = 1
-const DOCUMENT = 'docs/safety.md'
-const PICTURE = 'docs/safety.svg'
+const DOCUMENT = 'docs/design/simulation.md'
+const PICTURE = 'docs/design/simulation.svg'
 
 interface Row {
   readonly scenario: Scenario

@@ -140,7 +140,9 @@ describe('the files of init connect unchanged releases', {
   timeout: 900_000,
 }, () => {
   it('with the names of Fly.io, in one cluster for each build of a rolling deploy', async (t) => {
-    const script = blocks(await readDocument('docs/fly.md'), 'sh').find((block) => block.includes('RELEASE_NODE'))
+    const script = blocks(await readDocument('docs/guides/fly.md'), 'sh').find((block) =>
+      block.includes('RELEASE_NODE'),
+    )
     const project = {
       'fly.toml': "app = 'shop'\n",
       'rel/env.sh.eex': script ?? assert.fail(),

@@ -56,7 +56,9 @@ test('with the files of init, each release of a rolling update joins at boot, an
   const release = await buildRelease(SINGLETON_APP, lab.vmArgs)
   t.after(() => release.remove())
 
-  const probeBlock = blocks(await readDocument('docs/boot.md'), 'yaml').find((block) => block.includes('startupProbe'))
+  const probeBlock = blocks(await readDocument('docs/guides/boot.md'), 'yaml').find((block) =>
+    block.includes('startupProbe'),
+  )
   const [, ...probe] = parse(probeBlock ?? '').startupProbe.exec.command
 
   /** Starts a release in the next pod. As with a kubelet, the API server learns the pod's address only afterwards. */

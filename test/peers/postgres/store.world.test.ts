@@ -194,7 +194,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     await assert.rejects(store.change('a@h', claiming('a@h')), { code: 'store_unavailable' })
     const admin = new Client(server.url.replace(/\/postgres$/, '/empty'))
     await admin.connect()
-    const guide = await readFile(new URL('../../../docs/function.md', import.meta.url), 'utf8')
+    const guide = await readFile(new URL('../../../docs/guides/function.md', import.meta.url), 'utf8')
     await admin.query(/```sql\n(.*?)```/s.exec(guide)?.[1] ?? '')
     await admin.query('GRANT SELECT, INSERT, UPDATE, DELETE ON rollcall_leases TO guest')
     await admin.end()

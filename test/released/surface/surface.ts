@@ -35,7 +35,7 @@ export async function readSurface(): Promise<Surface> {
 
 // test/docs/errors.test.ts checks that this page has every code.
 function errorCodes(): string[] {
-  const rows = readFileSync(join(ROOT, 'docs/errors.md'), 'utf8').matchAll(/^\| (`.*?) \|/gm)
+  const rows = readFileSync(join(ROOT, 'docs/reference/errors.md'), 'utf8').matchAll(/^\| (`.*?) \|/gm)
   return [...rows].flatMap(([, codes = '']) => [...codes.matchAll(/`(.+?)`/g)].map(([, code]) => `code ${code}`))
 }
 

@@ -20,7 +20,7 @@ const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
 const RELEASE = `#!/bin/sh
 [ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`
 
-describe('the script for cron in docs/cron.md, with curl and a shell', {
+describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
   skip: missingPrograms('erl', 'elixir', 'curl'),
   timeout: 300_000,
 }, () => {
@@ -33,7 +33,7 @@ describe('the script for cron in docs/cron.md, with curl and a shell', {
 
   /** Starts the nodes. Each has a folder with its release and the script. */
   async function startNodes(t: TestContext, url: string, edit = (script: string) => script) {
-    const page = await readFile(new URL('../../../../docs/cron.md', import.meta.url), 'utf8')
+    const page = await readFile(new URL('../../../../docs/guides/cron.md', import.meta.url), 'utf8')
     const [, script = ''] = /^```sh\n(# cron\.sh.*?)^```$/ms.exec(page) ?? []
     const epmd = await startEpmd()
     t.after(() => epmd.stop())

@@ -138,7 +138,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
   }
 
   for (const [fault, prepare] of Object.entries({ ...SETUPS, ...CONTROLLED })) {
-    it(`says so if ${fault}, as docs/doctor.md shows`, async (t) => {
+    it(`says so if ${fault}, as docs/guides/troubleshooting.md shows`, async (t) => {
       await requireRow(fault, folder.path, await prepare(t))
     })
   }

@@ -14,7 +14,7 @@ import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
 const cookie = 'the cookie of the guide'
-const GUIDE = readFileSync(new URL('../../../../docs/tls.md', import.meta.url), 'utf8')
+const GUIDE = readFileSync(new URL('../../../../docs/guides/tls.md', import.meta.url), 'utf8')
 
 /** The blocks of a language in the guide, for a node on 127.0.0.1 whose files are in `folder`. */
 function blocks(language: string, folder: string): string[] {
@@ -24,7 +24,7 @@ function blocks(language: string, folder: string): string[] {
 
 for (const otp of releases) {
   const options = { skip: missingReleases([otp], 'openssl'), timeout: 300_000 }
-  test(`docs/tls.md works on OTP ${otp}, word for word, also with another CA`, options, async (t) => {
+  test(`docs/guides/tls.md works on OTP ${otp}, word for word, also with another CA`, options, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-guide-'))
     const epmd = await startEpmd()
     t.after(async () => {
