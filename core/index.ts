@@ -1,6 +1,7 @@
-/** The package entry `rollcall/core`: the decision, its types, and what is needed to call it. */
+// The package entry `rollcall/core`: the `plan` function, its types, and what is needed to call it. Everything under core/ is pure. It has no
+// clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
 import type { Plan, PlanInput, PlanTopology } from './plan/types.ts'
-import { plan as planWhole } from './plan/plan.ts'
+import { plan as computePlan } from './plan/plan.ts'
 import type { WrittenPolicy } from './model/policy.ts'
 import type { State } from './plan/state.ts'
 
@@ -19,18 +20,28 @@ export { parseState } from './plan/state-schema.ts'
 export type { MembersDocument } from './api/documents.ts'
 
 /** One topology in the input of `plan`. */
-interface WrittenTopology extends Omit<PlanTopology, 'policy'> {
+interface CallerTopology extends Omit<PlanTopology, 'policy'> {
   policy: WrittenPolicy
 }
 /** The input of one call of `plan`. */
-interface WrittenInput extends Omit<PlanInput, 'topologies'> {
-  topologies: Record<string, WrittenTopology>
+interface CallerInput extends Omit<PlanInput, 'topologies'> {
+  topologies: Record<string, CallerTopology>
 }
-export type { WrittenInput as PlanInput, WrittenTopology as PlanTopology }
+export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
- * Pass the returned `state` to the next call; `undefined` starts anew. docs/design/decisions.md has the rules.
- * Throws `plan_contradiction` if the plan breaks one of its own rules. The caller then keeps its old state and changes nothing.
+ * Pass the returned `state` to the next call, and `undefined` to the first. docs/design/decisions.md has the rules.
+ * Throws `plan_contradiction` if the plan violates an invariant. The caller then keeps its old state and changes nothing.
+ *
+ * @example
+ * import { defaultPolicy, plan, up } from 'rollcall/core'
+ *
+ * const now = Date.now()
+ * const members = [up('app@10.0.0.1'), up('app@10.0.0.2')]
+ * const observations = [{ source: 'dns', at: now, outcome: 'complete' as const, members }]
+ * const web = { sources: ['dns'], intervalMs: 5_000, policy: defaultPolicy, observations }
+ * const { connect, state } = plan(undefined, { self: 'app@10.0.0.1', now, links: [], topologies: { web } })
+ * // connect: [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
  */
-export const plan = planWhole as (before: State | undefined, input: WrittenInput) => Plan
+export const plan = computePlan as (before: State | undefined, input: CallerInput) => Plan

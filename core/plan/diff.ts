@@ -1,9 +1,9 @@
 import { byName, type Member } from '../model/member.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 
-/** The difference between an answer and the one before. All names are sorted. */
-export interface Change {
-  /** The members of the answer, sorted, each name once. */
+/** The difference between a response and the one before. All names are sorted. */
+export interface MemberDiff {
+  /** The members of the response, sorted, each name once. */
   readonly members: readonly Member[]
   readonly listed: NodeName[]
   readonly added: NodeName[]
@@ -11,21 +11,21 @@ export interface Change {
   readonly skipped: unknown[]
 }
 
-/** Compares an answer with the names of the one before. An entry without a valid name is skipped, and a repeated name counts once. */
-export function diffAnswer(before: readonly NodeName[], answer: readonly Member[]): Change {
-  // Nearly every answer is sorted already, and so are the names before it. Then no set is needed.
-  const names = isInOrder(before) ? before : [...new Set(before)].sort()
-  if (isInOrder(answer.map((member) => member?.node))) return changeInOrder(names, answer)
+/** Compares a response with the names of the one before. An entry without a valid name is skipped, and a repeated name counts once. */
+export function diffMembers(before: readonly NodeName[], response: readonly Member[]): MemberDiff {
+  // Nearly every response is sorted already, and so are the names before it. Then no set is needed.
+  const names = isSorted(before) ? before : [...new Set(before)].sort()
+  if (isSorted(response.map((member) => member?.node))) return diffSorted(names, response)
   const isNamed = (member: Member) => isNodeName(member?.node)
-  const odd = answer.filter((member) => !isNamed(member))
-  const change = changeInOrder(names, withoutRepeats(answer.filter(isNamed)))
-  return { ...change, skipped: odd.map((member) => member?.node) }
+  const invalid = response.filter((member) => !isNamed(member))
+  const change = diffSorted(names, withoutDuplicates(response.filter(isNamed)))
+  return { ...change, skipped: invalid.map((member) => member?.node) }
 }
 
-function isInOrder(names: readonly unknown[]): boolean {
+function isSorted(names: readonly unknown[]): boolean {
   let previous = ''
   for (const name of names) {
-    // Compare text only: JavaScript would convert any other value, which may throw.
+    // Compare strings only: JavaScript would convert any other value, which may throw.
     if (!(typeof name === 'string' && name > previous)) return false
     previous = name
   }
@@ -33,7 +33,7 @@ function isInOrder(names: readonly unknown[]): boolean {
 }
 
 /** Compares two sorted lists in one pass. */
-function changeInOrder(before: readonly NodeName[], members: readonly Member[]): Change {
+function diffSorted(before: readonly NodeName[], members: readonly Member[]): MemberDiff {
   const [listed, added, dropped, skipped]: [NodeName[], NodeName[], NodeName[], unknown[]] = [[], [], [], []]
   let at = 0
   for (const { node } of members) {
@@ -53,7 +53,7 @@ function changeInOrder(before: readonly NodeName[], members: readonly Member[]):
  * Sorts the members and keeps one of each name. Of two entries with different ids, the one that is `up` is the newer node. With the same
  * id, `leaving` is the newer status.
  */
-function withoutRepeats(members: readonly Member[]): Member[] {
+function withoutDuplicates(members: readonly Member[]): Member[] {
   const chosen = new Map<NodeName, Member>()
   for (const member of members) {
     const other = chosen.get(member.node)

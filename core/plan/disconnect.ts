@@ -1,111 +1,158 @@
-import type { DisconnectReason, HoldReason, Plan, PlanContext, PlanTopologyReport } from './types.ts'
-import { countAnew } from './observe.ts'
+// Decides removals, and with them the safety promise: wrong discovery must not break up a healthy cluster. `decideRemovals` marks the nodes
+// that have been missing for long enough, and `planDisconnects` turns that into a disconnect or a hold for each connection.
+//
+// Invariants, which invariants.ts checks again with code of its own:
+// - A node that no source ever listed is never disconnected.
+// - A node is removed only if every source that listed it is trusted and no longer lists it.
+// - Mass-removal protection (`guard` in reports): beyond `budget`, removals wait for `confirm`. Beyond `limit`, no node is removed.
 import type { NodeName } from '../model/node-name.ts'
-import { confirmOf, graceOf } from '../model/policy.ts'
-import { noteGuard } from './report.ts'
-import { type Evaluation, isGoing, type Standing } from './node-status.ts'
+import { confirmOf, graceOf, type Policy } from '../model/policy.ts'
+import { type Evaluation, isDeparting, type NodeStatus } from './node-status.ts'
+import { resetMissCounts } from './observe.ts'
+import { reportGuard } from './report.ts'
+import type { DisconnectReason, HoldReason, Plan, PlanContext, PlanTopologyReport } from './types.ts'
 
-type Absent = Standing & { kind: 'absent' }
+type Absent = NodeStatus & { kind: 'absent' }
 
 /** A topology whose removals are decided. */
-export interface Judged extends Evaluation {
-  /** Set while nodes are kept because more are omitted than the budget allows. */
+export interface DecidedTopology extends Evaluation {
+  /** Set while mass-removal protection keeps nodes. */
   readonly guard: PlanTopologyReport['guard']
-  /** For how much longer the sources must omit a node, in ms. */
-  readonly leftMs: (standing: Absent) => number
-  /** Connections to end because there are too many. */
+  /** How much longer a node must be missing before it is removed, in ms. */
+  readonly remainingMs: (status: Absent) => number
+  /** Connections to close because a partial mesh has too many. */
   readonly surplus?: readonly NodeName[]
 }
 
-/** What one topology decides about a connection. Without `cut` and `hold`, it wants the connection. */
+/** What one topology decides about a connection. With neither field, it wants the connection. */
 interface Verdict {
-  cut?: DisconnectReason
+  disconnect?: DisconnectReason
   hold?: { reason: HoldReason; until?: number }
 }
 
 // If topologies have different reasons, the first one of this list is given.
-const CUTS: readonly DisconnectReason[] = ['leaving', 'absent', 'not_chosen']
+const REASON_ORDER: readonly DisconnectReason[] = ['leaving', 'absent', 'not_chosen']
+// In a smaller cluster, one node is already more than the default budget of 30%.
+const MIN_SIZE_FOR_BUDGET = 4
 
 /**
- * Removes the connected nodes that were omitted for long enough: for `grace` within the budget, for `confirm` beyond it and in a small mesh, and never
- * beyond the limit. The time is the same for all of them, so that no agent chooses other nodes than its neighbour.
+ * Removes the connected nodes that have been missing for long enough: for `grace` within the budget, for `confirm` beyond it or in a small
+ * cluster, and never beyond the limit. The same wait applies to all of them, so that every agent removes the same nodes.
  */
-export function removeDue(evaluation: Evaluation, { input, linked }: PlanContext): Judged {
-  const { state, policy, known, knowsSelf, emit } = evaluation
-  const standings = new Map(evaluation.standings)
-  const absent = [...standings].flatMap(([node, each]) =>
-    each.kind === 'absent' && linked.has(node) ? { node, ...each } : [],
-  )
-  const recent = state.removalClocks.length
-  // A listed node that cannot be reached does not make this mesh larger.
-  const isStaying = (node: NodeName) => linked.has(node) && !isGoing(standings.get(node))
-  const members = absent.length && known.filter(isStaying).length + recent + (knowsSelf || input.isController ? 0 : 1)
-  const isRaised = absent.length + recent > Math.max(1, Math.floor(policy.budget * members))
-  const isLimited = isRaised && absent.length + recent > policy.limit * members
-  const leftMs = ({ missedMs, periodMs }: Absent) =>
-    Math.max(graceOf(policy, periodMs), isRaised || members < 4 ? confirmOf(policy, periodMs) : 0) - missedMs
+export function decideRemovals(evaluation: Evaluation, context: PlanContext): DecidedTopology {
+  const { state, policy, emit } = evaluation
+  const absent = connectedAbsentNodes(evaluation, context)
+  // Counting is skipped in the usual case, in which no node is missing.
+  const members = absent.length > 0 ? clusterSize(evaluation, context) : 0
+  const { isOverBudget, isOverLimit } = checkThresholds(absent.length + state.removalClocks.length, members, policy)
+  const needsConfirmation = isOverBudget || members < MIN_SIZE_FOR_BUDGET
+  function remainingMs({ missedMs, periodMs }: Absent): number {
+    const confirmMs = needsConfirmation ? confirmOf(policy, periodMs) : 0
+    return Math.max(graceOf(policy, periodMs), confirmMs) - missedMs
+  }
 
-  const due = absent.filter((each) => !isLimited && leftMs(each) <= 0)
+  const statuses = new Map(evaluation.statuses)
+  const due = isOverLimit ? [] : absent.filter((status) => remainingMs(status) <= 0)
   for (const { node } of due) {
     state.removed.push(node)
     state.removalClocks.push(state.clock)
-    standings.set(node, { kind: 'removed' })
-    emit('member_absent', 'no source lists it any more', node)
+    statuses.set(node, { kind: 'removed' })
+    emit('member_absent', 'node removed: no source lists it', node)
   }
-  const until = input.now + absent.reduce((longest, each) => Math.max(longest, leftMs(each)), 0)
-  const counts = { absent: absent.length, members, until, ...(isLimited && { limited: isLimited }) }
-  const guard = isRaised && due.length < absent.length ? counts : undefined
-  // When fewer nodes are omitted later, each of them must be omitted for the full time again.
-  if (guard?.limited) countAnew(state.sources, (node) => standings.get(node)?.kind === 'absent')
-  noteGuard(guard, evaluation)
-  return { ...evaluation, standings, guard, leftMs }
+
+  let guard: DecidedTopology['guard']
+  if (isOverBudget && due.length < absent.length) {
+    const longestMs = absent.reduce((longest, status) => Math.max(longest, remainingMs(status)), 0)
+    guard = { absent: absent.length, members, until: context.input.now + longestMs }
+    if (isOverLimit) guard.limited = true
+  }
+  // Time beyond the limit does not count: once fewer nodes are missing, each of them waits for the full time.
+  if (guard?.limited) resetMissCounts(state.sources, (node) => statuses.get(node)?.kind === 'absent')
+  reportGuard(guard, evaluation)
+  return { ...evaluation, statuses, guard, remainingMs }
 }
 
-/** Why is a connected node not removed? Each line has one answer, and the first that fits counts. */
-function verdictOf(node: NodeName, judged: Judged, { input: { now }, due }: PlanContext): Verdict {
-  const { policy, state, intervalMs, guard } = judged
-  const standing = judged.standings.get(node)
+function connectedAbsentNodes({ statuses }: Evaluation, { linked }: PlanContext): (Absent & { node: NodeName })[] {
+  return [...statuses].flatMap(([node, status]) =>
+    status.kind === 'absent' && linked.has(node) ? { node, ...status } : [],
+  )
+}
+
+/**
+ * The number of nodes that `budget` and `limit` are a share of. It includes recent removals, so that removing nodes one by one does not get
+ * around either. It excludes listed nodes without a connection, with which a wrong source could inflate it.
+ */
+function clusterSize({ known, statuses, state, knowsSelf }: Evaluation, { input, linked }: PlanContext): number {
+  const connected = known.filter((node) => linked.has(node) && !isDeparting(statuses.get(node))).length
+  const unlistedSelf = knowsSelf || input.isController ? 0 : 1
+  return connected + unlistedSelf + state.removalClocks.length
+}
+
+/** Compares the number of missing and recently removed nodes with `budget` and `limit`. One node is always within both. */
+function checkThresholds(
+  removals: number,
+  members: number,
+  { budget, limit }: Policy,
+): { isOverBudget: boolean; isOverLimit: boolean } {
+  const isOverBudget = removals > Math.max(1, Math.floor(budget * members))
+  return { isOverBudget, isOverLimit: isOverBudget && removals > limit * members }
+}
+
+/** Decides whether one topology keeps, holds or closes the connection to a node. The first rule that matches applies. */
+function verdictOf(node: NodeName, topology: DecidedTopology, { input: { now }, recheckAt }: PlanContext): Verdict {
+  const { policy, state, intervalMs, guard } = topology
+  const status = topology.statuses.get(node)
   const hold = (reason: HoldReason): Verdict => ({ hold: { reason } })
-  const cut = (reason: DisconnectReason) => (policy.disconnect === 'never' ? hold('policy') : { cut: reason })
+  const disconnect = (reason: DisconnectReason) =>
+    policy.disconnect === 'never' ? hold('policy') : { disconnect: reason }
   function holdFor(ms: number, reason: HoldReason): Verdict {
-    // Only an answer can add to the time for which a node is omitted.
-    due(now + (reason === 'leaving' ? Math.min(ms, intervalMs) : intervalMs))
+    // Only a response adds to the time for which a node is missing, so there is nothing to recheck before the next one.
+    recheckAt(now + (reason === 'leaving' ? Math.min(ms, intervalMs) : intervalMs))
     return { hold: { reason, until: now + Math.max(0, ms) } }
   }
-  if (judged.surplus?.includes(node)) return cut('not_chosen')
-  if (standing === undefined) return judged.awaitsAnswer ? hold('source_failed') : {}
-  if (standing.kind === 'removed') return cut('absent')
-  if (standing.kind === 'source_failed' || standing.kind === 'doubted') return hold(standing.kind)
-  if (standing.kind === 'leaving') {
-    const drainMs = standing.sinceClock + policy.drain - state.clock
-    return standing.unsure ? hold('leaving') : drainMs > 0 ? holdFor(drainMs, 'leaving') : cut('leaving')
+  if (topology.surplus?.includes(node)) return disconnect('not_chosen')
+  if (status === undefined) return topology.hasPendingSource ? hold('source_failed') : {}
+  if (status.kind === 'removed') return disconnect('absent')
+  if (status.kind === 'source_failed' || status.kind === 'doubted') return hold(status.kind)
+  if (status.kind === 'leaving') {
+    if (status.unsure) return hold('leaving')
+    const drainMs = status.sinceClock + policy.drain - state.clock
+    return drainMs > 0 ? holdFor(drainMs, 'leaving') : disconnect('leaving')
   }
-  if (guard !== undefined) return guard.limited ? hold('limit') : holdFor(judged.leftMs(standing), 'budget')
-  // `misses` is only the name of the first answers of the grace. Programs and metrics know it.
-  return standing.misses < policy.misses ? hold('misses') : holdFor(judged.leftMs(standing), 'grace')
+  if (guard !== undefined) return guard.limited ? hold('limit') : holdFor(topology.remainingMs(status), 'budget')
+  // `misses` is only the public name for the first responses of the grace period.
+  return status.misses < policy.misses ? hold('misses') : holdFor(topology.remainingMs(status), 'grace')
 }
 
 /** Decides about this node itself: it leaves when every topology that ever listed it has removed it. */
-export function selfVerdict(topologies: readonly Judged[], context: PlanContext): 'wanted' | 'leaving' | 'gone' {
-  const knowing = topologies.filter(({ knowsSelf, awaitsAnswer }) => knowsSelf || awaitsAnswer)
-  const kept = knowing.map((each) => verdictOf(context.input.self, each, context)).filter(({ cut }) => !cut)
-  if (knowing.length === 0 || kept.some(({ hold }) => hold?.reason !== 'leaving')) return 'wanted'
+export function selfVerdict(
+  topologies: readonly DecidedTopology[],
+  context: PlanContext,
+): 'wanted' | 'leaving' | 'gone' {
+  const relevant = topologies.filter(({ knowsSelf, hasPendingSource }) => knowsSelf || hasPendingSource)
+  const kept = relevant
+    .map((each) => verdictOf(context.input.self, each, context))
+    .filter(({ disconnect }) => !disconnect)
+  if (relevant.length === 0 || kept.some(({ hold }) => hold?.reason !== 'leaving')) return 'wanted'
   return kept.length > 0 ? 'leaving' : 'gone'
 }
 
-/** Plans the disconnects: connected nodes that a source listed once. Every topology that knows the node has a veto. */
-export function planCuts(topologies: readonly Judged[], context: PlanContext): Pick<Plan, 'disconnect' | 'hold'> {
+/** Plans the disconnects and holds of connected nodes that a source has listed. Every topology that knows the node has a veto. */
+export function planDisconnects(
+  topologies: readonly DecidedTopology[],
+  context: PlanContext,
+): Pick<Plan, 'disconnect' | 'hold'> {
   const disconnect: Plan['disconnect'] = []
   const hold: Plan['hold'] = []
-  for (const node of new Set(topologies.flatMap(({ standings, surplus = [] }) => [...standings.keys(), ...surplus]))) {
+  for (const node of new Set(topologies.flatMap(({ statuses, surplus = [] }) => [...statuses.keys(), ...surplus]))) {
     if (!context.linked.has(node) || node === context.input.self) continue
-    const knows = ({ standings, awaitsAnswer, knowing }: Judged) =>
-      standings.has(node) || awaitsAnswer || knowing(node).length > 0
-    const verdicts = topologies.filter(knows).map((each) => verdictOf(node, each, context))
-    const reason = CUTS.find((each) => verdicts.some(({ cut }) => cut === each))
+    const mayKnow = ({ statuses, hasPendingSource, sourcesOf }: DecidedTopology) =>
+      statuses.has(node) || hasPendingSource || sourcesOf(node).length > 0
+    const verdicts = topologies.filter(mayKnow).map((each) => verdictOf(node, each, context))
+    const reason = REASON_ORDER.find((each) => verdicts.some((verdict) => verdict.disconnect === each))
     const [held] = verdicts.flatMap((verdict) => verdict.hold ?? [])
     if (held !== undefined) hold.push({ node, ...held })
-    else if (reason !== undefined && verdicts.every(({ cut }) => cut)) disconnect.push({ node, reason })
+    else if (reason !== undefined && verdicts.every((verdict) => verdict.disconnect)) disconnect.push({ node, reason })
   }
   return { disconnect, hold }
 }

@@ -1,24 +1,25 @@
-import type { PlanContext } from './types.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Evaluation } from './node-status.ts'
 import type { State } from './state.ts'
+import type { PlanContext } from './types.ts'
 
 /**
- * Whether a node is not dialled because it said that it leaves. A node that comes back says so itself, or a source lists it anew. After `forMs`
- * it is dialled nevertheless, because its agent may be gone.
+ * Whether a node's leave notice is in force, so that it is not dialled. The notice ends when the node withdraws it, restarts, or is newly
+ * listed by a source. It also ends after `forMs`, because the agent that would withdraw it may be gone.
  */
 export function hasLeft(
   node: NodeName,
   forMs: number,
   { evaluation, before, context }: { evaluation: Evaluation; before: State; context: PlanContext },
 ): boolean {
-  const { input, fresh, renewed, due } = context
+  const { input, newlyListed, renewed, recheckAt } = context
   const { now, farewells = {} } = input
-  const saidAt = now - Math.max(0, farewells[node] ?? Infinity)
-  const isOver = saidAt + forMs <= now || saidAt <= (before.peers[node]?.renewedAt ?? 0)
-  // Samples that omit a node and list it again mean nothing. Without a state, every node is listed for the first time.
-  const isNews = Object.keys(before.topologies).length > 0 && evaluation.knowing(node).every(({ doubted }) => !doubted)
-  if (isOver || renewed.has(node) || (fresh.has(node) && isNews)) return false
-  due(saidAt + forMs)
+  const noticeAt = now - Math.max(0, farewells[node] ?? Infinity)
+  const hasExpired = noticeAt + forMs <= now || noticeAt <= (before.peers[node]?.renewedAt ?? 0)
+  // A new listing proves nothing if the source is flapping, or if there is no state yet and so every node is newly listed.
+  const isListingReliable =
+    Object.keys(before.topologies).length > 0 && evaluation.sourcesOf(node).every(({ doubted }) => !doubted)
+  if (hasExpired || renewed.has(node) || (newlyListed.has(node) && isListingReliable)) return false
+  recheckAt(noticeAt + forMs)
   return true
 }

@@ -1,3 +1,5 @@
+// Combines what all sources of a topology say about a node into one status. Any working source that lists a node keeps it, and any source
+// that is failing or suspect puts its removal on hold.
 import type { Dialable } from '../model/allowlist.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Emit, PlanInput } from './types.ts'
@@ -5,30 +7,29 @@ import type { MeshShape } from '../model/mesh-shape.ts'
 import { confirmOf, graceOf, type Policy } from '../model/policy.ts'
 import { isTrusted, knownNodes, ownEntry, periodOf, type SourceState, type State, type TopologyState } from './state.ts'
 
-/** The standing of a node in one topology; a node that is listed and up has none. `periodMs` is the period of its slowest source. */
-export type Standing =
+/** The status of a node in one topology. A node that is listed and up has none. `periodMs` is the period of its slowest source. */
+export type NodeStatus =
   /**
-   * `unsure`: the node may have started again. No source that reported it leaving gives an answer that counts, or another source lists it as
-   * up.
+   * `unsure`: the node may have restarted. No source that reported it as leaving has a trusted response, or another source lists it as up.
    */
   | { kind: 'leaving'; sinceClock: number; listed: boolean; unsure: boolean }
-  /** Every source that ever listed the node omits it now. The numbers are the smallest of all sources. */
+  /** Every source that ever listed the node has dropped it. The counts are the smallest of all sources. */
   | { kind: 'absent'; misses: number; missedMs: number; periodMs: number }
   /** The removal is decided. It holds until a source lists the node again. */
   | { kind: 'removed' }
-  /** A source omits the node, but a source that listed it is failing, or a source has never answered. */
+  /** No working source lists the node, but one that listed it is failing, or a source has never responded. */
   | { kind: 'source_failed'; missedMs: number; periodMs: number }
-  /** A source that omits the node is in doubt, or lists only some nodes. */
+  /** The node is missing from a response that is suspect or partial. */
   | { kind: 'doubted' }
 
 type Sources = readonly SourceState[]
 
 /** Whether a node is leaving or removed. */
-export function isGoing(standing: Standing | undefined): boolean {
-  return standing?.kind === 'leaving' || standing?.kind === 'removed'
+export function isDeparting(status: NodeStatus | undefined): boolean {
+  return status?.kind === 'leaving' || status?.kind === 'removed'
 }
 
-/** One topology during a call of `plan`, with the standing of each node. Only its `state` changes. */
+/** One topology during a call of `plan`, with the status of each node. Only its `state` changes. */
 export interface Evaluation {
   readonly state: TopologyState
   readonly policy: Policy
@@ -38,21 +39,21 @@ export interface Evaluation {
   /** Adds an event about the topology. */
   readonly emit: Emit
   /** The sources that list or listed a node. */
-  readonly knowing: (node: NodeName) => Sources
-  /** A source has never answered, for example because it has a new name in the config. It may list any node. */
-  readonly awaitsAnswer: boolean
+  readonly sourcesOf: (node: NodeName) => Sources
+  /** A source has never responded, for example because it has a new name in the config. It may list any node. */
+  readonly hasPendingSource: boolean
   /** Which nodes may be dialled. */
   readonly dialable: Dialable
   /** Every node that any source of the topology lists or listed, each once. */
   readonly known: readonly NodeName[]
-  /** The standings of the known nodes that are not simply listed and up. */
-  readonly standings: ReadonlyMap<NodeName, Standing>
+  /** The statuses of the known nodes that are not simply listed and up. */
+  readonly statuses: ReadonlyMap<NodeName, NodeStatus>
   /** Whether any source lists or listed this node itself. */
   readonly knowsSelf: boolean
 }
 
 /** Returns a function that finds the sources that list or listed a node. */
-function indexOf(sources: Sources): (node: NodeName) => Sources {
+function indexByNode(sources: Sources): (node: NodeName) => Sources {
   const listedBy = new Map<SourceState, ReadonlySet<NodeName>>()
   function lists(source: SourceState, node: NodeName): boolean {
     const listed = listedBy.get(source) ?? new Set(source.listed)
@@ -62,81 +63,85 @@ function indexOf(sources: Sources): (node: NodeName) => Sources {
   return (node) => sources.filter((source) => node in source.missing || lists(source, node))
 }
 
-/** Works out the standing of each node. A node that is listed again is not removed any more, and one that started again is not leaving. */
+/** Derives the status of each node. A node that is listed again is no longer removed, and one that has restarted is no longer leaving. */
 export function evaluate(
-  topology: Omit<Evaluation, 'knowing' | 'awaitsAnswer' | 'known' | 'standings' | 'knowsSelf'>,
+  topology: Omit<Evaluation, 'sourcesOf' | 'hasPendingSource' | 'known' | 'statuses' | 'knowsSelf'>,
   self: NodeName,
 ): Evaluation {
   const { state } = topology
   const sources = Object.values(state.sources)
-  const [knowing, known, standings] = [indexOf(sources), knownNodes(state), new Map<NodeName, Standing>()]
-  const awaitsAnswer = sources.some(({ answeredAt }) => answeredAt === undefined)
-  const evaluation = { knowing, known, standings, awaitsAnswer, knowsSelf: known.includes(self), ...topology }
+  const sourcesOf = indexByNode(sources)
+  const known = knownNodes(state)
+  const statuses = new Map<NodeName, NodeStatus>()
+  const hasPendingSource = sources.some(({ answeredAt }) => answeredAt === undefined)
+  const evaluation = { sourcesOf, known, statuses, hasPendingSource, knowsSelf: known.includes(self), ...topology }
   state.removed = state.removed.filter((node) => {
-    const all = knowing(node)
-    // This node has closed its own connections. An answer in doubt is no reason to open them again.
+    const all = sourcesOf(node)
+    // If this node itself was removed, it has closed its connections. A suspect response is not a reason to reopen them.
     return all.length > 0 && all.every(({ missing, doubted }) => node in missing && (!doubted || node === self))
   })
-  for (const { leavingClocks } of sources) for (const node of Object.keys(leavingClocks)) endLeaving(node, evaluation)
+  for (const { leavingClocks } of sources)
+    for (const node of Object.keys(leavingClocks)) clearLeavingAfterRestart(node, evaluation)
   const removed = new Set(state.removed)
-  // Look at each node once, however many sources omit it.
-  const named = sources.flatMap(({ missing, leavingClocks }) => [
+  // Check each node once, however many sources have dropped it.
+  const notable = sources.flatMap(({ missing, leavingClocks }) => [
     ...Object.keys(missing),
     ...Object.keys(leavingClocks),
   ])
-  for (const node of new Set(named)) {
-    const standing = standingOf(node, removed.has(node), evaluation)
-    if (standing !== undefined) standings.set(node, standing)
+  for (const node of new Set(notable)) {
+    const status = statusOf(node, removed.has(node), evaluation)
+    if (status !== undefined) statuses.set(node, status)
   }
   return evaluation
 }
 
-function standingOf(node: NodeName, removed: boolean, evaluation: Evaluation): Standing | undefined {
-  const all = evaluation.knowing(node)
-  // Only a damaged state has such a node. Without this check, every source of an empty list would omit it.
+function statusOf(node: NodeName, removed: boolean, evaluation: Evaluation): NodeStatus | undefined {
+  const all = evaluation.sourcesOf(node)
+  // Only a corrupt state has such a node. Without this check, `every` over no sources would find it absent.
   if (all.length === 0) return undefined
   // A source that only listens counts for the nodes that it hears.
   const heard = all.filter((source) => !isSilentAbout(node, source, evaluation))
-  const judges = heard.length > 0 ? heard : all
-  const naming = judges.filter((source) => names(source, node))
-  const saying = judges.filter(({ leavingClocks }) => node in leavingClocks)
-  if (saying.length > 0) {
-    const sinceClock = Math.min(...saying.map(({ leavingClocks }) => leavingClocks[node] ?? 0))
-    // An answer that is partial or in doubt may omit a node that has started again. A source that listens would hear it.
-    const isGone = naming.length === 0 && saying.some((source) => source.listens === true || isTrusted(source))
-    const unsure = !isGone && !saying.some((source) => naming.includes(source))
-    return { kind: 'leaving', sinceClock, listed: judges.some(({ missing }) => !(node in missing)), unsure }
+  const deciding = heard.length > 0 ? heard : all
+  const listing = deciding.filter((source) => listsNode(source, node))
+  const reportingLeave = deciding.filter(({ leavingClocks }) => node in leavingClocks)
+  if (reportingLeave.length > 0) {
+    const sinceClock = Math.min(...reportingLeave.map(({ leavingClocks }) => leavingClocks[node] ?? 0))
+    // A partial or suspect response may lack a node that has restarted. A listening source would hear it.
+    const isGone = listing.length === 0 && reportingLeave.some((source) => source.listens === true || isTrusted(source))
+    const unsure = !isGone && !reportingLeave.some((source) => listing.includes(source))
+    return { kind: 'leaving', sinceClock, listed: deciding.some(({ missing }) => !(node in missing)), unsure }
   }
-  if (naming.length > 0) return undefined
+  if (listing.length > 0) return undefined
   if (removed) return { kind: 'removed' }
-  const periodMs = periodOf(judges, evaluation.intervalMs)
-  const counts = (key: 'misses' | 'missedMs') => judges.map(({ missing }) => missing[node]?.[key] ?? 0)
-  if (evaluation.awaitsAnswer || judges.some(({ outcome }) => outcome === 'failed')) {
+  const periodMs = periodOf(deciding, evaluation.intervalMs)
+  const counts = (key: 'misses' | 'missedMs') => deciding.map(({ missing }) => missing[node]?.[key] ?? 0)
+  if (evaluation.hasPendingSource || deciding.some(({ outcome }) => outcome === 'failed')) {
     return { kind: 'source_failed', missedMs: Math.max(...counts('missedMs')), periodMs }
   }
-  if (!judges.every(isTrusted)) return { kind: 'doubted' }
+  if (!deciding.every(isTrusted)) return { kind: 'doubted' }
   return { kind: 'absent', misses: Math.min(...counts('misses')), missedMs: Math.min(...counts('missedMs')), periodMs }
 }
 
-/** Whether a source that knows a node answers, and lists it. */
-function names({ outcome, missing }: SourceState, node: NodeName): boolean {
+/** Whether a source that knows a node is working and lists it. */
+function listsNode({ outcome, missing }: SourceState, node: NodeName): boolean {
   return outcome !== 'failed' && !(node in missing)
 }
 
 /**
- * Clears `leaving` for a node that has started again. This happens when a healthy source lists the node as up, while the source that
- * reported it leaving has not listed it for long, or fails.
+ * Clears `leaving` for a node that has restarted. This happens when a healthy source lists the node as up, while the source that
+ * reported it leaving has not listed it recently, or is failing.
  */
-function endLeaving(node: NodeName, { policy, intervalMs, state, knowing }: Evaluation): void {
-  const knowers = knowing(node)
-  if (!knowers.some((source) => names(source, node) && !(node in source.leavingClocks))) return
-  const waitMs = Math.max(policy.drain, graceOf(policy, periodOf(knowers, intervalMs)))
-  for (const { outcome, missing, leavingClocks, answeredClock = 0 } of knowers) {
+function clearLeavingAfterRestart(node: NodeName, { policy, intervalMs, state, sourcesOf }: Evaluation): void {
+  const sources = sourcesOf(node)
+  if (!sources.some((source) => listsNode(source, node) && !(node in source.leavingClocks))) return
+  const waitMs = Math.max(policy.drain, graceOf(policy, periodOf(sources, intervalMs)))
+  for (const { outcome, missing, leavingClocks, answeredClock = 0 } of sources) {
     const namedClock = missing[node]?.namedClock ?? (outcome === 'failed' ? answeredClock : state.clock)
     if (state.clock - namedClock >= waitMs) delete leavingClocks[node]
   }
 }
 
+/** Whether a listening source has not heard a node for `confirm`. It then has no say about the node. */
 function isSilentAbout(node: NodeName, source: SourceState, { policy, intervalMs, state }: Evaluation): boolean {
   const left = source.missing[node]
   if (!source.listens || left === undefined || node in source.leavingClocks) return false
@@ -153,13 +158,13 @@ export function longestGrace(state: State, topologies: PlanInput['topologies']):
 }
 
 /** Returns when a node without a connection is forgotten unless a source lists it again, on the topology's clock. */
-export function forgetClock(node: NodeName, { policy, knowing }: Evaluation): number {
-  const all = knowing(node)
+export function forgetAtClock(node: NodeName, { policy, sourcesOf }: Evaluation): number {
+  const all = sourcesOf(node)
   const namedClock = Math.max(
     ...all.map(({ missing, answeredClock = 0 }) => missing[node]?.namedClock ?? answeredClock),
   )
-  const isOmitted = all.some(({ outcome }) => outcome !== 'failed') && !all.some((source) => names(source, node))
-  return namedClock + (isOmitted ? Math.min(policy.confirm, policy.stale) : policy.stale)
+  const isMissing = all.some(({ outcome }) => outcome !== 'failed') && !all.some((source) => listsNode(source, node))
+  return namedClock + (isMissing ? Math.min(policy.confirm, policy.stale) : policy.stale)
 }
 
 /** Deletes nodes from the state of a topology and of its sources. */

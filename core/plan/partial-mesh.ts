@@ -1,12 +1,14 @@
+// Chooses this node's neighbours when the mesh is not full: by name and metadata with `mesh: { to }`, or on hash rings with
+// `mesh: { degree }`. Every node computes the same rings, so both ends of a connection choose each other without coordination.
 import type { PlanContext } from './types.ts'
 import { hash32 } from '../common/hash.ts'
 import type { NodeName } from '../model/node-name.ts'
-import { type Evaluation, isGoing } from './node-status.ts'
+import { type Evaluation, isDeparting } from './node-status.ts'
 import { ownEntry, type PeerState } from './state.ts'
 
 /**
- * Returns the members that this node wants to be connected to; undefined: all. `unlinked`: the known nodes without a connection, and what is
- * stored about them.
+ * Returns the members that this node wants to be connected to, or undefined for all. `unlinked` has the state of each known node
+ * without a connection.
  */
 export function neighboursIn(
   evaluation: Evaluation,
@@ -24,13 +26,13 @@ export function neighboursIn(
     return ended > 0 || (peer.lost === true && !policy.reconnect)
   }
   const failed = new Set([...unlinked].flatMap(([node, peer]) => (isFailed(peer) ? node : [])))
-  const nodes = stayingOf(evaluation).filter((node) => linked.has(node) || unlinked.has(node))
+  const nodes = remainingNodes(evaluation).filter((node) => linked.has(node) || unlinked.has(node))
   return ringNeighbours(self, { nodes, failed, degree: mesh.degree })
 }
 
 /**
- * Returns connections to end, if there are more than 1.5 x `degree`: some that neither node has chosen, and a quarter of what is too many in each
- * interval. A node that connects again has chosen this one, because its list differs, and stays for `confirm`.
+ * Returns the connections to close if there are more than 1.5 x `degree`. Only connections that neither node has chosen are closed, a quarter
+ * of the excess per interval. A peer that reconnects has a different member list and did choose this node, so it is kept for `confirm`.
  */
 export function surplusOf(
   evaluation: Evaluation,
@@ -41,26 +43,26 @@ export function surplusOf(
   if (neighbours === undefined || mesh === 'full' || !('degree' in mesh)) return []
   const { clock } = state
   const ended = Object.entries(state.surplusClocks ?? {}).filter(([, at]) => clock - at < policy.confirm)
-  const connected = stayingOf(evaluation).filter((node) => linked.has(node) && node !== self)
+  const connected = remainingNodes(evaluation).filter((node) => linked.has(node) && node !== self)
   const isTooSoon = ended.some(([, at]) => clock - at < intervalMs)
   const tooMany = connected.length - 1.5 * mesh.degree
   if (tooMany <= 0 || isTooSoon) return []
-  // Neighbours on a ring are so for both, so the other node has not chosen this one either.
+  // Being neighbours on a ring is symmetric, so the other node has not chosen this one either.
   const unchosen = connected.filter((node) => !neighbours.has(node) && !ended.some(([other]) => other === node))
   const ending = unchosen.slice(0, Math.ceil(tooMany / 4))
   state.surplusClocks = Object.fromEntries([...ended, ...ending.map((node) => [node, clock] as const)])
   return ending
 }
 
-/** The known nodes that neither leave nor are removed. */
-function stayingOf({ known, standings }: Evaluation): NodeName[] {
-  return known.filter((node) => !isGoing(standings.get(node)))
+/** The known nodes that are neither leaving nor removed. */
+function remainingNodes({ known, statuses }: Evaluation): NodeName[] {
+  return known.filter((node) => !isDeparting(statuses.get(node)))
 }
 
 const STEP_SEED = 0x9e3779b9
 
 /**
- * Finds the neighbours of `self` on `degree / 2` rings. Each ring has the nodes in another order, which is the same for everybody. A node has
+ * Finds the neighbours of `self` on `degree / 2` rings. Each ring has the nodes in a different order, which every node computes alike. A node has
  * two neighbours on each ring: the next node in each direction that is not in `failed`. The failed nodes before it are neighbours too, so that
  * they are dialled again.
  *
@@ -72,43 +74,43 @@ export function ringNeighbours(
   { nodes, failed, degree }: { nodes: readonly NodeName[]; failed: ReadonlySet<NodeName>; degree: number },
 ): Set<NodeName> {
   const found = new Set<NodeName>()
-  const [own = NOWHERE] = placesOf([self])
-  const fine = placesOf(nodes.filter((node) => node !== self && !failed.has(node)))
-  const skipped = placesOf([...failed].filter((node) => node !== self))
+  const [own = NO_POINT] = ringPointsOf([self])
+  const healthy = ringPointsOf(nodes.filter((node) => node !== self && !failed.has(node)))
+  const skipped = ringPointsOf([...failed].filter((node) => node !== self))
   for (let ring = 0; ring < degree / 2; ring++) {
-    const start = placeOn(ring, own)
-    let [ahead, behind]: [Place | undefined, Place | undefined] = [undefined, undefined]
-    // Distances on a ring of 2^32 places.
+    const start = positionOn(ring, own)
+    let [ahead, behind]: [RingPoint | undefined, RingPoint | undefined] = [undefined, undefined]
+    // Distances on a ring of 2^32 positions.
     let [aheadBy, behindBy] = [Infinity, Infinity]
-    for (const place of fine) {
-      const distance = (placeOn(ring, place) - start) >>> 0
+    for (const point of healthy) {
+      const distance = (positionOn(ring, point) - start) >>> 0
       const back = -distance >>> 0
-      if (distance < aheadBy) [ahead, aheadBy] = [place, distance]
-      if (back < behindBy) [behind, behindBy] = [place, back]
+      if (distance < aheadBy) [ahead, aheadBy] = [point, distance]
+      if (back < behindBy) [behind, behindBy] = [point, back]
     }
     if (ahead !== undefined) found.add(ahead.node)
     if (behind !== undefined) found.add(behind.node)
-    for (const place of skipped) {
-      const distance = (placeOn(ring, place) - start) >>> 0
-      if (distance < aheadBy || -distance >>> 0 < behindBy) found.add(place.node)
+    for (const point of skipped) {
+      const distance = (positionOn(ring, point) - start) >>> 0
+      if (distance < aheadBy || -distance >>> 0 < behindBy) found.add(point.node)
     }
   }
   return found
 }
 
-/** The place of a node on the first ring, and how far it moves on from ring to ring. */
-interface Place {
+/** The position of a node on the first ring, and how far it moves from ring to ring. */
+interface RingPoint {
   readonly node: NodeName
   readonly first: number
   readonly step: number
 }
 
-const NOWHERE: Place = { node: '', first: 0, step: 0 }
+const NO_POINT: RingPoint = { node: '', first: 0, step: 0 }
 
-function placesOf(nodes: readonly NodeName[]): Place[] {
+function ringPointsOf(nodes: readonly NodeName[]): RingPoint[] {
   return nodes.map((node) => ({ node, first: hash32(node) | 0, step: hash32(node, STEP_SEED) | 0 }))
 }
 
-function placeOn(ring: number, { first, step }: Place): number {
+function positionOn(ring: number, { first, step }: RingPoint): number {
   return (first + Math.imul(ring, step)) | 0
 }

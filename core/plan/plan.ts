@@ -1,12 +1,23 @@
+// The decision of rollcall, as one pure function from the previous state, the sources' observations and the current connections to a plan.
+// It has no clock and does no I/O, so the agent, the discovery function and the simulator all run the same code. For each topology it:
+//
+// 1. applies the new observations to each source's state (observe.ts),
+// 2. derives each node's status from all sources (node-status.ts),
+// 3. decides which missing nodes are removed (disconnect.ts),
+// 4. reviews the nodes that have no connection (unlinked.ts).
+//
+// It then plans the dials (connect.ts) and disconnects across all topologies, and checks the result (invariants.ts).
 import { withDialable } from '../model/allowlist.ts'
 import { checkPlan } from './invariants.ts'
-import { nextPeers, planDials, reviewUnlinked, type Unlinked } from './connect.ts'
-import { applyUpdates, countAnew, fold } from './observe.ts'
+import { nextPeers, planDials, type UnlinkedPeer } from './connect.ts'
+import { applyUpdates } from './member-list.ts'
+import { applyObservation, resetMissCounts } from './observe.ts'
+import { reviewUnlinked } from './unlinked.ts'
 import { surplusOf } from './partial-mesh.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { confirmOf, withFloors } from '../model/policy.ts'
-import { planCuts, removeDue, selfVerdict } from './disconnect.ts'
-import { isFormed, noteConditions, reportOf } from './report.ts'
+import { planDisconnects, decideRemovals, selfVerdict } from './disconnect.ts'
+import { isFormed, reportConditions, reportOf } from './report.ts'
 import { evaluate, type Evaluation } from './node-status.ts'
 import {
   emptyState,
@@ -15,42 +26,38 @@ import {
   periodOf,
   type State,
   type TopologyState,
-  UNHEARD,
+  NEW_SOURCE,
   workingCopy,
 } from './state.ts'
 import type { PlanContext, Emit, Plan, PlanInput, PlanTopology } from './types.ts'
 
-/**
- * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
- * Pass the returned `state` to the next call; `undefined` starts anew. docs/design/decisions.md has the rules.
- * Throws `plan_contradiction` if the plan breaks one of its own rules. The caller then keeps its old state and changes nothing.
- */
+/** Computes which nodes to connect and disconnect. The export in core/index.ts documents it for callers. */
 export function plan(before: State | undefined, given: PlanInput): Plan {
-  const topologies = Object.entries(given.topologies).map(([topology, asked]) => [topology, withFloors(asked)])
+  const topologies = Object.entries(given.topologies).map(([topology, config]) => [topology, withFloors(config)])
   const input: PlanInput = { ...given, topologies: Object.fromEntries(topologies) }
   let recheckAt = input.now + RECHECK_MS
   const context: PlanContext = {
     input,
     linked: input.isController ? new Set(input.links) : new Set(input.links).add(input.self),
-    fresh: new Set(),
+    newlyListed: new Set(),
     renewed: new Set(),
     outcomes: new Map(input.outcomes?.map((outcome) => [outcome.node, outcome])),
     events: [],
-    due: (at) => {
-      // An overdue instant waits for new input. Without this delay the caller would plan again at once, without end.
+    recheckAt: (at) => {
+      // An overdue deadline waits for new input. Without this delay, the caller would plan in a busy loop.
       recheckAt = Math.min(recheckAt, at > input.now ? at : input.now + OVERDUE_MS)
     },
   }
-  const state = adoptState(before, context)
-  const unlinked = new Map<NodeName, Unlinked>()
-  const planned = Object.entries(input.topologies).map(([topology, asked]) => {
-    const judged = removeDue(observe(topology, asked, state, context), context)
-    const review = reviewUnlinked(judged, state, context)
+  const state = initialState(before, context)
+  const unlinked = new Map<NodeName, UnlinkedPeer>()
+  const planned = Object.entries(input.topologies).map(([topology, config]) => {
+    const decided = decideRemovals(evaluateTopology(topology, config, state, context), context)
+    const review = reviewUnlinked(decided, state, context)
     // Of the topologies that know a peer, the first that wants it dials it.
     for (const dial of review.unlinked) if (unlinked.get(dial.node)?.wanted !== true) unlinked.set(dial.node, dial)
-    judged.state.formed = isFormed(judged, review, input)
-    noteConditions(judged, context)
-    return { topology, review, surplus: surplusOf(judged, review.neighbours, context), ...judged }
+    decided.state.formed = isFormed(decided, review, input)
+    reportConditions(decided, context)
+    return { topology, review, surplus: surplusOf(decided, review.neighbours, context), ...decided }
   })
   const neighbours = planned.flatMap(({ review }) => [...(review.neighbours ?? [])])
   const others = [...new Set(planned.flatMap(({ review }) => review.others))].filter((node) => !unlinked.has(node))
@@ -58,11 +65,11 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
   const leave = verdict === 'gone' || input.leaving === true
   // A node that is leaving dials no peer, but it keeps the state of its peers.
   const dials = planDials(leave || verdict === 'leaving' ? new Map() : unlinked, context)
-  const cuts = planCuts(planned, context)
-  const made: Plan = {
+  const disconnects = planDisconnects(planned, context)
+  const result: Plan = {
     connect: dials.connect,
-    disconnect: leave ? [] : cuts.disconnect,
-    hold: [...dials.hold, ...cuts.hold, ...others.map((node) => ({ node, reason: 'not_chosen' as const }))],
+    disconnect: leave ? [] : disconnects.disconnect,
+    hold: [...dials.hold, ...disconnects.hold, ...others.map((node) => ({ node, reason: 'not_chosen' as const }))],
     leave,
     topologies: Object.fromEntries(planned.map((each) => [each.topology, reportOf(each.state, each.guard)])),
     events: context.events,
@@ -75,60 +82,64 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
     },
     recheckAt,
   }
-  checkPlan(made, { before: state, input, linked: context.linked })
-  return made
+  checkPlan(result, { before: state, input, linked: context.linked })
+  return result
 }
 
 // If nothing is pending, plan again after an hour, in case a wake-up was lost.
 const RECHECK_MS = 3_600_000
 
 const OVERDUE_MS = 1_000
-/** The period in ms that stands for an interval of `never`: an operator who queries by hand does so at most once a minute. */
+
+/** The interval that is assumed for `never`, in ms: an operator who triggers lookups by hand does so at most once a minute. */
 export const NEVER_MS = 60_000
 
 /** Returns the state to continue from. A state of another version or node is discarded, and a stored time in the future becomes `now`. */
-function adoptState(before: State | undefined, { input: { self, now }, events }: PlanContext): State {
+function initialState(before: State | undefined, { input: { self, now }, events }: PlanContext): State {
   if (before?.version === 1 && before.self === self) return { ...before, at: Math.min(before.at, now) }
   if (before !== undefined) {
-    const message = `expected version 1 of ${self}, got version ${before.version} of ${before.self}: starting without it, and no node is disconnected because of it`
+    const message = `discarded the stored state, which disconnects no node: expected version 1 of ${self}, got version ${before.version} of ${before.self}`
     events.push({ type: 'state_discarded', message })
   }
   return emptyState(self, now)
 }
 
-/** Advances the topology's clock, folds in the new observations and works out the standing of each node. */
-function observe(topology: string, asked: PlanTopology, before: State, context: PlanContext): Evaluation {
+/** Advances the topology's clock, applies the new observations and derives the status of each node. */
+function evaluateTopology(topology: string, config: PlanTopology, before: State, context: PlanContext): Evaluation {
   const { input, linked, events } = context
-  const { policy, observations, mesh = 'full' } = asked
+  const { policy, observations, mesh = 'full' } = config
   const emitFor =
     (about: { topology: string; source?: string }): Emit =>
     (type, message, node) =>
       events.push({ ...about, type, ...(node !== undefined && { node }), message })
-  const intervalMs = asked.intervalMs > 0 ? asked.intervalMs : NEVER_MS
+  const intervalMs = config.intervalMs > 0 ? config.intervalMs : NEVER_MS
   const known = ownEntry(before.topologies, topology) ?? NEW_TOPOLOGY
   const clock = known.clock + Math.min(Math.max(0, input.now - before.at), intervalMs)
   const sources: TopologyState['sources'] = {}
   for (const source of new Set(observations.map((observation) => observation.source))) {
-    if (asked.sources.includes(source)) continue
-    emitFor({ topology, source })('source_unknown', 'its observation is ignored: add its id to sources of the topology')
+    if (config.sources.includes(source)) continue
+    emitFor({ topology, source })(
+      'source_unknown',
+      "ignoring an observation from an unknown source; add its id to the topology's sources",
+    )
   }
-  let isFirstAnswer = false
-  for (const id of asked.sources) {
-    const source = workingCopy(ownEntry(known.sources, id) ?? UNHEARD, input.now, linked)
+  let hasFirstResponse = false
+  for (const id of config.sources) {
+    const source = workingCopy(ownEntry(known.sources, id) ?? NEW_SOURCE, input.now, linked)
     sources[id] = source
-    const foldContext = { ...context, clock, intervalMs, policy, mesh, emit: emitFor({ topology, source: id }) }
-    const news = observations.filter((observation) => observation.source === id)
-    for (const observation of news.toSorted((a, b) => a.at - b.at)) {
-      const dialable = withDialable(observation, asked, input)
-      fold(source, dialable, foldContext)
-      if (dialable.updates !== undefined) applyUpdates(source, dialable.updates, foldContext)
+    const sourceContext = { ...context, clock, intervalMs, policy, mesh, emit: emitFor({ topology, source: id }) }
+    const own = observations.filter((observation) => observation.source === id)
+    for (const observation of own.toSorted((a, b) => a.at - b.at)) {
+      const dialable = withDialable(observation, config, input)
+      applyObservation(source, dialable, sourceContext)
+      if (dialable.updates !== undefined) applyUpdates(source, dialable.updates, sourceContext)
     }
-    isFirstAnswer ||= source.answeredAt !== undefined && ownEntry(known.sources, id)?.answeredAt === undefined
+    hasFirstResponse ||= source.answeredAt !== undefined && ownEntry(known.sources, id)?.answeredAt === undefined
   }
-  // Only now can this source omit a node. What the other sources counted before is too old to remove the node at its first answer.
-  if (isFirstAnswer) countAnew(sources)
+  // Removals were on hold until this source responded. Restart the grace periods, or its first response could remove a node at once.
+  if (hasFirstResponse) resetMissCounts(sources)
   const confirm = confirmOf(policy, periodOf(Object.values(sources), intervalMs))
   const removalClocks = known.removalClocks.filter((at) => clock - at < confirm)
   const state = { ...known, clock, sources, removalClocks }
-  return evaluate({ state, policy, mesh, intervalMs, emit: emitFor({ topology }), dialable: asked }, input.self)
+  return evaluate({ state, policy, mesh, intervalMs, emit: emitFor({ topology }), dialable: config }, input.self)
 }

@@ -1,55 +1,57 @@
+// What a plan reports besides its actions: the state of each topology and source, and one event when a lasting condition begins.
 import { listNames } from '../common/excerpt.ts'
-import type { UnlinkedReview } from './connect.ts'
+import type { UnlinkedReview } from './unlinked.ts'
 import type { Plan, PlanContext, PlanInput, PlanTopologyReport, SourceReport } from './types.ts'
 import { noticesOf } from '../model/notice.ts'
 import { graceOf } from '../model/policy.ts'
-import type { Evaluation, Standing } from './node-status.ts'
+import type { Evaluation, NodeStatus } from './node-status.ts'
 import { isTrusted, type SourceState, type TopologyState, update } from './state.ts'
 
-/** Whether every source has answered, and enough members are connected. */
+/** Whether every source has responded, and enough members are connected. */
 export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, { isController }: PlanInput): boolean {
-  // Each node of a mesh of three has two peers, but a controller has three. Without a node there is no mesh.
+  // In a cluster of three, a node has two peers but a controller sees three. `minPeers` means the same for both.
   const connected = review.connected - (isController ? 1 : 0)
   const unconnected = review.unlinked.filter(({ wanted }) => wanted).length
-  const stands = connected >= (policy.minPeers ?? 1)
+  const hasEnoughPeers = connected >= (policy.minPeers ?? 1)
   const isAlone = policy.minPeers === undefined && connected === 0 && unconnected === 0
-  // A source that never answered may list other nodes. So without a connected peer, its failure does not mean that this node is alone.
-  const answered = Object.values(state.sources).every(
-    ({ outcome, answeredAt }) => answeredAt !== undefined || (outcome === 'failed' && stands),
+  // A source that never responded may list other nodes. So without a connected peer, its failure does not mean that this node is alone.
+  const hasResponses = Object.values(state.sources).every(
+    ({ outcome, answeredAt }) => answeredAt !== undefined || (outcome === 'failed' && hasEnoughPeers),
   )
-  return answered && (stands || isAlone)
+  return hasResponses && (hasEnoughPeers || isAlone)
 }
 
 /** Emits an event for each condition that begins to hold. */
-export function noteConditions(evaluation: Evaluation, { input, linked }: PlanContext): void {
-  const { state, policy, standings, known, knowsSelf, emit } = evaluation
+export function reportConditions(evaluation: Evaluation, { input, linked }: PlanContext): void {
+  const { state, policy, statuses, known, knowsSelf, emit } = evaluation
   const sources = Object.entries(state.sources)
-  const isBelieved = sources.length > 0 && sources.every(([, source]) => isTrusted(source))
-  if (begins(state, 'self_not_listed', isBelieved && !knowsSelf && !input.isController)) {
-    const message = `the sources list ${listNames(known) || 'no node'}, and not this node, ${input.self}: unless it is still starting, check that its name has the same form as theirs`
+  const allTrusted = sources.length > 0 && sources.every(([, source]) => isTrusted(source))
+  if (begins(state, 'self_not_listed', allTrusted && !knowsSelf && !input.isController)) {
+    const message = `this node, ${input.self}, is not listed by any source (listed: ${listNames(known) || 'none'}); unless it is still starting, check that its name has the same form`
     emit('self_not_listed', message)
   }
-  const isBlocked = (each: Standing) => each.kind === 'source_failed' && each.missedMs >= graceOf(policy, each.periodMs)
-  const blocked = [...standings].filter(([node, standing]) => linked.has(node) && isBlocked(standing)).length
-  // A source that was not asked yet does not fail.
+  const isBlocked = (each: NodeStatus) =>
+    each.kind === 'source_failed' && each.missedMs >= graceOf(policy, each.periodMs)
+  const blocked = [...statuses].filter(([node, status]) => linked.has(node) && isBlocked(status)).length
+  // A source that has not been queried yet is not failing.
   const failing = sources.filter(([, { outcome }]) => outcome === 'failed').map(([id]) => id)
   if (begins(state, 'source_blocks_removal', blocked > 0 && failing.length > 0)) {
-    const message = `${failing.join(', ')} fails, so ${blocked} nodes that no other source lists are kept: repair it, or take it out of the config`
+    const message = `a failing source (${failing.join(', ')}) blocks the removal of unlisted nodes (${blocked}); repair it or remove it from the config`
     emit('source_blocks_removal', message)
   }
 }
 
-/** Reports when the guard and the limit begin to keep nodes, and when the guard ends. */
-export function noteGuard(guard: PlanTopologyReport['guard'], { state, policy, emit }: Evaluation): void {
+/** Reports when mass-removal protection starts, reaches the limit, and ends. */
+export function reportGuard(guard: PlanTopologyReport['guard'], { state, policy, emit }: Evaluation): void {
   if (guard === undefined && state.reported.includes('guard')) {
-    emit('guard_released', 'no more members are left out than the budget allows')
+    emit('guard_released', 'mass-removal protection ended: the missing nodes are within the budget')
   }
   if (begins(state, 'limit', guard?.limited === true)) {
-    const message = `${guard?.absent} of ${guard?.members} connected members are left out, more than the limit of ${policy.limit}: no node is removed. Stop those nodes, let them leave, or set limit to 1`
+    const message = `removals blocked: ${guard?.absent} of ${guard?.members} connected nodes are missing, above policy.limit (${policy.limit}); stop those nodes, let them leave, or set the limit to 1`
     emit('limit_reached', message)
   }
   if (begins(state, 'guard', guard !== undefined)) {
-    const message = `${guard?.absent} of ${guard?.members} members are left out at once, more than the budget: no node is removed before the sources have left it out for the time in confirm. Check the sources`
+    const message = `mass-removal protection started: ${guard?.absent} of ${guard?.members} nodes are missing, above policy.budget, so removals wait for policy.confirm; check the sources`
     emit('guard_raised', message)
   }
 }
@@ -79,7 +81,7 @@ function reportSource(source: SourceState): SourceReport {
   )
 }
 
-/** Whether every source gives whole answers that are not in doubt. */
+/** Whether every source gives complete responses that are not suspect. */
 export function areSourcesTrusted(plan: Pick<Plan, 'topologies'>): boolean {
   return Object.values(plan.topologies).every(({ sources }) => Object.values(sources).every(isTrusted))
 }

@@ -1,6 +1,6 @@
+// Validates a state that comes from outside: a state file, or the body of a plan request.
 import * as z from 'zod/mini'
-import { remarksShape } from '../model/member-schema.ts'
-import { nodeNameSchema } from '../model/member-schema.ts'
+import { nodeNameSchema, remarksShape } from '../model/member-schema.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 import {
   dictionary,
@@ -13,12 +13,12 @@ import {
 } from './state.ts'
 
 // The last instant that a Date can hold, in ms. No sum of such values is infinite, which JSON could not store.
-const FARTHEST = 8.64e15
-const time = z.number().check(z.gte(-FARTHEST), z.lte(FARTHEST))
+const MAX_TIME = 8.64e15
+const time = z.number().check(z.gte(-MAX_TIME), z.lte(MAX_TIME))
 const maybeTime = z.optional(time)
 const flag = z.optional(z.literal(true))
-// It lets only node names through, so the schemas behind it need not check them again. Other text may be a property that every JavaScript
-// object has.
+// Lets only node names through, so later schemas need not check them again. Another string could be a property of every object, such as
+// `__proto__`.
 const known = z.transform(withoutOldNames)
 const nodes = z.array(z.string())
 const times = byNode(time)
@@ -118,11 +118,11 @@ function byNode<Value>(value: z.ZodMiniType<Value>) {
   return z.pipe(known, z.record(z.string(), value))
 }
 
-/** Leaves out the names that only earlier versions accepted, such as app@0.0.0.0. The rest of their state is still good. */
+/** Drops the names that only earlier versions accepted, such as app@0.0.0.0. The rest of their state is still good. */
 function withoutOldNames(given: unknown): unknown {
   const isList = Array.isArray(given)
   const names = isList ? given : Object.keys(given ?? {})
-  // Nearly every state has none, and to copy it would cost as much as the checks.
+  // Nearly every state has none, and copying it would cost as much as the checks.
   if (names.every(isNodeName)) return given
   const valid = names.filter(isNodeName)
   return isList ? valid : dictionary(valid.map((name) => [name, (given as Record<string, unknown>)[name]]))
@@ -131,8 +131,8 @@ function withoutOldNames(given: unknown): unknown {
 let lastListed: readonly NodeName[] = []
 
 /**
- * Does the same as `withoutOldNames` for `listed`. All nodes of a cluster send a function the same list, and to compare a name with that of
- * the last list takes a quarter of the time to check it. The schema copies the result, so no caller can change it.
+ * Does the same as `withoutOldNames` for `listed`. All nodes of a cluster send the discovery function the same list, and comparing a name
+ * with the last list takes a quarter of the time of validating it. The schema copies the result, so no caller can change it.
  */
 function listedNames(given: unknown): unknown {
   if (!Array.isArray(given)) return given

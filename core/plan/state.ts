@@ -1,3 +1,5 @@
+// The state that one call of `plan` passes to the next. Agents store it and the discovery function sends it over HTTP, so its field names
+// are a released format and do not change.
 import type { HostPort } from '../common/host-port.ts'
 import type { ErrorInfo } from '../common/error.ts'
 import type { NodeName } from '../model/node-name.ts'
@@ -14,8 +16,8 @@ export interface State {
   readonly at: number
   readonly topologies: Record<string, TopologyState>
   /**
-   * Known peers without a connection, and connected peers that still have a penalty. In a full mesh, a known peer without an entry was
-   * connected. In another mesh, each connected neighbour has an entry.
+   * Known peers without a connection, and connected peers that still have a backoff penalty. In a full mesh, a known peer without an entry was
+   * connected. In a partial mesh, each connected neighbour has an entry.
    */
   readonly peers: Record<NodeName, PeerState>
 }
@@ -31,9 +33,9 @@ export interface TopologyState {
   removed: NodeName[]
   /** When each removal of the last `confirm` was decided. */
   removalClocks: number[]
-  /** When so many connections were last lost at once that no peer got a penalty. */
+  /** When so many connections were last lost at once that they were redialled without backoff. */
   blamelessClock?: number
-  /** With `mesh: { degree }`: when the connections to these nodes were ended that neither side had chosen. */
+  /** With `mesh: { degree }`: when each surplus connection, which neither side had chosen, was closed. */
   surplusClocks?: Record<NodeName, number>
   /** Conditions that still hold and were reported: each gives one event only. */
   reported: ('guard' | 'limit' | 'self_not_listed' | 'source_blocks_removal')[]
@@ -41,63 +43,67 @@ export interface TopologyState {
 
 /**
  * What `plan` remembers of one source. Its times answer three questions:
- * - Was this observation counted already? `at` and `ahead`.
- * - Is it a new statement, or the copy of a cache? `statedAt` and `hold`.
- * - How old is the last answer? `answeredAt` says it to people, and `answeredClock` to the rules.
+ * - Was this observation applied already? `at` and `ahead`.
+ * - Is it a new response, or a cached copy? `statedAt` and `hold`.
+ * - How old is the last response? Reports use `answeredAt`, and the rules use `answeredClock`.
  */
 export interface SourceState extends Remarks {
-  /** The newest `at` of a counted observation. */
+  /** The newest `at` of an applied observation. */
   at?: number
-  /** The `at` of the newest counted observation that was dated in the future. It must not count a second time. */
+  /** The `at` of the newest applied observation that was dated in the future. It must not count a second time. */
   ahead?: number
   outcome?: 'complete' | 'partial' | 'failed'
   error?: ErrorInfo
-  /** The last answer was `complete` but is in doubt: it removes no node. */
+  /** The last response was `complete` but is suspect, so it removes no node. */
   doubted?: true
-  /** Until when the answers are in doubt because nodes came back. */
+  /** Until when the responses are suspect because the source is flapping. */
   doubtedUntilClock?: number
-  /** When the source last answered, `complete` or `partial`. */
+  /** When the source last responded, `complete` or `partial`. */
   answeredAt?: number
   answeredClock?: number
-  /** When the origin made the last counted statement. This is before `answeredAt` if a cache repeated the answer. */
+  /** When the origin made the last response that counted. This is before `answeredAt` if it came from a cache. */
   statedAt?: number
-  /** The longest time for which answers were said to hold, in ms: in the window that began at `sinceClock`, and in the window before. */
+  /** The longest TTL of a response, in ms: in the window that began at `sinceClock`, and in the window before. */
   hold?: { ms: number; beforeMs: number; sinceClock: number }
-  /** The answers hold for so long that a removal takes longer than `grace`. This was reported. */
+  /** The TTL is so long that a removal takes longer than `grace`. This was reported. */
   slow?: true
-  /** The source listens for nodes on a network. Its silence about a node means nothing. */
+  /** The source listens for nodes on a network. Not hearing a node does not show that it is gone. */
   listens?: true
-  /** How many entries of the last answer were not valid members. */
+  /** How many entries of the last response were not valid members. */
   skipped?: number
-  /** The nodes in the last answer. */
+  /** The nodes in the last response. */
   listed: NodeName[]
-  /** The nodes that an earlier answer listed and the last one omitted. */
+  /** The nodes that an earlier response listed and the last one did not. */
   missing: Record<NodeName, Missing>
-  /** What the source says about nodes. `meant`: `to` of the topology's mesh matches the node. */
+  /** What the source says about nodes. `meant`: the topology's `mesh.to` matches the node. */
   details: Record<NodeName, { id?: string; address?: HostPort; meant?: true }>
   /** The nodes that the source reported as leaving, and since when. */
   leavingClocks: Record<NodeName, number>
-  /** The last two nodes that the source omitted and then listed again while their connections stayed up. */
+  /** The last two nodes that the source dropped and then listed again while their connections stayed up. */
   returnedClocks: Record<NodeName, number>
 }
 
-/** A node that a source listed earlier and omits now. */
+/** A node that a source listed earlier and no longer lists. */
 export interface Missing {
   /** When the source last listed the node. */
   namedClock: number
+  /** How many trusted responses in a row have not listed it, and the time that they span. */
   misses: number
   missedMs: number
   /** The node has been connected the whole time since then. */
   linked?: true
 }
 
+/** The counts of a node whose grace period has not begun. */
+export const NO_MISSES = { misses: 0, missedMs: 0 }
+
 /** What `plan` remembers of one peer and its dials. */
 export interface PeerState {
   /** The number of dials since the last connection. */
   attempt: number
-  /** When the dial started that is under way. */
+  /** When the dial in flight started. */
   dialledAt?: number
-  /** When the peer was last dialled. Before the first dial: since when it waits. */
+  /** When the peer was last dialled. Before the first dial, when it began to wait. */
   turnAt?: number
   /** Since when dials are refused for a reason that needs a change of config. */
   refusedAt?: number
@@ -105,6 +111,7 @@ export interface PeerState {
   renewedAt?: number
   /** The peer is not dialled before this time. */
   retryAt?: number
+  /** The exponent of the backoff at `penaltyAt`: see backoff.ts. */
   penalty?: number
   penaltyAt?: number
   /** The peer was connected once. */
@@ -114,14 +121,14 @@ export interface PeerState {
 }
 
 /**
- * Returns how often the slowest of these sources can say something new, in ms: once per interval, or once in the time for which its answers hold if
- * that is longer.
+ * Returns the period of the slowest of these sources, in ms: the polling interval, or its TTL if that is longer. A source gives one new
+ * response per period.
  */
 export function periodOf(sources: readonly SourceState[], intervalMs: number): number {
   return sources.reduce((longest, { hold }) => Math.max(longest, hold?.ms ?? 0, hold?.beforeMs ?? 0), intervalMs)
 }
 
-/** Whether the last answer of a source is whole and not in doubt, so that it can omit a node. */
+/** Whether a source's last response is complete and not suspect, so that it counts toward removals. */
 export function isTrusted({ outcome, doubted }: Pick<SourceState, 'outcome' | 'doubted'>): boolean {
   return outcome === 'complete' && !doubted
 }
@@ -151,8 +158,8 @@ export const NEW_TOPOLOGY: Readonly<TopologyState> = {
   reported: [],
 }
 
-/** The state of a source that never answered. */
-export const UNHEARD: Readonly<SourceState> = {
+/** The state of a source that has not responded yet. */
+export const NEW_SOURCE: Readonly<SourceState> = {
   listed: [],
   missing: {},
   details: {},
@@ -160,7 +167,7 @@ export const UNHEARD: Readonly<SourceState> = {
   returnedClocks: {},
 }
 
-/** Returns the record's own entry for `key`. A key may be any text: a topology may be called `constructor`. */
+/** Returns the record's own entry for `key`. A key may be any string: a topology may be called `constructor`. */
 export function ownEntry<Value>(record: Readonly<Record<string, Value>>, key: string): Value | undefined {
   return Object.hasOwn(record, key) ? record[key] : undefined
 }
@@ -203,7 +210,7 @@ export function workingCopy(source: SourceState, now: number, linked: ReadonlySe
   return notAfter(now, ['at', 'answeredAt', 'statedAt'], copy)
 }
 
-/** Sets those of these times to `latest` that are later. Returns the record. */
+/** Caps these time fields at `latest`. Returns the record. */
 export function notAfter<Key extends string, T extends { [Time in Key]?: number }>(
   latest: number,
   times: Key[],

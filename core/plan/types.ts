@@ -1,3 +1,4 @@
+// The input and output of `plan`, which are public, and the context that its steps share.
 import type { HostPort } from '../common/host-port.ts'
 import type { ErrorInfo } from '../common/error.ts'
 import type { Dialable } from '../model/allowlist.ts'
@@ -11,7 +12,7 @@ import type { State } from './state.ts'
 /** The input of one call of `plan`. */
 export interface PlanInput {
   self: NodeName
-  /** `self` is no node: this agent connects all members to each other. `links` are those that are connected to all others. @default false */
+  /** `self` is a controller, not a node. `links` are then the members that are connected to all others. @default false */
   isController?: boolean | undefined
   /** The current time in ms since the Unix epoch. */
   now: number
@@ -20,9 +21,9 @@ export interface PlanInput {
   topologies: Record<string, PlanTopology>
   /** This node was asked to leave. */
   leaving?: boolean
-  /** How many ms ago other nodes said that they leave. A node that has said since that it stays is left out. */
+  /** The age of each leave notice from another node, in ms. A notice that was withdrawn is not included. */
   farewells?: Readonly<Record<NodeName, number>> | undefined
-  /** The nodes whose last dial failed, and that answer now: they are dialled without a wait. */
+  /** The nodes whose last dial failed and that are reachable again. They are dialled without backoff. */
   awake?: ReadonlySet<NodeName> | undefined
   /** The results, where known, of the dials that ended before `links` was read. */
   outcomes?: readonly { node: NodeName; ok: boolean; code?: string | undefined }[]
@@ -32,20 +33,20 @@ export interface PlanInput {
 export interface PlanTopology extends Dialable {
   /** The ids of its sources. */
   sources: readonly string[]
-  /** How often the sources are queried, in ms. 0: never. */
+  /** The polling interval of the sources, in ms. 0 means never. */
   intervalMs: number
   policy: Policy
   /** Which members this node connects to. @default 'full' */
   mesh?: MeshShape | undefined
-  /** The observations since the last call. An observation that was counted before is ignored. */
+  /** The observations since the last call. An observation that was passed before is ignored. */
   observations: readonly Observation[]
 }
 
-/** Why to dial: a source lists the node for the first time or anew, its connection was lost, or an earlier dial failed. */
+/** Why to dial: a source lists the node for the first time or again, its connection was lost, or an earlier dial failed. */
 export type ConnectReason = 'new' | 'lost' | 'retry'
 
 /**
- * Why to disconnect: the node is leaving, the sources omit it, or with `mesh: { degree }` neither node has chosen the other one and there are
+ * Why to disconnect: the node is leaving, no source lists it, or with `mesh: { degree }` neither node has chosen the other one and there are
  * too many connections.
  */
 export type DisconnectReason = 'leaving' | 'absent' | 'not_chosen'
@@ -82,11 +83,11 @@ export interface Plan {
 
 /** The state of one topology in a plan. */
 export interface PlanTopologyReport {
-  /** This node is in its mesh: every source has answered, and at least `minPeers` members are connected. */
+  /** This node has joined the cluster: every source has responded, and at least `minPeers` members are connected. */
   formed: boolean
   /**
-   * Set while more members are omitted than the budget allows. They are kept until `until`, or, if `limited`, for as long as there are more
-   * than the limit.
+   * Mass-removal protection: set while more members are missing than `budget` allows. They are kept until `until`, or, if `limited`, for as
+   * long as more are missing than `limit` allows.
    */
   guard?: { absent: number; members: number; until: number; limited?: true }
   sources: Record<string, SourceReport>
@@ -97,12 +98,13 @@ export interface SourceReport extends Remarks {
   /** Absent until the first observation. */
   outcome?: Observation['outcome']
   at?: number
-  /** Set while the source fails: the time of its last answer, whose members still count. Absent if it never answered. */
+  /** Set while the source fails: the time of its last response, whose members still count. Absent if it never responded. */
   staleSince?: number
   /** How many nodes rollcall knows from this source. That includes nodes of earlier responses, until they are removed. */
   members: number
   /** How many members its last successful response listed, including skipped ones. Absent if there was none. */
   listed?: number
+  /** The last response is suspect, so it removes no node. */
   doubted?: true
   error?: ErrorInfo
 }
@@ -138,17 +140,28 @@ export interface PlanEvent {
 /** The data that the steps of one call of `plan` share. */
 export interface PlanContext {
   readonly input: PlanInput
-  /** The connected nodes, with this node itself. A controller is none. */
+  /** The connected nodes, including this node itself unless it is a controller. */
   readonly linked: ReadonlySet<NodeName>
   /** The nodes that a source lists for the first time, or again. */
-  readonly fresh: Set<NodeName>
-  /** The nodes that are listed with another id than before: new nodes with an old name. */
+  readonly newlyListed: Set<NodeName>
+  /** The nodes that are listed with a new id: they have restarted. */
   readonly renewed: Set<NodeName>
   /** The results of dials, where known. */
   readonly outcomes: ReadonlyMap<NodeName, { ok: boolean; code?: string | undefined }>
   readonly events: PlanEvent[]
-  /** Notes an instant at which the plan may change without new input. */
-  readonly due: (at: number) => void
+  /** Registers a time at which the plan may change without new input. */
+  readonly recheckAt: (at: number) => void
+}
+
+/** What the steps that apply a source's observations share. */
+export interface ObserveContext extends Pick<PlanContext, 'input' | 'linked' | 'newlyListed' | 'renewed'> {
+  /** The topology's clock. */
+  readonly clock: number
+  readonly intervalMs: number
+  readonly policy: Policy
+  readonly mesh: MeshShape
+  /** Adds an event about the source. */
+  readonly emit: Emit
 }
 
 /** Adds an event about a topology or one of its sources. */

@@ -6,7 +6,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import * as entry from '../../clients/typescript/with-core.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-// A code with a part from outside: the status of an answer, or the response code of a DNS server.
+// A code with a part from outside: the status of a response, or the response code of a DNS server.
 const FAMILIES = ['http_<status>', 'dns_<response>']
 const TYPE = 'core/common/error-code.ts'
 

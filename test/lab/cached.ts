@@ -14,7 +14,7 @@ Needs erl and dnsdist. Ends with 1 where a node was removed that should have sta
 export interface Story {
   /** While all nodes ran and each was listed from time to time: the agents' events about removals, and the number of lost connections. */
   readonly sampled: { readonly removals: readonly string[]; readonly losses: number }
-  /** After the running node 2 was omitted: the number of answers until it was removed, and the lost connections of each node. */
+  /** After the running node 2 was missing: the number of responses until it was removed, and the lost connections of each node. */
   readonly leftOut: { readonly answers: number; readonly losses: readonly number[] }
 }
 
@@ -22,7 +22,7 @@ export interface Story {
 const REMOVALS = new Set<string>(['member_absent', 'member_leaving', 'disconnect_disputed', 'leaving', 'nodedown'])
 
 /**
- * Runs a mesh until each cache has received so many new answers. Then it stops a node and starts it again, and omits another one from the
+ * Runs a mesh until each cache has received so many new responses. Then it stops a node and starts it again, and omits another one from the
  * answers.
  */
 export async function runCachedMesh(
@@ -53,7 +53,7 @@ function removalsIn(mesh: CachedMesh): string[] {
   )
 }
 
-/** Ends node 4 with its agent. Resolves when the others have forgotten it, although no answer lists all remaining nodes. */
+/** Ends node 4 with its agent. Resolves when the others have forgotten it, although no response lists all remaining nodes. */
 async function stopOne(mesh: CachedMesh, say: (text: string) => void): Promise<void> {
   const after = stopwatch()
   await mesh.kill(4)
@@ -70,7 +70,7 @@ async function stopOne(mesh: CachedMesh, say: (text: string) => void): Promise<v
   say(`it is forgotten ${after()}`)
 }
 
-/** Starts node 4 again. Omits node 2 once the answers can list every node and are trusted. */
+/** Starts node 4 again. Omits node 2 once the responses can list every node and are trusted. */
 async function leaveOut(mesh: CachedMesh, say: (text: string) => void): Promise<Story['leftOut']> {
   mesh.serve([1, 2, 3, 4, 5, 6, 7])
   await mesh.start(4)

@@ -16,7 +16,7 @@ import { loadApi, type Accepted, refusedOf } from './accepted/probe.ts'
 import { openStored } from './stores.ts'
 import { readSurface } from './surface/surface.ts'
 
-// Each folder beside this file has what users wrote for one release, and what they stored with it. All of it must go on working. A folder
+// Each directory beside this file has what users wrote for one release, and what they stored with it. All of it must go on working. A directory
 // only grows: if a test here fails, change the program, or name what ends in ended.txt.
 
 // When the registries in `data/` were last asked.
@@ -85,7 +85,7 @@ for (const release of releases) {
     }
 
     for (const [file, path] of filesIn('programs')) {
-      // A program checks its own answers, and a script ends with 0.
+      // A program checks its own responses, and a script ends with 0.
       test(`runs: ${file}`, () => (file.endsWith('.sh') ? runScript(path) : import(path)))
     }
 

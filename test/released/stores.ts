@@ -49,7 +49,7 @@ export const openStored: Readonly<Record<string, (file: string, t: TestContext) 
     return createInstance({ store: 'durable-object' }, { 'durable-object': store }, 'web')
   },
 
-  /** The answer of DynamoDB to a query for the topology. */
+  /** The response of DynamoDB to a query for the topology. */
   async 'dynamodb.json'(file, t) {
     const answer = await readFile(file)
     const { url: endpoint } = await serveLoopback(t, (_request, response) => void response.end(answer))

@@ -23,7 +23,7 @@ export interface AwsServer extends Loopback {
   readonly calls: readonly Call[]
 }
 
-/** Serves EC2 and Cloud Map with the answers of `reply`. If it returns a listener, that writes the answer itself. */
+/** Serves EC2 and Cloud Map with the responses of `reply`. If it returns a listener, that writes the response itself. */
 export async function serveAws(
   t: TestContext,
   reply: (call: Call, index: number) => Reply | RequestListener,

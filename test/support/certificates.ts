@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
- * Writes a certificate for nodes at 127.0.0.1 into a folder, with its CA and another CA (`other.pem`) if the folder has none. Returns the
+ * Writes a certificate for nodes at 127.0.0.1 into a directory, with its CA and another CA (`other.pem`) if the directory has none. Returns the
  * paths for a dial, and the flags for an `erl` that verifies its peers in both directions. `names` are the hosts in the certificate: OTP 25
  * needs the first of the default ones, and OTP 27 and later the second.
  */

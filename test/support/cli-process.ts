@@ -45,7 +45,7 @@ export function startCli(
 ): Running {
   const child = spawn(program, [...first, ...args], {
     cwd,
-    // Its control socket is among the temporary files, and goes with the folder of the suite.
+    // Its control socket is among the temporary files, and goes with the directory of the suite.
     env: { PATH, NODE_COMPILE_CACHE, HOME: cwd, TMPDIR: cwd, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
@@ -85,7 +85,7 @@ export function runCli(...given: Parameters<typeof startCli>): Promise<Ended> {
   return startCli(...given).ended
 }
 
-/** Creates a folder with these files for a suite. Call `remove` in `after`: it also ends the processes that a failed test left running. */
+/** Creates a directory with these files for a suite. Call `remove` in `after`: it also ends the processes that a failed test left running. */
 export async function temporaryFolder(
   files: Record<string, string> = {},
 ): Promise<{ path: string; remove(): Promise<void> }> {

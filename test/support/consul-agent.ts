@@ -17,7 +17,7 @@ export interface Datacenter {
   index: number
   /** The value of X-Consul-Index, if it differs from the index; null omits the header. */
   header?: string | null
-  /** More headers of each answer. */
+  /** More headers of each response. */
   headers?: Record<string, string>
   /** The datacenter refuses every query. */
   refuses?: { status: number; body: string; headers?: Record<string, string> } | undefined
@@ -47,7 +47,7 @@ export interface ConsulAgent {
   held(): number
   /** Resolves when this number of queries is pending. */
   holds(count: number): Promise<void>
-  /** Changes the answer of a datacenter, increases the index, and answers the pending queries. */
+  /** Changes the response of a datacenter, increases the index, and answers the pending queries. */
   change(instances: (string | Instance)[], options?: Partial<Datacenter> & { datacenter?: string }): void
   /** Answers the pending queries, as after their maximum wait. */
   release(datacenter?: string): void
@@ -76,7 +76,7 @@ export interface ConsulAgentOptions {
 
 /**
  * Answers /v1/health/service/web like Consul 1.15. Errors are text, and an unknown datacenter is a 500. Instances that a token may not see
- * are omitted, and a header reports that, but only for a caller with a token. https://developer.hashicorp.com/consul/api-docs/health,
+ * are missing, and a header reports that, but only for a caller with a token. https://developer.hashicorp.com/consul/api-docs/health,
  * …/features/blocking
  */
 export async function startConsulAgent(

@@ -59,7 +59,7 @@ export async function say(port: number, bytes: Uint8Array, host = '127.0.0.1'): 
   }
 }
 
-/** Sends `bytes`, reads the whole answer, and closes. */
+/** Sends `bytes`, reads the whole response, and closes. */
 export async function ask(port: number, bytes: Uint8Array, host?: string): Promise<Buffer> {
   const { socket, whole } = await say(port, bytes, host)
   const answer = await whole

@@ -24,7 +24,7 @@ export interface Asked {
   readonly token: string | undefined
 }
 
-/** A fault instead of an answer. */
+/** A fault instead of a response. */
 export type Fault = (request: IncomingMessage, response: ServerResponse) => void
 
 export interface KubernetesServerOptions {
@@ -231,7 +231,7 @@ export async function startKubernetesServer({
       waiting.push({ count, resolve })
       await promise
     },
-    /** The next request gets this fault instead of an answer, the one after it gets the next fault. */
+    /** The next request gets this fault instead of a response, the one after it gets the next fault. */
     fault: (...next: Fault[]) => void faults.push(...next),
     refuse,
     accept: (...accepted: string[]) => void (tokens = new Set(accepted)),
@@ -257,7 +257,7 @@ export async function startKubernetesServer({
     say: (text: string) => watches.forEach(({ response }) => response.write(text)),
     /** Ends all watches, like a server that is shutting down. */
     end: () => watches.forEach(({ response }) => response.end()),
-    /** Closes all connections without an answer. */
+    /** Closes all connections without a response. */
     cut: () => sockets.forEach((socket) => socket.resetAndDestroy()),
     async close() {
       ended.abort()

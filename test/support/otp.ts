@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path'
 import { missingPrograms } from './programs.ts'
 import { isFull } from './suites.ts'
 
-// Where .ci/otp installs the releases, each in a folder with its number.
+// Where .ci/otp installs the releases, each in a directory with its number.
 const FOLDER = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'rollcall-otp')
 
 /** The release of the `erl` that is first in PATH. */

@@ -58,7 +58,7 @@ export function missingPrograms(...programs: string[]): string | false {
 }
 
 const POSTGRES = '/usr/lib/postgresql'
-/** The folder with the programs of the newest PostgreSQL. Debian has none of them in PATH. */
+/** The directory with the programs of the newest PostgreSQL. Debian has none of them in PATH. */
 export const postgresPrograms = existsSync(POSTGRES) ? `${POSTGRES}/${readdirSync(POSTGRES).sort().at(-1)}/bin` : ''
 
 // Some programs are packages of npm.

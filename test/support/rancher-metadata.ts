@@ -35,7 +35,7 @@ export function metadataService({ stacks, self }: Environment): RequestListener 
     const keys = path.map((key) => decodeURIComponent(key.replaceAll('+', ' ')).toLowerCase())
     const found = version === 'latest' ? keys.reduce(step, latest) : undefined
     const isJson = request.headers.accept === 'application/json'
-    // The default content type of a Go server for an answer that looks like text.
+    // The default content type of a Go server for a response that looks like text.
     response.setHeader('Content-Type', 'text/plain; charset=utf-8')
     if (found !== undefined) {
       response.end(isJson ? JSON.stringify(found) : Object.keys(found as object).join('\n'))

@@ -5,8 +5,8 @@ import { type Plan, type PlanInput } from '../../core/plan/types.ts'
 import { defaultPolicy, type Policy } from '../../core/model/policy.ts'
 import type { State } from '../../core/plan/state.ts'
 
-/** The answer of a source in a round: the listed names or members, a partial list, or a failure. */
-export type Answer =
+/** The response of a source in a round: the listed names or members, a partial list, or a failure. */
+export type ScriptedResponse =
   | readonly (string | Member)[]
   | { partial: readonly (string | Member)[]; listens?: true }
   | { names: readonly (string | Member)[]; holdsMs?: number; most?: number }
@@ -22,7 +22,7 @@ export function members(nodes: readonly (string | Member)[]): Member[] {
   return nodes.map((node) => (typeof node === 'string' ? { node, status: 'up' } : node))
 }
 
-export function observation(source: string, at: number, answer: Exclude<Answer, 'silent'>): Observation {
+export function observation(source: string, at: number, answer: Exclude<ScriptedResponse, 'silent'>): Observation {
   if (answer === 'failed') return { source, at, outcome: 'failed', error: { code: 'timeout', message: 'no answer' } }
   if ('partial' in answer) {
     const { partial, ...rest } = answer
@@ -35,7 +35,7 @@ export function observation(source: string, at: number, answer: Exclude<Answer, 
   return { source, at, outcome: 'complete', members: members(answer) }
 }
 
-type Answers = Record<string, Answer> | readonly (string | Member)[]
+type Answers = Record<string, ScriptedResponse> | readonly (string | Member)[]
 
 /** A simulated agent with the mesh around it, and the events so far. See {@link agent}. */
 export interface SimulatedMesh {
@@ -56,7 +56,7 @@ export interface SimulatedMesh {
   state: State | undefined
   plan: Plan
   /** Makes one plan without changing the time or the mesh. */
-  decide(answers: Record<string, Answer>, extra?: Partial<PlanInput>): Plan
+  decide(answers: Record<string, ScriptedResponse>, extra?: Partial<PlanInput>): Plan
   /** One interval passes, the sources answer, and the plan is executed. */
   round(answers: Answers, elapsedMs?: number): Plan
   rounds(count: number, answers: Answers): void
@@ -121,7 +121,9 @@ export function agent(
     round(answers, elapsedMs = intervalMs) {
       mesh.now += elapsedMs
       for (const node of mesh.links) if (!mesh.alive.has(node)) mesh.links.delete(node)
-      const made = mesh.decide(Array.isArray(answers) ? { dns: answers } : (answers as Record<string, Answer>))
+      const made = mesh.decide(
+        Array.isArray(answers) ? { dns: answers } : (answers as Record<string, ScriptedResponse>),
+      )
       for (const { node } of made.connect) {
         mesh.dials.push(node)
         mesh.awake.delete(node)

@@ -46,7 +46,7 @@ export function createScripted(first: Look): { source: Source<unknown>; say(look
   }
 }
 
-/** An answer with these members, as `complete`. */
+/** A response with these members, as `complete`. */
 export function complete(...members: (string | Member)[]): Look {
   return async ({ source, now }) => ({
     source,
@@ -56,7 +56,7 @@ export function complete(...members: (string | Member)[]): Look {
   })
 }
 
-/** A failed answer. */
+/** A failed response. */
 export function failing(error: Error): Look {
   return async () => {
     throw error

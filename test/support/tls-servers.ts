@@ -24,7 +24,7 @@ export const withoutTls = missingPrograms('openssl')
 
 let made: CertificateFiles | undefined
 
-/** Makes the certificates once for each process, in a folder that goes with it. */
+/** Makes the certificates once for each process, in a directory that goes with it. */
 export function certificateFiles(): CertificateFiles {
   made ??= makeFiles()
   return made

@@ -81,7 +81,7 @@ describe('more unreachable hosts than dials at once', () => {
     })
   }
 
-  test('a healthy node that is listed later gets its turn, whatever new names come with each answer', () => {
+  test('a healthy node that is listed later gets its turn, whatever new names come with each response', () => {
     let answers = 0
     let isThere = false
     const agents = dialler(
@@ -95,7 +95,7 @@ describe('more unreachable hosts than dials at once', () => {
     assert.ok(agents.links.has('late@h'))
   })
 
-  test('each of them is dialled again: none waits for ever', () => {
+  test('each of them is dialled again: none waits forever', () => {
     const agents = dialler(
       () => ['n1@h', ...names(40, 1_000)],
       () => unanswered,
@@ -170,7 +170,7 @@ test('a policy with no wait between two dials is raised to its floor', () => {
   assert.ok(agents.dials.length <= 200, `${agents.dials.length} dials in 10 s`)
 })
 
-test('without reconnect, a lost node is dialled again only if it is listed anew', () => {
+test('without reconnect, a lost node is dialled again only if it is listed again', () => {
   const mesh = agent({ policy: { reconnect: false } })
   mesh.form(names(5))
   mesh.links.delete('n5@h')

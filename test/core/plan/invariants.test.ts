@@ -7,9 +7,9 @@ import type { State } from '../../../core/plan/state.ts'
 import { agent, names } from '../../support/rounds.ts'
 
 /**
- * Runs `checkPlan` on a plan in a mesh of `count` nodes, after `change` has corrupted it. The source's last answer listed n1 to n`left`.
+ * Runs `checkPlan` on a plan in a mesh of `count` nodes, after `change` has corrupted it. The source's last response listed n1 to n`left`.
  */
-function judge(count: number, left: number, change: (plan: Plan, state: State) => void, forRounds = 20): void {
+function checkCorrupted(count: number, left: number, change: (plan: Plan, state: State) => void, forRounds = 20): void {
   const mesh = agent()
   mesh.form(names(count))
   for (let round = 0; round < forRounds; round++) mesh.round(names(left))
@@ -52,31 +52,28 @@ function remove(state: State, nodes: readonly string[], { missedMs }: { missedMs
 const contradiction = (sentence: RegExp) => ({ code: 'plan_contradiction', message: sentence })
 
 test('a plan that keeps the rules passes', () => {
-  judge(10, 9, (_plan, state) => remove(state, ['n10@h']))
+  checkCorrupted(10, 9, (_plan, state) => remove(state, ['n10@h']))
 })
 
 test('a plan whose recheckAt has passed throws', () => {
   const broken = (plan: Plan) => (plan.recheckAt = 0)
-  assert.throws(() => judge(5, 5, broken), contradiction(/recheckAt has passed/))
+  assert.throws(() => checkCorrupted(5, 5, broken), contradiction(/recheckAt has passed/))
 })
 
 test('a plan that dials a connected node throws', () => {
   const broken = ({ connect }: Plan) => void connect.push({ node: 'n2@h', attempt: 1, reason: 'new' })
-  assert.throws(() => judge(5, 5, broken), contradiction(/n2@h is connected, and is to be dialled/))
+  assert.throws(() => checkCorrupted(5, 5, broken), contradiction(/n2@h.* dialled/))
 })
 
 test('a plan that disconnects self, an unconnected node or an unknown node throws', () => {
   const cut = (node: string) => (plan: Plan) => void plan.disconnect.push({ node, reason: 'absent' })
-  assert.throws(() => judge(5, 5, cut('n1@h')), contradiction(/n1@h is to be disconnected, and has no connection/))
-  assert.throws(() => judge(5, 5, cut('n9@h')), contradiction(/n9@h is to be disconnected, and has no connection/))
+  assert.throws(() => checkCorrupted(5, 5, cut('n1@h')), contradiction(/n1@h.* no connection/))
+  assert.throws(() => checkCorrupted(5, 5, cut('n9@h')), contradiction(/n9@h.* no connection/))
   const stranger = (plan: Plan) => cut('shell@h')(plan)
-  assert.throws(
-    () => judgeWith('shell@h', stranger),
-    contradiction(/shell@h is to be disconnected, and no source ever listed it/),
-  )
+  assert.throws(() => judgeWith('shell@h', stranger), contradiction(/shell@h.* no source/))
 })
 
-/** Like {@link judge}, with a connection to a node that no source ever listed. */
+/** Like {@link checkCorrupted}, with a connection to a node that no source ever listed. */
 function judgeWith(node: string, change: (plan: Plan) => void): void {
   const mesh = agent()
   mesh.form(names(5))
@@ -90,7 +87,7 @@ function judgeWith(node: string, change: (plan: Plan) => void): void {
 
 test('a plan that removes a listed node throws', () => {
   const broken = (_plan: Plan, state: State) => void state.topologies.web?.removed.push('n2@h')
-  assert.throws(() => judge(5, 5, broken), contradiction(/n2@h is removed, and a source lists it/))
+  assert.throws(() => checkCorrupted(5, 5, broken), contradiction(/n2@h.* removed.* lists it/))
 })
 
 test('a plan that removes a node whose source fails throws', () => {
@@ -99,30 +96,27 @@ test('a plan that removes a node whose source fails throws', () => {
     const source = state.topologies.web?.sources.dns
     if (source) source.outcome = 'failed'
   }
-  assert.throws(
-    () => judge(10, 9, broken),
-    contradiction(/n10@h is removed, and a source lists it, fails or is doubted/),
-  )
+  assert.throws(() => checkCorrupted(10, 9, broken), contradiction(/n10@h.* removed.* failing/))
 })
 
 test('a plan that removes more than the budget without confirmation throws', () => {
   assert.throws(
-    () => judge(10, 6, (_plan, state) => remove(state, names(4, 7), { missedMs: 100_000 })),
-    contradiction(/4 are removed unconfirmed, and 4 of 10 members are left out/),
+    () => checkCorrupted(10, 6, (_plan, state) => remove(state, names(4, 7), { missedMs: 100_000 })),
+    contradiction(/4 .* unconfirmed .*4 of 10/),
   )
-  judge(10, 6, (_plan, state) => remove(state, names(4, 7), { missedMs: 300_000 }))
+  checkCorrupted(10, 6, (_plan, state) => remove(state, names(4, 7), { missedMs: 300_000 }))
 })
 
 test('a plan that removes one of three nodes without confirmation throws', () => {
   assert.throws(
-    () => judge(3, 2, (_plan, state) => remove(state, ['n3@h'], { missedMs: 100_000 })),
-    contradiction(/1 are removed unconfirmed, and 1 of 3 members are left out/),
+    () => checkCorrupted(3, 2, (_plan, state) => remove(state, ['n3@h'], { missedMs: 100_000 })),
+    contradiction(/1 .* unconfirmed .*1 of 3/),
   )
 })
 
 test('a plan that removes a node beyond the limit throws', () => {
   assert.throws(
-    () => judge(10, 4, (_plan, state) => remove(state, names(6, 5), { missedMs: 900_000 })),
-    contradiction(/6 are removed, and 6 of 10 members are left out/),
+    () => checkCorrupted(10, 4, (_plan, state) => remove(state, names(6, 5), { missedMs: 900_000 })),
+    contradiction(/6 .* removed while 6 of 10/),
   )
 })

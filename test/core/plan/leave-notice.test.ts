@@ -7,7 +7,7 @@ const MINUTE_MS = 60_000
 const ALL = names(6)
 const without = (node: string) => ALL.filter((other) => other !== node)
 
-/** A mesh of six nodes in which n6 has just said that it leaves. It runs on, so a dial would succeed. */
+/** A mesh of six nodes in which n6 has just sent a leave notice. It runs on, so a dial would succeed. */
 function left(options: Parameters<typeof agent>[0] = {}) {
   const mesh = agent(options)
   mesh.form(ALL)
@@ -17,7 +17,7 @@ function left(options: Parameters<typeof agent>[0] = {}) {
   return mesh
 }
 
-test('a node that said that it leaves is not dialled for 5 minutes, though its source lists it', () => {
+test('a node that sent a leave notice is not dialled for 5 minutes, though its source lists it', () => {
   const mesh = left()
   mesh.rounds(59, ALL)
   assert.deepEqual(mesh.dials, [])
@@ -41,7 +41,7 @@ test('it is dialled at once after it has said that it stays', () => {
   assert.deepEqual(mesh.round(ALL).connect, [{ node: 'n6@h', attempt: 1, reason: 'lost' }])
 })
 
-test('it is dialled again and again after a source lists it anew, also while others are dialled first', () => {
+test('it is dialled again and again after a source lists it again, also while others are dialled first', () => {
   const mesh = left({ policy: { dialsPerRound: 1 } })
   mesh.alive.delete('n6@h')
   mesh.round(without('n6@h'))
@@ -72,7 +72,7 @@ test('a source that lists samples does not bring it back', () => {
   assert.deepEqual(mesh.dials, [])
 })
 
-test('a farewell from the future counts from now on, and one of a connected node changes nothing', () => {
+test('a leave notice from the future counts from now on, and one of a connected node changes nothing', () => {
   const mesh = left()
   mesh.farewells.set('n6@h', mesh.now + MINUTE_MS)
   mesh.farewells.set('n5@h', mesh.now)

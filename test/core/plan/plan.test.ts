@@ -8,7 +8,7 @@ import { agent, names, observation } from '../../support/rounds.ts'
 const reasonsOf = (entries: { node: string; reason: string }[]) =>
   Object.fromEntries(entries.map(({ node, reason }) => [node, reason]))
 
-test('an answer may list 10,000 members: of a longer one the rest is not read', () => {
+test('a response may list 10,000 members: of a longer one the rest is not read', () => {
   for (const [count, outcome] of [
     [10_000, 'complete'],
     [10_001, 'partial'],
@@ -121,7 +121,7 @@ describe('connecting', () => {
 })
 
 describe('removing', () => {
-  test('an omitted node is removed after grace and misses, with its reason', () => {
+  test('a missing node is removed after grace and misses, with its reason', () => {
     const mesh = agent()
     mesh.form(names(5))
     mesh.rounds(12, names(4))
@@ -141,7 +141,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts, ['n5@h'])
   })
 
-  test('an answer that lists the node resets its misses', () => {
+  test('a response that lists the node resets its misses', () => {
     const mesh = agent()
     mesh.form(names(5))
     for (let index = 0; index < 20; index++) {
@@ -161,7 +161,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts.at(-1), 'n7@h')
   })
 
-  test('a partial answer between complete ones does not count as a miss', () => {
+  test('a partial response between complete ones does not count as a miss', () => {
     const mesh = agent()
     mesh.form(names(5))
     mesh.round(names(4))
@@ -187,7 +187,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts, ['n10@h'])
   })
 
-  test('nodes that come back after their connections were gone, or after a partial answer, raise no doubt', () => {
+  test('nodes that come back after their connections were gone, or after a partial response, raise no doubt', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.round(names(8))
@@ -203,7 +203,7 @@ describe('removing', () => {
     assert.equal(mesh.links.size, 9)
   })
 
-  test('new answers count again after the clock was set back', () => {
+  test('new responses count again after the clock was set back', () => {
     const mesh = agent()
     mesh.form(names(5))
     mesh.round(names(4), -3_600_000)
@@ -211,7 +211,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts, ['n5@h'])
   })
 
-  test('a removed node is kept if its source is doubted before its connection is gone', () => {
+  test('a removed node is kept if its source is suspect before its connection is gone', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.rounds(12, names(9))
@@ -348,7 +348,7 @@ describe('leaving', () => {
     assert.equal(mesh.plan.leave, false)
     const told = mesh.events.filter(({ type }) => type === 'self_not_listed')
     assert.equal(told.length, 1)
-    assert.match(told[0]?.message ?? '', /n1@h, n2@h, n3@h.*app@wrong/)
+    assert.match(told[0]?.message ?? '', /app@wrong.*n1@h, n2@h, n3@h/)
   })
 })
 
@@ -383,7 +383,7 @@ describe('several sources and topologies', () => {
     assert.deepEqual(mesh.plan.hold, [{ node: 'n4@h', reason: 'source_failed' }])
     const told = mesh.events.filter(({ type }) => type === 'source_blocks_removal')
     assert.equal(told.length, 1)
-    assert.match(told[0]?.message ?? '', /^b fails/)
+    assert.match(told[0]?.message ?? '', /failing source \(b\)/)
     for (let index = 0; index < 5; index++) mesh.round({ a: names(3) })
     assert.deepEqual(mesh.cuts, ['n4@h'])
   })
@@ -416,7 +416,7 @@ describe('several sources and topologies', () => {
   })
 
   for (const node of ['n1@h', 'n5@h']) {
-    test(`${node === 'n1@h' ? 'this node' : 'a node'} that only one topology lists stays while that topology has a new name and no answer`, () => {
+    test(`${node === 'n1@h' ? 'this node' : 'a node'} that only one topology lists stays while that topology has a new name and no response`, () => {
       const mesh = agent()
       const others = names(5).filter((other) => other !== node)
       mesh.form(names(5))
@@ -442,7 +442,7 @@ describe('several sources and topologies', () => {
 })
 
 describe('formed', () => {
-  test('is true when every source has answered and minPeers are connected, and stays true while they are', () => {
+  test('is true when every source has responded and minPeers are connected, and stays true while they are', () => {
     const mesh = agent({ policy: { minPeers: 2 } })
     mesh.alive.add('n2@h').add('n3@h')
     mesh.round({ a: names(3), b: 'silent' })
@@ -465,7 +465,7 @@ describe('formed', () => {
     assert.equal(mesh.plan.topologies.web?.formed, true, 'one of the two is connected')
   })
 
-  test('is true at the first answer that lists only this node, or no node', () => {
+  test('is true at the first response that lists only this node, or no node', () => {
     for (const listed of [names(1), []]) assert.equal(agent().round(listed).topologies.web?.formed, true)
   })
 

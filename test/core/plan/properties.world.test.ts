@@ -4,20 +4,20 @@ import fc from 'fast-check'
 import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
-import { type Answer, agent, names, observation, random, sample } from '../../support/rounds.ts'
+import { type ScriptedResponse, agent, names, observation, random, sample } from '../../support/rounds.ts'
 
 const SEED = 20_261_120
 const runs = (numRuns: number) => ({ numRuns, seed: SEED })
 
-/** Any answers that a source may give about a mesh of `count` nodes, and any changes of the mesh. */
+/** Any responses that a source may give about a mesh of `count` nodes, and any changes of the mesh. */
 function anyRounds(count: number, length: number) {
   const all = names(count)
-  const answer: fc.Arbitrary<Answer> = fc.oneof(
+  const answer: fc.Arbitrary<ScriptedResponse> = fc.oneof(
     { weight: 4, arbitrary: fc.subarray(all, { minLength: count - 2 }) },
     { weight: 3, arbitrary: fc.subarray(all) },
     { weight: 2, arbitrary: fc.constant(all) },
-    { weight: 1, arbitrary: fc.constant<Answer>('failed') },
-    { weight: 1, arbitrary: fc.constant<Answer>('silent') },
+    { weight: 1, arbitrary: fc.constant<ScriptedResponse>('failed') },
+    { weight: 1, arbitrary: fc.constant<ScriptedResponse>('silent') },
     { weight: 1, arbitrary: fc.subarray(all).map((partial) => ({ partial })) },
   )
   const elapsedMs = fc.oneof(fc.constant(5_000), fc.integer({ min: -7_200_000, max: 7_200_000 }))
@@ -44,7 +44,7 @@ test('with stable sources and reachable peers, the listed nodes get connected an
   )
 })
 
-test('without reconnect, no lost node is dialled while its source goes on listing it, and each one when it is listed anew', () => {
+test('without reconnect, no lost node is dialled while its source goes on listing it, and each one when it is listed again', () => {
   const all = names(8)
   fc.assert(
     fc.property(
@@ -66,7 +66,7 @@ test('without reconnect, no lost node is dialled while its source goes on listin
   )
 })
 
-test('a node that said that it leaves is dialled after 5 minutes, or once a source lists it anew, and never before', () => {
+test('a node that sent a leave notice is dialled after 5 minutes, or once a source lists it again, and never before', () => {
   const all = names(8)
   fc.assert(
     fc.property(
@@ -101,7 +101,7 @@ test('no window has more removals than the guard allows, unless they are confirm
       mesh.form(names(count))
       const removals: number[] = []
       let observedMs = 0
-      // How long every answer has omitted each node. The guard never counts more than this.
+      // How long every response has omitted each node. The guard never counts more than this.
       const leftOutMs = new Map<string, number>()
       for (const { answer, other, elapsedMs, repeat } of rounds) {
         for (let index = 0; index < repeat; index++) {
@@ -137,7 +137,7 @@ for (const kind of ['failed', 'partial', 'doubted'] as const) {
       fc.property(fc.integer({ min: 2, max: 20 }), fc.subarray(names(20)), (count, part) => {
         const mesh = agent()
         mesh.form(names(count))
-        const answer = (round: number): Answer => {
+        const answer = (round: number): ScriptedResponse => {
           if (kind === 'failed') return 'failed'
           if (kind === 'partial') return { partial: part }
           return round % 2 === 0 ? [] : ['n1@h']
@@ -251,7 +251,7 @@ test('ten agents with the same view remove the same nodes', () => {
         }
         return { self, decided }
       })
-      // A node doubts an answer that lists only this node, while all others accept it. So its decisions are not compared.
+      // A node doubts a response that lists only this node, while all others accept it. So its decisions are not compared.
       const views = removed.filter(({ self }) => kept.some((node) => node !== self))
       for (const { decided } of views) assert.deepEqual(decided, views[0]?.decided)
     }),
@@ -298,7 +298,7 @@ test('no node that was never listed is removed, and self is never dialled, whate
   )
 })
 
-test('an empty answer makes no node leave', () => {
+test('an empty response makes no node leave', () => {
   const mesh = agent()
   mesh.form(names(5))
   for (let round = 0; round < 2_000; round++) {
@@ -335,7 +335,7 @@ test('a clock that jumps in either direction removes no node and causes no wait 
       mesh.form(names(10))
       mesh.alive.delete('n10@h')
       for (const elapsedMs of jumps) {
-        // After each jump, one answer omits a node and two list it, so it is never omitted three times in a row.
+        // After each jump, one response omits a node and two list it, so it is never missing three times in a row.
         const made = mesh.round(names(9), elapsedMs)
         assert.ok(made.recheckAt > mesh.now, 'a plan never asks for an instant that has passed')
         for (const { reason, until = mesh.now } of made.hold) {
@@ -394,7 +394,7 @@ test('the same input gives the same output, and the input is unchanged', () => {
   )
 })
 
-test('the order of an answer does not matter', () => {
+test('the order of a response does not matter', () => {
   const answers = fc.array(fc.subarray(names(30), { minLength: 1 }), { minLength: 1, maxLength: 30 })
   fc.assert(
     fc.property(answers, fc.integer(), (rounds, seed) => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { emptyState, NEW_TOPOLOGY, UNHEARD } from '../../../core/plan/state.ts'
+import { emptyState, NEW_TOPOLOGY, NEW_SOURCE } from '../../../core/plan/state.ts'
 import { parseState } from '../../../core/plan/state-schema.ts'
 
 function parseTopology(source: object, topology: object = {}) {
-  const web = { ...NEW_TOPOLOGY, ...topology, sources: { dns: { ...UNHEARD, ...source } } }
+  const web = { ...NEW_TOPOLOGY, ...topology, sources: { dns: { ...NEW_SOURCE, ...source } } }
   return parseState({ ...emptyState('a@h', 0), topologies: { web } })?.topologies.web
 }
 

@@ -2,35 +2,35 @@ import { parseDuration } from '../../../core/schema/duration.ts'
 import type { Member } from '../../../core/model/member.ts'
 import type { Plan } from '../../../core/plan/types.ts'
 import type { Policy } from '../../../core/model/policy.ts'
-import { type Answer, agent, type SimulatedMesh } from '../../support/rounds.ts'
+import { type ScriptedResponse, agent, type SimulatedMesh } from '../../support/rounds.ts'
 
 /**
  * Runs a story of the decision. A story is a text with commands, which are the lines that begin with `>`, each followed by its results.
  * Returns the same text with the current results. Lines that begin with `#` are comments. `> mesh n1..n5 sources=a,b limit=1` forms a mesh
  * that these sources list, seen by n1, with this policy. `> 2m dns: n1..n4; gossip: hears n5` lets time pass while the sources give these
  * answers. `> stop n5` and `> start n5` end and start a process. `> drop n5` and `> connect n5` close and open a connection from outside.
- * With `by=controller` the agent is no node, and connects all others to each other. `> wake n5`: a node that was down answers again.
- * `> leave n5`: the node says that it leaves, closes its connections and runs on. `> stay n5`: it connects, and says that it stays.
+ * With `by=controller` the agent is not a node, and connects all others to each other. `> wake n5`: a node that was down answers again.
+ * `> leave n5`: the node sends a leave notice, closes its connections and runs on. `> stay n5`: it connects, and says that it stays.
  */
 export function runStory(story: string): string {
-  let narrator: Narrator | undefined
-  const told = story.split('\n').flatMap((line) => {
+  let runner: StoryRunner | undefined
+  const output = story.split('\n').flatMap((line) => {
     if (line === '' || line.startsWith('#')) return [line]
     if (!line.startsWith('> ')) return []
     const [command = '', ...words] = line.slice(2).split(' ')
-    if (command === 'mesh') narrator = createNarrator(words)
-    if (narrator === undefined) throw new Error(`expected > mesh first, got ${line}`)
-    const lines = command === 'mesh' ? narrator.take('', []) : narrator.take(command, words)
+    if (command === 'mesh') runner = createRunner(words)
+    if (runner === undefined) throw new Error(`expected > mesh first, got ${line}`)
+    const lines = command === 'mesh' ? runner.take('', []) : runner.take(command, words)
     return [line, ...(lines.length === 0 ? ['  nothing new'] : lines)]
   })
-  return told.join('\n')
+  return output.join('\n')
 }
 
-interface Narrator {
+interface StoryRunner {
   readonly take: (command: string, words: readonly string[]) => string[]
 }
 
-function createNarrator([members = '', ...settings]: readonly string[]): Narrator {
+function createRunner([members = '', ...settings]: readonly string[]): StoryRunner {
   const {
     interval = '5s',
     sources = 'dns',
@@ -47,16 +47,16 @@ function createNarrator([members = '', ...settings]: readonly string[]): Narrato
   const begin = mesh.now
   let before: Plan = mesh.plan
 
-  function timePasses(forMs: number, said: string): string[] {
+  function timePasses(forMs: number, text: string): string[] {
     const lines: string[] = []
     const connected = describeLinks(mesh)
     const since = mesh.now
     for (const end = since + forMs; mesh.now < end; ) {
       const elapsedMs = Math.min(mesh.intervalMs, end - mesh.now)
-      const made = mesh.round(answersOf(said, mesh.now + elapsedMs - since), elapsedMs)
-      const news = describePlan(made, before)
+      const made = mesh.round(responsesOf(text, mesh.now + elapsedMs - since), elapsedMs)
+      const changes = describePlan(made, before)
       before = made
-      lines.push(...news.map((each) => `  ${clockText(mesh.now - begin)}  ${each}`))
+      lines.push(...changes.map((each) => `  ${clockText(mesh.now - begin)}  ${each}`))
     }
     return describeLinks(mesh) === connected ? lines : [...lines, describeLinks(mesh)]
   }
@@ -73,7 +73,7 @@ function createNarrator([members = '', ...settings]: readonly string[]): Narrato
 }
 
 function describeLinks({ links }: SimulatedMesh): string {
-  return `  connected: ${[...links].map(short).toSorted(byNumber).join(' ') || 'nobody'}`
+  return `  connected: ${[...links].map(short).toSorted(byNumber).join(' ') || 'none'}`
 }
 
 function act({ alive, links, farewells, awake, now }: SimulatedMesh, command: string, node: string): void {
@@ -92,11 +92,11 @@ const ACTIONS = ['stop', 'start', 'drop', 'connect', 'leave', 'stay', 'wake']
 /** The new parts of a plan, one line each. */
 function describePlan(made: Plan, before: Plan): string[] {
   const holds = holdsOf(made)
-  const told = Map.groupBy(made.events, ({ type, source, node, message }) => {
+  const output = Map.groupBy(made.events, ({ type, source, node, message }) => {
     return `${node === undefined && source !== undefined ? `${type} ${source}` : type}\n${message}`
   })
   return [
-    ...[...told].map(([text, events]) => {
+    ...[...output].map(([text, events]) => {
       const [head, message] = text.split('\n')
       const nodes = events.flatMap(({ node }) => (node === undefined ? [] : ` ${short(node)}`)).toSorted(byNumber)
       return `${head}${nodes.join('')}: ${message}`
@@ -105,7 +105,7 @@ function describePlan(made: Plan, before: Plan): string[] {
     ...perReason('disconnect', made.disconnect),
     ...(made.leave && !before.leave ? ['leave'] : []),
     ...(isFormed(made) === isFormed(before) ? [] : [isFormed(made) ? 'formed' : 'not formed']),
-    ...(holds === holdsOf(before) ? [] : [`hold ${holds || 'nobody'}`]),
+    ...(holds === holdsOf(before) ? [] : [`hold ${holds || 'none'}`]),
   ]
 }
 
@@ -113,8 +113,8 @@ function isFormed({ topologies }: Plan): boolean {
   return topologies.web?.formed === true
 }
 
-function perReason(what: string, orders: readonly { node: string; reason: string }[]): string[] {
-  return [...Map.groupBy(orders, ({ reason }) => reason)].map(([reason, same]) => {
+function perReason(what: string, steps: readonly { node: string; reason: string }[]): string[] {
+  return [...Map.groupBy(steps, ({ reason }) => reason)].map(([reason, same]) => {
     return `${what} ${same
       .map(({ node }) => short(node))
       .toSorted(byNumber)
@@ -122,7 +122,7 @@ function perReason(what: string, orders: readonly { node: string; reason: string
   })
 }
 
-/** The held peers with their reasons. Peers that are being dialled, or wait for a dial, are omitted, because the story shows the dials. */
+/** The held peers with their reasons. Peers that are being dialled, or wait for a dial, are missing, because the story shows the dials. */
 function holdsOf({ hold }: Plan): string {
   return perReason(
     '',
@@ -133,23 +133,23 @@ function holdsOf({ hold }: Plan): string {
 }
 
 /** `dns: n1..n4; registry: fails` */
-function answersOf(text: string, elapsedMs: number): Record<string, Answer> {
+function responsesOf(text: string, elapsedMs: number): Record<string, ScriptedResponse> {
   return Object.fromEntries(
     text.split(';').map((each) => {
-      const [source = '', said = ''] = each.split(': ').map((part) => part.trim())
-      return [source, answerOf(said, elapsedMs)]
+      const [source = '', text = ''] = each.split(': ').map((part) => part.trim())
+      return [source, responseOf(text, elapsedMs)]
     }),
   )
 }
 
 /**
- * `n1..n4`, `nobody`, `fails`, `silent`, `some n1 n2`, `hears n1`. Options after a list: `most=8`, `holds=60s`, and `cached=2m` for one
+ * `n1..n4`, `none`, `fails`, `silent`, `some n1 n2`, `hears n1`. Options after a list: `most=8`, `holds=60s`, and `cached=2m` for one
  * answer of a cache, which is valid for 2 min from the start of the command.
  */
-function answerOf(said: string, elapsedMs: number): Answer {
-  if (said === 'fails') return 'failed'
-  if (said === 'silent') return 'silent'
-  const words = said.split(' ').filter((word) => word !== 'nobody')
+function responseOf(text: string, elapsedMs: number): ScriptedResponse {
+  if (text === 'fails') return 'failed'
+  if (text === 'silent') return 'silent'
+  const words = text.split(' ').filter((word) => word !== 'none')
   const [first = '', ...rest] = words
   if (first === 'some') return { partial: rest.flatMap(namesOf) }
   if (first === 'hears') return { partial: rest.flatMap(namesOf), listens: true }
@@ -164,7 +164,7 @@ function answerOf(said: string, elapsedMs: number): Answer {
   }
 }
 
-/** `n1..n4`, `n5/leaving`, `n5#second-life` */
+/** `n1..n4`, `n5/leaving`, `n5#second-id` */
 function membersOf(word: string): Member[] {
   const [, range = word, id, leaving] = /^([^#/]+)(?:#([^/]+))?(\/leaving)?$/.exec(word) ?? []
   return namesOf(range).map((node) => ({ node, status: leaving ? 'leaving' : 'up', ...(id !== undefined && { id }) }))

@@ -7,8 +7,8 @@ const PORT = 40_000
 const AT_ONCE = 50
 
 /**
- * Measures how long each registration takes until the last waiting caller has its answer, in ms. As many nodes are listed as callers wait,
- * so each answer has about 120 KB. The callers do not parse it: for 1000 agents that takes 2 s on one machine, but real agents run on many
+ * Measures how long each registration takes until the last waiting caller has its response, in ms. As many nodes are listed as callers wait,
+ * so each response has about 120 KB. The callers do not parse it: for 1000 agents that takes 2 s on one machine, but real agents run on many
  * machines.
  */
 export async function listedMs(url: string, { agents, rounds }: { agents: number; rounds: number }): Promise<number[]> {

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net'
 
-// The baseline of the connect time: two TCP servers that send as many answers and bytes as epmd and a node do during a connect, without
+// The baseline of the connect time: two TCP servers that send as many responses and bytes as epmd and a node do during a connect, without
 // parsing anything. Prints their ports.
 const EPMD_REPLY = Buffer.alloc(16)
 const STATUS_AND_CHALLENGE = Buffer.alloc(5 + 36)

@@ -1,5 +1,5 @@
 // The baseline for how soon callers learn of a registration: it holds requests and answers them all at once, and does nothing else. A
-// client of rollcall accepts its answers. Runs on Node and in a Durable Object.
+// client of rollcall accepts its responses. Runs on Node and in a Durable Object.
 
 interface Environment {
   readonly REGISTRY: {

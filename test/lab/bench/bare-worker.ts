@@ -4,7 +4,7 @@ interface Bindings {
   readonly ROLLCALL: { fetch(url: string): Promise<Response> }
 }
 
-// The baseline on workerd: fetches the answer of the other worker once, and then always returns it. It reads the body of each PUT.
+// The baseline on workerd: fetches the response of the other worker once, and then always returns it. It reads the body of each PUT.
 let answer: { readonly text: string; readonly headers: Record<string, string> } | undefined
 
 const app = new Hono<{ Bindings: Bindings }>()

@@ -46,7 +46,7 @@ Ends with 1 when a part failed; an aim that was not met is no failure.
 interface Place {
   /** The checkout. */
   readonly root: string
-  /** A folder for temporary files. */
+  /** A directory for temporary files. */
   readonly folder: string
 }
 

@@ -38,7 +38,7 @@ interface ColdStart {
 
 /**
  * The handler in a new process, bundled as in infra/aws, compared with a bare Hono handler with the same warm-up: the CPU time of its
- * `import()`, and of its first answer. Lambda limits the CPU time, so a call takes as much longer as the function has less of a CPU.
+ * `import()`, and of its first response. Lambda limits the CPU time, so a call takes as much longer as the function has less of a CPU.
  */
 export async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
   const [subject, floor] = [join(folder, 'lambda'), join(folder, 'bare-lambda')]
@@ -70,7 +70,7 @@ export async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
   ]
 }
 
-// The answer also proves that the function read the config. Without a config the import would not include the routes.
+// The response also proves that the function read the config. Without a config the import would not include the routes.
 const COLD_START = `
 const [, file, config, path] = process.argv
 process.env.ROLLCALL_CONFIG = config

@@ -55,7 +55,7 @@ async function startFigure(
   }
 }
 
-/** Makes the boot script of a release with the client in this folder. With its flags, a node loads all modules at boot, as in production. */
+/** Makes the boot script of a release with the client in this directory. With its flags, a node loads all modules at boot, as in production. */
 async function makeRelease(folder: string): Promise<readonly string[]> {
   const make = `
     Modules = [list_to_atom(filename:basename(File, ".beam")) || File <- filelib:wildcard("*.beam")],

@@ -39,7 +39,7 @@ export async function fleetFigures(place: Place): Promise<(Figure | Skipped)[]> 
   const upstream = await startUpstream()
   upstream.say('fleet.internal', ['10.0.0.1'])
   const { server } = upstream
-  // On a busy machine the answer can take long.
+  // On a busy machine the response can take long.
   const dns = { dns: { query: 'fleet.internal', types: ['A'], basename: 'app', server, timeout: '30s' } }
   const sources = [dns, { registry: { ttl: '1h', store: onNode.store } }]
   const topologies = { registered: { interval: `${INTERVAL_MS}ms`, sources, policy: { maxMembers: 2 * AGENTS } } }

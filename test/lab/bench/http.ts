@@ -78,7 +78,7 @@ export async function serveDefaults(source: object, { root, folder }: Place): Pr
   return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root, log: join(own, 'log') })
 }
 
-/** The request of a node that is connected to all others. Its state is one interval old, so the plan has a new answer of the source to read. */
+/** The request of a node that is connected to all others. Its state is one interval old, so the plan has a new response of the source to read. */
 async function steadyPlanRequest({ url }: Serving, [self, ...connected]: readonly string[]): Promise<string> {
   const answer = await fetch(`${url}${TOPOLOGY}/plan`, { method: 'POST', body: JSON.stringify({ self, connected }) })
   if (!answer.ok) throw new Error(`expected a plan, got ${answer.status}`)
@@ -94,7 +94,7 @@ async function requestMs({ pid, url }: Serving, path: string, load: Omit<LoadOpt
   return ((await cpuMs(pid)) - before) / load.count
 }
 
-/** The requests per second of two URLs with the same answer, measured in turns. */
+/** The requests per second of two URLs with the same response, measured in turns. */
 export async function httpFigure(name: string, subjectUrl: string, floorUrl: string): Promise<Figure> {
   const rate = (url: string) => () => requestsPerSecond(url, { expected: 200, count: 4_000, connections: CONNECTIONS })
   return rateFigure(name, await compare(rate(subjectUrl), rate(floorUrl), { rounds: 15, warmup: 10 }))

@@ -13,7 +13,7 @@ const ROUNDS = 5
 
 /**
  * Compares the start of a mesh with that of libcluster. `formOurs` forms one with the client, from nodes with the flags that it gets. The
- * variable `LIBCLUSTER` has the folder where Mix puts libcluster and its dependencies.
+ * variable `LIBCLUSTER` has the directory where Mix puts libcluster and its dependencies.
  */
 export async function libclusterFigure(
   formOurs: (flags: readonly string[]) => Promise<void>,

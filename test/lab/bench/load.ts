@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net'
 import { elapsedMs } from './figure.ts'
 
 /**
- * Sends the same request `count` times over `connections` kept-alive connections, one at a time on each. Returns the answers per second.
+ * Sends the same request `count` times over `connections` kept-alive connections, one at a time on each. Returns the responses per second.
  * Throws if a status is not `expected`. It uses plain sockets, because Node's HTTP client needs more time than the measured servers.
  */
 export function requestsPerSecond(
@@ -23,7 +23,7 @@ export async function putAll(
   await sendAll(url, { requests, expected: 200, connections })
 }
 
-/** Sends each request once, over kept-alive connections, one at a time on each. Returns the answers per second. */
+/** Sends each request once, over kept-alive connections, one at a time on each. Returns the responses per second. */
 export async function sendAll(
   url: string,
   { requests, expected, connections }: { requests: readonly Buffer[]; expected: number; connections: number },
@@ -40,7 +40,7 @@ export async function sendAll(
 
 /** Open connections that can all send the same GET at once. */
 export interface Held {
-  /** Resolves when every connection has its answer. */
+  /** Resolves when every connection has its response. */
   ask(headers: Readonly<Record<string, string>>, expected: number): Promise<void>
   close(): void
 }
@@ -92,10 +92,10 @@ function openSockets(url: string, connections: number): Promise<Socket[]> {
   )
 }
 
-/** Sends the next request when an answer is complete, until there is none left. Several sockets may share the requests. */
+/** Sends the next request when a response is complete, until there is none left. Several sockets may share the requests. */
 function converse(socket: Socket, requests: Iterator<Buffer>, expected: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Only the start of an answer is kept: to join the chunks of a long one would cost more than to serve it.
+    // Only the start of a response is kept: to join the chunks of a long one would cost more than to serve it.
     let start: Buffer = Buffer.alloc(0)
     let received = 0
     let end: number | undefined
@@ -124,7 +124,7 @@ function converse(socket: Socket, requests: Iterator<Buffer>, expected: number):
   })
 }
 
-/** The end of the answer, known once its headers have arrived. */
+/** The end of the response, known once its headers have arrived. */
 function answerEnd(bytes: Buffer): number | undefined {
   const head = bytes.indexOf('\r\n\r\n')
   if (head < 0) return undefined

@@ -15,7 +15,7 @@ interface Answer {
   readonly links: string[]
 }
 
-/** The time of `plan()` while nothing changes, and while each answer replaces 1% of the members, compared with the plain difference of the lists. */
+/** The time of `plan()` while nothing changes, and while each response replaces 1% of the members, compared with the plain difference of the lists. */
 export async function planFigures(): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const size of [100, 1_000, 10_000, 100_000]) {
@@ -89,36 +89,36 @@ function decide(state: State | undefined, { now, members, links }: Answer, rules
 }
 
 /**
- * The baseline: the least work that finds what has changed, whom to connect to and whom to disconnect from. It believes each answer, as the
+ * The baseline: the least work that finds what has changed, whom to connect to and whom to disconnect from. It believes each response, as the
  * simplest discovery libraries do.
  */
 function difference(kept: ReadonlySet<string>, { members, links }: Answer): Difference {
   const names = new Set<string>()
   for (const { node } of members) names.add(node)
   const linked = new Set(links)
-  const news: string[] = []
+  const added: string[] = []
   const gone: string[] = []
   const connect: string[] = []
   const disconnect: string[] = []
   for (const name of names) {
-    if (!kept.has(name)) news.push(name)
+    if (!kept.has(name)) added.push(name)
     if (!linked.has(name)) connect.push(name)
   }
   for (const name of kept) if (!names.has(name)) gone.push(name)
   for (const name of linked) if (!names.has(name)) disconnect.push(name)
-  return { names, news, gone, connect, disconnect }
+  return { names, added, gone, connect, disconnect }
 }
 
 interface Difference {
   readonly names: Set<string>
-  readonly news: string[]
+  readonly added: string[]
   readonly gone: string[]
   readonly connect: string[]
   readonly disconnect: string[]
 }
 
 /**
- * An answer that lists this node and `size` others, all connected. Its objects and strings are new, as after parsing, and sorted, as from
+ * A response that lists this node and `size` others, all connected. Its objects and strings are new, as after parsing, and sorted, as from
  * every source.
  */
 function answerOf({ round, from, size }: { round: number; from: number; size: number }): Answer {

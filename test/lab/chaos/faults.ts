@@ -115,7 +115,7 @@ export function lossy(mesh: HostedMesh, { name, host }: ChaosNode): PacketLoss {
   }
 }
 
-// Shorter than the grace, so that no node is removed because one of the answers omits it.
+// Shorter than the grace, so that no node is removed because one of the responses omits it.
 const FLAP_MS = 1_000
 
 /** named gives a different answer each second: half of the nodes, SERVFAIL, no nodes, all nodes. */

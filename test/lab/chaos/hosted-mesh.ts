@@ -52,7 +52,7 @@ export async function createHostedMesh(counts: { erlang: number; members: number
 
   try {
     disk = await mountDisk(join(folder, 'disk'))
-    // Registered after the disk in this folder, which must be removed first.
+    // Registered after the disk in this directory, which must be removed first.
     process.once('exit', removeFolder)
     const states = disk.folder
     const hosts = network.hosts.slice(0, count)

@@ -66,7 +66,7 @@ export async function runKiller(
     return names
   }
   try {
-    const [end, failure, complaint, begun] = await Promise.all([
+    const [end, failure, stderrText, begun] = await Promise.all([
       ended,
       text(child.stdout as Readable),
       text(child.stderr as Readable),
@@ -82,7 +82,7 @@ export async function runKiller(
     }
     if (end === 'SIGKILL' || end === 'SIGXCPU') return { kind: 'timeout', file, test: lines.at(-1) || file }
     // A fault can end the process, or keep a file from being loaded.
-    const [reason = ''] = /^.*error.*$/im.exec(failure + complaint) ?? []
+    const [reason = ''] = /^.*error.*$/im.exec(failure + stderrText) ?? []
     return { kind: 'failed', file, test: `exit ${end}: ${reason}` }
   } finally {
     clearTimeout(limit)

@@ -76,7 +76,7 @@ async function runOnNodeTest(files: readonly string[]): Promise<Result> {
 }
 
 async function runOn({ name, program, run }: Host, file: string, folder: string): Promise<Result> {
-  // A separate home folder, so that caches and settings do not affect other runs.
+  // A separate home directory, so that caches and settings do not affect other runs.
   const env = { PATH: process.env['PATH'], HOME: folder, DENO_NO_UPDATE_CHECK: '1', NO_COLOR: '1' }
   const options = { env, cwd: folder, timeout: LIMIT_MS, killSignal: 'SIGKILL', maxBuffer: MAX_OUTPUT_BYTES } as const
   let version = '?'

@@ -37,7 +37,7 @@ export function startAgent(environment: AgentEnvironment): void {
     plan,
   })
   // Do not handle a rejection: it must end the run, because no simulated part can fail. Do not stop the agent either: when its machine
-  // stops, the agent waits for ever, and the garbage collector removes it.
+  // stops, the agent waits forever, and the garbage collector removes it.
   void agent.start()
   // A paused node cannot leave in time. The loop tries again.
   environment.onOrder(() => void agent.leave().catch(() => undefined))

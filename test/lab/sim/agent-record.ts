@@ -33,17 +33,17 @@ export interface SourceRecord {
   outcome: 'complete' | 'partial' | 'failed' | undefined
   /** `at` of the newest answer that counts. */
   at: number
-  /** The last answer, unchanged. */
+  /** The last response, unchanged. */
   members: readonly Member[] | undefined
-  /** The nodes in the last answer, without those that the agent has forgotten since. */
+  /** The nodes in the last response, without those that the agent has forgotten since. */
   listed: ReadonlySet<NodeName>
   /** The nodes that the source reported as leaving, and not as up since. */
   readonly leaving: Set<NodeName>
-  /** The last answer is in doubt, so it removes no node. This comes from the plan: a plan that doubts more can only remove less. */
+  /** The last response is in doubt, so it removes no node. This comes from the plan: a plan that doubts more can only remove less. */
   doubted: boolean
-  /** The number of complete answers so far. */
+  /** The number of complete responses so far. */
   completes: number
-  /** The nodes that were listed once and are omitted now: the number of complete answers before that, and whether the connection stands since. */
+  /** The nodes that were listed once and are missing now: the number of complete responses before that, and whether the connection stands since. */
   readonly left: Map<NodeName, { completes: number; linked: boolean }>
   /** The last id of each node, if the source gives ids. */
   readonly ids: Map<NodeName, string>
@@ -67,7 +67,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
       source.left.delete(node)
       source.leaving.delete(node)
       source.returned.delete(node)
-      // A source that does not answer still lists the node. Delete it there too, so that the next answer counts as a new one.
+      // A source that does not answer still lists the node. Delete it there too, so that the next response counts as a new one.
       if (!source.listed.has(node)) continue
       source.listed = new Set([...source.listed].filter((listed) => listed !== node))
       source.members = undefined
@@ -120,7 +120,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
     addStart: () => void (hasStarted = true),
 
     addInput(input, at) {
-      // A state that is dated in the future makes no answer of the new run an old one.
+      // A state that is dated in the future makes no response of the new run an old one.
       if (hasStarted && input.now < (heardAt ?? 0)) for (const source of sources.values()) source.at = -Infinity
       hasStarted = false
       const [elapsedMs, intervals] = [input.now - (heardAt ?? input.now), Object.values(input.topologies)]
@@ -128,7 +128,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
       heardAt = input.now
       record.removedAt = record.removedAt.filter((each) => observedMs - each.at < confirmMs)
       const links = new Set(input.links)
-      // The agent forgets the answers of a source that is not in its config any more, or that has a new name there.
+      // The agent forgets the responses of a source that is not in its config any more, or that has a new name there.
       const asked = new Set(Object.values(input.topologies).flatMap(({ sources: ids }) => ids))
       for (const [id, { listed, leaving }] of sources) {
         if (asked.has(id)) continue
@@ -136,7 +136,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
         for (const node of listed) if (!leaving.has(node)) restarted.add(node)
       }
       for (const source of sources.values()) {
-        // If the clock was set back, an answer cannot be from the future.
+        // If the clock was set back, a response cannot be from the future.
         source.at = Math.min(source.at, input.now)
         for (const [node, left] of source.left) left.linked &&= links.has(node) || node === input.self
       }
@@ -149,7 +149,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
       for (const [id, source] of sources) {
         source.doubted = topologies.web?.sources[id]?.doubted === true
         if (!source.doubted) continue
-        // An answer in doubt does not bring this node itself back.
+        // A response in doubt does not bring this node itself back.
         for (const node of source.left.keys()) if (node !== self) removed.delete(node)
       }
     },

@@ -51,14 +51,14 @@ const FIRST_REPEAT_MS = 1_000
 export const LEFT = 'left'
 /** Why a connection is closed: an agent closed it from one side. */
 export const CUT = 'cut'
-const NOBODY: ReadonlySet<NodeName> = new Set()
+const NO_NODES: ReadonlySet<NodeName> = new Set()
 
 /** Creates a mesh without connections. */
 export function createBeam({ time, network, machine, random, changed, kind }: BeamOptions): Beam {
   const neighbours = new Map<NodeName, Set<NodeName>>()
   const ticking = new Map<string, () => void>()
   const introducing = new Set<string>()
-  const links = (node: NodeName) => neighbours.get(node) ?? NOBODY
+  const links = (node: NodeName) => neighbours.get(node) ?? NO_NODES
   const keyOf = (a: NodeName, b: NodeName) => (a < b ? `${a} ${b}` : `${b} ${a}`)
   const canReach = (a: NodeName, b: NodeName) => answers(machine(a)) && answers(machine(b)) && network.isReachable(a, b)
 

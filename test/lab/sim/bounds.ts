@@ -12,7 +12,7 @@ const POLL_BACKOFF_MS = 30_000
 // If a node's own agent disputes its removal, the next attempt comes after this long.
 const DISPUTE_MS = 60_000
 
-/** For how long a node is not dialled after it has said that it leaves: 30 x `maxWait`, which no scenario changes. */
+/** For how long a node is not dialled after it has sent a leave notice: 30 x `maxWait`, which no scenario changes. */
 export const FAREWELL_MS = 300_000
 
 /** Returns how long the mesh may take to be complete after the last fault of the network: one interval, the longest wait and one dial. */

@@ -7,7 +7,7 @@ import type { Step } from './step.ts'
 export const THRESHOLDS = [
   /** Every source omits the node for longer than `grace`. */
   'grace',
-  /** So many nodes are omitted that `confirm` counts, and for longer than that. */
+  /** So many nodes are missing that `confirm` counts, and for longer than that. */
   'confirm',
   /** Answers are random samples, and so few answers make up the grace that all of them may omit the same node. */
   'sampling',
@@ -33,11 +33,11 @@ type SourceStep = Step & { do: 'source' }
 const GRACE_MS = 60_000
 const CONFIRM_MS = 300_000
 const DRAIN_MS = 60_000
-// A failing source is queried again after this long at most. Until then its last answer counts.
+// A failing source is queried again after this long at most. Until then its last response counts.
 const TAIL_MS = 30_000
 // Agents do not query at the same moment, so the misses may add up a little earlier than the scenario suggests.
 const SLACK_MS = 1_000
-// With so many answers within the grace, random samples do not all omit the same node.
+// With so many responses within the grace, random samples do not all omit the same node.
 const MANY_ANSWERS = 12
 
 /** Finds the thresholds that a scenario exceeds. It reads only the scenario, never the state or the decisions of an agent. */
@@ -52,7 +52,7 @@ export function exemptionsOf({ steps, nodes, sources = { dns: {} }, intervalMs =
   return all.flatMap((node) => {
     const bySource = Object.entries(sources).map(([id, { saysLeaving = false, cache }]) => {
       const ofSource = faults.filter(({ source }) => source === id)
-      // A shared cache passes a wrong answer for one agent on to the others.
+      // A shared cache passes a wrong response for one agent on to the others.
       const isPassedOn = cache !== undefined && cache.resolvers !== 'each'
       const own = isPassedOn ? ofSource.map((fault) => ({ ...fault, seenBy: undefined })) : ofSource
       return { omissions: omissionsOf(node, own, { lives, tailMs }), saysLeaving, own }
@@ -62,7 +62,7 @@ export function exemptionsOf({ steps, nodes, sources = { dns: {} }, intervalMs =
         if (omission.isAlone && isCalm(steps, omission)) return []
         const isConfirmed = omission.isAlone || (omission.isMany && isCalm(steps, omission))
         const neededMs = isConfirmed ? Math.max(CONFIRM_MS, 10 * periodMs) : graceMs
-        // A cache omits the node for as long as it keeps the last wrong answer.
+        // A cache omits the node for as long as it keeps the last wrong response.
         const leftOutMs = omission.leftOutMs + ttlMs
         const earlyMs = SLACK_MS + periodMs
         if (leftOutMs < neededMs - earlyMs) return []
@@ -128,7 +128,7 @@ function livesOf(nodes: readonly NodeName[], steps: readonly Step[]): Map<NodeNa
 interface Omission {
   readonly from: number
   readonly to: number
-  /** For how long answers may omit the node in this time, and for how much of it at random. */
+  /** For how long responses may omit the node in this time, and for how much of it at random. */
   readonly leftOutMs: number
   readonly sampledMs: number
   readonly isSampled: boolean
@@ -193,7 +193,7 @@ function omissionIn(
     return sure(forMs, fault.nodes.length > Math.max(1, Math.floor(0.3 * lives.size)))
   }
   if (fault.kind === 'frozen' || fault.kind === 'stale' || fault.kind === 'replicas') {
-    // An old answer omits a node that was not listed when the fault began.
+    // An old response omits a node that was not listed when the fault began.
     const own = lives.get(node) ?? []
     const isListed = own.some(({ from, to }) => from + 15_000 <= at && to > at)
     const starts = own.some(({ from }) => from > at - 15_000 && from < at + forMs)
@@ -201,15 +201,15 @@ function omissionIn(
   }
   // If two agents query in turn, one of them always reaches the server that omits the node.
   if (fault.kind === 'flipFlop') return fault.nodes.includes(node) ? sure(forMs) : undefined
-  // An answer that is as long as it can be removes no node.
+  // A response that is as long as it can be removes no node.
   if (fault.kind === 'sampled') return fault.isMost ? sure(0) : { ms: forMs, isSampled: true, isMany: false }
   if (fault.kind === 'adding') return undefined
-  // The answer is in doubt while a known member is connected. An agent without connections forgets nodes that no answer lists for `confirm`.
+  // The response is in doubt while a known member is connected. An agent without connections forgets nodes that no response lists for `confirm`.
   if (fault.kind === 'replacing') return { ...sure(forMs), isAlone: true }
   return sure(0)
 }
 
-/** An old answer reports a node as leaving that has restarted since. */
+/** An old response reports a node as leaving that has restarted since. */
 function stillLeaving(
   node: NodeName,
   { at, forMs, fault, seenBy }: SourceStep,

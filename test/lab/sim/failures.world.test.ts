@@ -51,7 +51,7 @@ describe('the same faults with other libraries, as they were measured', () => {
     return (await runMeasured(byName(name), { seed: SEED, algorithm, driver: 'plan' })).metrics
   }
 
-  test('libcluster loses all three connections of a mesh after one empty answer, and after one failure of the server', async () => {
+  test('libcluster loses all three connections of a mesh after one empty response, and after one failure of the server', async () => {
     assert.equal((await cost('L1', libcluster)).wrongCuts, 3)
     assert.equal((await cost('L3', libcluster)).wrongCuts, 3)
   })
@@ -61,7 +61,7 @@ describe('the same faults with other libraries, as they were measured', () => {
     assert.equal((await cost('L4', libcluster)).convergeMs, Infinity)
   })
 
-  test('a library that never disconnects keeps a removed node for ever', async () => {
+  test('a library that never disconnects keeps a removed node forever', async () => {
     assert.equal((await cost('L4', never)).convergeMs, Infinity)
   })
 })

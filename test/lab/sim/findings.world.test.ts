@@ -11,14 +11,14 @@ import { silentSources } from './invariants/silent-sources.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND } from './step.ts'
 
-// These are defects, and the known limits in docs/limits.md. If a new rule removes a limit, change its test.
+// These are defects, and the known limits in docs/design/decisions.md. If a new rule removes a limit, change its test.
 describe('found by the simulator', () => {
   const SIX = nodes(6)
   const [, , N3] = SIX as [string, string, string]
 
-  // Seed 18, with `if (doubting)` removed from standing.ts, and then without. Each answer that omits the dead node makes the agents forget it,
-  // and its penalty too. So the next answer that lists it begins with the shortest waits again.
-  test('a dead node whose record appears and disappears is dialled again after each answer that lists it, and no other node is', async () => {
+  // Seed 18, with `if (doubting)` removed from node-status.ts, and then without. Each response that omits the dead node makes the agents forget it,
+  // and its penalty too. So the next response that lists it begins with the shortest waits again.
+  test('a dead node whose record appears and disappears is dialled again after each response that lists it, and no other node is', async () => {
     const dials = new Map<string, number>()
     const { violations } = await run(
       {
@@ -56,7 +56,7 @@ describe('found by the simulator', () => {
   })
 
   // Seed 234, 7 nodes, 3 hours, --driver plan. An agent that forgets a node also forgets that its source had brought it back.
-  test('a node that was omitted, listed again and has died since does not count for the doubt of its source', () => {
+  test('a node that was missing, listed again and has died since does not count for the doubt of its source', () => {
     const mesh = agent()
     mesh.form(names(10))
     const without = (node: string) => names(10).filter((other) => other !== node)
@@ -69,7 +69,7 @@ describe('found by the simulator', () => {
     assert.equal(mesh.plan.topologies.web?.sources.dns?.doubted, undefined)
   })
 
-  // Seed 2007, 15 nodes, 1 hour. The last answer of a failing registry removed a node that had restarted, five times a second.
+  // Seed 2007, 15 nodes, 1 hour. The last response of a failing registry removed a node that had restarted, five times a second.
   for (const mesh of ['beam', 'members'] as const) {
     test(`in a mesh of kind ${mesh}, a node that restarts while the source that reported it leaving fails is not removed`, async () => {
       let lost = 0
@@ -134,8 +134,8 @@ describe('found by the simulator', () => {
     assert.equal(world.beam.links(N3).size, SIX.length - 1)
   })
 
-  // Seed 740908600, 19 nodes, 2.5 hours. A partial answer brought back three nodes, and one stopped before the next complete answer.
-  test('a source is doubted because it brought back two nodes, even if a third one left before its next complete answer', () => {
+  // Seed 740908600, 19 nodes, 2.5 hours. A partial response brought back three nodes, and one stopped before the next complete response.
+  test('a source is suspect because it brought back two nodes, even if a third one left before its next complete response', () => {
     const mesh = agent()
     mesh.form(names(10))
     const all = members(names(10))
@@ -175,8 +175,8 @@ describe('found by the simulator', () => {
     }
   })
 
-  // Seed 20279403, 14 nodes, 2.5 hours. One agent always asked the cache just after another, whose answers were frozen.
-  test('a shared cache passes the wrong answer for one agent on to all others', () => {
+  // Seed 20279403, 14 nodes, 2.5 hours. One agent always asked the cache just after another, whose responses were frozen.
+  test('a shared cache passes the wrong response for one agent on to all others', () => {
     const seenBy = [SIX[0] as string]
     const fault = { kind: 'omitting', nodes: [N3] } as const
     const exemptFor = (resolvers: 'each' | number) => {

@@ -76,11 +76,11 @@ async function runMany({ from, count, cores, isControlled }: Given): Promise<num
 
   function note(run: SeedRun): void {
     totals.add(run)
-    for (const violation of run.violations) complain(run.seed, violation)
+    for (const violation of run.violations) reportViolation(run.seed, violation)
     for (const explanation of run.explanations) console.log(explanation)
   }
 
-  function complain(seed: number, what: string): void {
+  function reportViolation(seed: number, what: string): void {
     violations++
     console.log(`VIOLATION with seed ${seed}: ${what}\n  ${replayOf(seed, sizeOf(seed, isControlled))}`)
   }
@@ -113,7 +113,7 @@ async function runMany({ from, count, cores, isControlled }: Given): Promise<num
     signal: stopped.signal,
     explains: () => violations < EXPLAINED,
     onRun: note,
-    onCrash: (seed, error) => complain(seed, `its thread has stopped: ${describeError(error).message}`),
+    onCrash: (seed, error) => reportViolation(seed, `its thread has stopped: ${describeError(error).message}`),
   })
   clearInterval(progress)
   process.off('SIGINT', stop).off('SIGTERM', stop)

@@ -44,7 +44,7 @@ export function watchMissingLinks(world: World): MissingLinks {
         const farewells = words.heardBy(agent.self)
         const peers = wanted(agent).filter((node) => {
           // A peer that leaves the mesh closes the connection after each dial. If it comes back and knows nobody, as while its source fails, it is
-          // dialled when its farewell is over.
+          // dialled when its leave notice is over.
           const { plan, apart = false } = agents.get(node) ?? {}
           const isLeaving = !apart && (plan?.leave === true || (farewells[node] ?? Infinity) < FAREWELL_MS + ms)
           const staysOut = scenario.controllers !== undefined && machines.get(node)?.isStopping === true

@@ -12,9 +12,9 @@ export interface PairsWorld {
   readonly canAsk: (from: NodeName, to: NodeName) => boolean
   /** Runs the code of the agent, unless it has ended. */
   readonly here: (run: () => void) => void
-  /** The last complaint of each node with an agent, and how that agent hears those of others. */
-  readonly told: Map<NodeName, { own: UnreachableReport; hear: (complaint: UnreachableReport) => void }>
-  /** Whether a node has said that it leaves. Its watcher has no name then, and gets no message. */
+  /** The last unreachability report of each node with an agent, and how that agent hears those of others. */
+  readonly told: Map<NodeName, { own: UnreachableReport; hear: (report: UnreachableReport) => void }>
+  /** Whether a node has sent a leave notice. Its watcher has no name then, and gets no message. */
   readonly hasLeft: (node: NodeName) => boolean
 }
 
@@ -30,8 +30,8 @@ export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
     exchange(own, { peers, witnesses }) {
       here(() => Object.assign(told.get(self) ?? {}, { own }))
       const ask = (peer: NodeName) => {
-        const witness = witnesses.slice(0, 3).find((node) => canAsk(self, node) && beam.links(node).has(peer))
-        const other = witness !== undefined && canAsk(witness, peer) && !hasLeft(peer) ? told.get(peer) : undefined
+        const relay = witnesses.slice(0, 3).find((node) => canAsk(self, node) && beam.links(node).has(peer))
+        const other = relay !== undefined && canAsk(relay, peer) && !hasLeft(peer) ? told.get(peer) : undefined
         other?.hear(own)
         return other?.own ?? []
       }

@@ -62,13 +62,13 @@ const stillLeaving = (forMs: number) =>
     { sources: { dns: { saysLeaving: true } } },
   )
 
-/** Each answer lists three of four nodes at random. With this interval, four answers are enough for a removal. */
+/** Each response lists three of four nodes at random. With this interval, four answers are enough for a removal. */
 const drawn = (forMs: number) =>
   wrongFor(forMs, 4, [{ at: AT, do: 'source', source: 'dns', fault: { kind: 'sampled', count: 3 }, forMs }], {
     intervalMs: 30 * SECOND,
   })
 
-describe('the same for thresholds that need two faults or random answers', () => {
+describe('the same for thresholds that need two faults or random responses', () => {
   for (const [what, scenario, belowMs, seed] of [
     ['a node that has restarted is still reported as leaving', stillLeaving, 20 * SECOND, 1],
     ['answers are random samples, and few make up the grace', drawn, 40 * SECOND, 25],

@@ -226,7 +226,7 @@ function drawPairs(node: NodeName, all: readonly NodeName[], next: () => number)
 
 function drawSource(all: readonly NodeName[], next: () => number): SourceFault {
   const some = sample(all, 1 + Math.floor(next() * all.length), next)
-  // An answer with only one node omits the most nodes.
+  // A response with only one node omits the most nodes.
   const count = next() < 0.3 ? 1 : Math.floor(next() * all.length)
   const kinds: SourceFault[] = [
     { kind: 'error' },

@@ -119,7 +119,7 @@ function priceTable(): string {
       ...metrics.map(({ wrongCuts }) => plain(wrongCuts)),
     ]),
   )
-  return table(['the source is wrong', 'for', ...names], lines)
+  return table(['Fault', 'Duration', ...names], lines)
 }
 
 /** How long its one fault lasts. */

@@ -7,7 +7,7 @@ import { random, sample } from '../../support/rounds.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND } from './step.ts'
 
-const NOBODY: ReadonlySet<NodeName> = new Set()
+const NO_NODES: ReadonlySet<NodeName> = new Set()
 const INTERVAL_MS = 10 * SECOND
 
 type Links = (node: NodeName) => Iterable<NodeName>
@@ -28,7 +28,7 @@ describe('mesh: { degree }, when three of ten nodes are lost at once', () => {
       const links = new Map(all.map((node) => [node, new Set<NodeName>()]))
       for (const self of all) {
         const listed = all.filter(() => next() >= 0.05)
-        for (const peer of ringNeighbours(self, { nodes: listed, failed: NOBODY, degree })) {
+        for (const peer of ringNeighbours(self, { nodes: listed, failed: NO_NODES, degree })) {
           links.get(self)?.add(peer)
           links.get(peer)?.add(self)
         }

@@ -17,27 +17,27 @@ export type SourceFault =
   | { kind: 'empty' }
   /** It lists only the first `count` nodes, and reports that there are more. */
   | { kind: 'partial'; count: number }
-  /** Each answer lists `count` random nodes and claims to be complete. `isMost`: no answer can list more, as with DNS and its 8 addresses. */
+  /** Each response lists `count` random nodes and claims to be complete. `isMost`: no response can list more, as with DNS and its 8 addresses. */
   | { kind: 'sampled'; count: number; isMost?: true }
-  /** It repeats its answer from the beginning of the fault as a new one. */
+  /** It repeats its response from the beginning of the fault as a new one. */
   | { kind: 'frozen' }
-  /** It repeats its answer from the beginning of the fault, with the true age. */
+  /** It repeats its response from the beginning of the fault, with the true age. */
   | { kind: 'stale' }
-  /** Two servers disagree: every second answer omits these nodes. */
+  /** Two servers disagree: every second response omits these nodes. */
   | { kind: 'flipFlop'; nodes: readonly NodeName[] }
-  /** Every answer omits these nodes. */
+  /** Every response omits these nodes. */
   | { kind: 'omitting'; nodes: readonly NodeName[] }
-  /** Every answer also has these entries, which may be no node names. */
+  /** Every response also has these entries, which may be no node names. */
   | { kind: 'adding'; nodes: readonly string[] }
-  /** Every answer lists only these nodes, as with a wildcard record or the zone of another cluster. */
+  /** Every response lists only these nodes, as with a wildcard record or the zone of another cluster. */
   | { kind: 'replacing'; nodes: readonly NodeName[] }
-  /** One of two replicas is not updated: every second answer is as old as the fault. */
+  /** One of two replicas is not updated: every second response is as old as the fault. */
   | { kind: 'replicas' }
 
 export interface SourceOptions {
-  /** How old its answers are, for example because of the delay of a watch. */
+  /** How old its responses are, for example because of the delay of a watch. */
   lagMs?: number
-  /** Its answers pass through caches, which keep each answer for `ttlMs`. `each`: one cache for each agent. A number: so many caches, and each query reaches a random one. */
+  /** Its responses pass through caches, which keep each response for `ttlMs`. `each`: one cache for each agent. A number: so many caches, and each query reaches a random one. */
   cache?: { ttlMs: number; resolvers: 'each' | number }
   /** Whether it reports that a node is leaving. DNS cannot. */
   saysLeaving?: boolean
@@ -47,7 +47,7 @@ export interface SourceOptions {
 
 /** A source that the agents can query. */
 export interface SimulatedSource {
-  /** Starts a query of one node. Returns the answer, and after how many ms it comes; Infinity: never. */
+  /** Starts a query of one node. Returns the response, and after how many ms it comes; Infinity: never. */
   ask(asker: NodeName, at: number): { ms: number; answer: () => Observation }
   /** Begins a fault, only for the nodes in `seenBy` if it is given. Returns a function that ends it. */
   begin(fault: SourceFault, seenBy?: readonly NodeName[]): () => void
@@ -134,7 +134,7 @@ export function createSource(
     return members.filter(({ node }) => names.has(node))
   }
 
-  /** Queries the source through a cache. The cache repeats an answer that is still valid, even if the source fails. */
+  /** Queries the source through a cache. The cache repeats a response that is still valid, even if the source fails. */
   function askCache(asker: NodeName, at: number): ReturnType<typeof ask> {
     if (cache === undefined) return ask(asker, at)
     const resolver = cache.resolvers === 'each' ? asker : Math.floor(random() * cache.resolvers)

@@ -19,7 +19,7 @@ import type { Decide, AgentEnvironment } from './environment.ts'
 import { createVirtualTime, type VirtualTime } from './virtual-time.ts'
 import { connectorOf, type WatchOptions } from './watch.ts'
 import { pairsOf, type PairsWorld } from './pairs.ts'
-import { createWords, type Words } from './words.ts'
+import { createIntents, type Intents } from './leave-notices.ts'
 
 /** How agents decide and disconnect nodes in a run: as rollcall does, or as another library does. */
 export interface Algorithm {
@@ -36,7 +36,7 @@ export interface AgentView {
   readonly machine: Machine
   readonly policy: Policy
   readonly intervalMs: number
-  /** How often its slowest source can give a new answer. */
+  /** How often its slowest source can give a new response. */
   readonly periodMs: number
   readonly startedAt: number
   plan: Plan | undefined
@@ -75,7 +75,7 @@ export interface World {
   readonly network: Network
   readonly platform: Platform
   readonly beam: Beam
-  readonly words: Words
+  readonly intents: Intents
   readonly sources: ReadonlyMap<string, SimulatedSource>
   readonly machines: ReadonlyMap<NodeName, Machine>
   readonly agents: ReadonlyMap<NodeName, AgentView>
@@ -140,7 +140,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     },
   }
   const told: PairsWorld['told'] = new Map()
-  const words = createWords({ time, network, beam: () => beam, machine: (node) => machines.get(node) })
+  const intents = createIntents({ time, network, beam: () => beam, machine: (node) => machines.get(node) })
   const sources = new Map(
     Object.entries(scenario.sources ?? { dns: {} }).map(([id, options]) => {
       return [id, createSource(id, options, { platform, now, random: randomFor(seed, 'source', id) })]
@@ -167,7 +167,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
   function noteLink(a: NodeName, b: NodeName, up: boolean, why: string): void {
     log.note(`${up ? 'link' : 'lost'} ${a} ${b}: ${why}`)
     for (const monitor of monitors) monitor.linkChanged?.(a, b, up, why)
-    if (up) words.meet(a, b)
+    if (up) intents.meet(a, b)
     for (const [node, peer] of [
       [a, b],
       [b, a],
@@ -215,7 +215,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     }
     agents.set(node, view)
     hidden.end(node)
-    if (!scenario.older?.includes(node)) words.begin(node, () => EPOCH_MS + now() + machine.clockOffsetMs)
+    if (!scenario.older?.includes(node)) intents.begin(node, () => EPOCH_MS + now() + machine.clockOffsetMs)
     for (const monitor of monitors) monitor.agentStarted?.(view, rememberedBy(node))
     startDriver(environmentOf(view))
   }
@@ -230,7 +230,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
   function end(node: NodeName, power: 'down' | 'off'): void {
     const machine = machines.get(node)
     agents.delete(node)
-    words.end(node)
+    intents.end(node)
     told.delete(node)
     listeners.delete(node)
     if (machine === undefined || machine.power !== 'up') return
@@ -243,7 +243,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     const random = randomFor(seed, 'agent', self, machine.id)
     const decide = algorithm.decide()
     const wallClock = () => EPOCH_MS + now() + machine.clockOffsetMs
-    // An agent that was stopped does nothing more, even if it waits for a dial or an answer.
+    // An agent that was stopped does nothing more, even if it waits for a dial or a response.
     const isCurrent = () => agents.get(self) === view
     const here = (run: () => void) => on(machine, () => void (isCurrent() && run()))
     const evictions = createEvictions()
@@ -303,7 +303,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       onOrder(leave) {
         view.leave = leave
       },
-      farewells: () => words.heardBy(self),
+      farewells: () => intents.heardBy(self),
       // Members have no `global`, so a pair that cannot meet costs the others nothing.
       pairs:
         scenario.mesh === 'members' || scenario.older?.includes(self)
@@ -316,7 +316,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
                 answers(machines.get(from)) && answers(machines.get(to)) && network.isReachable(from, to),
               here,
               told,
-              hasLeft: words.hasLeft,
+              hasLeft: intents.hasLeft,
             }),
       dial(node, ended) {
         if (!isCurrent()) return
@@ -330,11 +330,11 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
         log.note(`leave ${self}`)
         for (const monitor of monitors) monitor.cutRequested?.(self, self)
         if (beam.links(self).size > 0) for (const monitor of monitors) monitor.cut?.(self, self)
-        words.say(self, 'leaves')
+        intents.say(self, 'leaves')
         beam.leave(self)
       },
       stay() {
-        if (isCurrent()) words.say(self, 'stays')
+        if (isCurrent()) intents.say(self, 'stays')
       },
       decide(state, input) {
         const made = attempt(view, () => decide(state ?? states.get(self), input))
@@ -400,7 +400,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     network,
     platform,
     beam,
-    words,
+    intents,
     sources,
     machines,
     agents,

@@ -23,7 +23,7 @@ const entry = {
   net: [{ type: 'private', ip: '10.0.0.1' }],
 }
 
-/** Answers of any JSON API: a page, or a list of pages, with a header Link. Every member is a node, and no answer ends in a fault of ours. */
+/** Answers of any JSON API: a page, or a list of pages, with a header Link. Every member is a node, and no response ends in a fault of ours. */
 export function apiTarget(): Target {
   let found = 0
   return {

@@ -20,7 +20,7 @@ const asked: readonly DnsOptions[] = [
   { types: ['SRV'], host: 'ip' },
 ].map((given) => dnsOptionsSchema.parse({ query, basename: 'app', server: 'udp://127.0.0.1:53', ...given }))
 
-/** Selects the options, and contains the parts of an answer around its question: flags, counts and records. */
+/** Selects the options, and contains the parts of a response around its question: flags, counts and records. */
 function answer(choice: number, answers: Answer[], additionals: Answer[] = [], flags = 0x8180): Uint8Array {
   const packet = encodePacket({ type: 'response', flags: 0x180, questions: [], answers, additionals })
   packet.writeUInt16BE(flags, 2)
@@ -28,7 +28,7 @@ function answer(choice: number, answers: Answer[], additionals: Answer[] = [], f
 }
 
 /**
- * DNS answers, from the bytes to the members. Most inputs get the header and question of the actual query. If the choice of options is odd,
+ * DNS responses, from the bytes to the members. Most inputs get the header and question of the actual query. If the choice of options is odd,
  * they are sent unchanged. A look returns node names without duplicates, or fails with its own error code, after a limited number of
  * queries.
  */

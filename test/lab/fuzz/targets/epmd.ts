@@ -34,7 +34,7 @@ const replies = [
 
 /**
  * epmd: the table of names answers every request like the real epmd, and forgets clients that disconnect. Some inputs are sent over sockets
- * to the server, or are the answers of a hostile epmd to the client.
+ * to the server, or are the responses of a hostile epmd to the client.
  */
 export async function epmdTarget(): Promise<Target> {
   const served = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })

@@ -31,7 +31,7 @@ interface Asked {
 }
 
 /**
- * Calls of the HTTP interface: every answer has a documented status, is JSON or lines of text, and has an id. None is a 500, and the next call accepts the
+ * Calls of the HTTP interface: every response has a documented status, is JSON or lines of text, and has an id. None is a 500, and the next call accepts the
  * state of a plan.
  */
 export function httpTarget(): Target {
@@ -114,7 +114,7 @@ export function httpTarget(): Target {
   }
 }
 
-/** Reads an answer as text: the state of a plan, or the code of an error. */
+/** Reads a response as text: the state of a plan, or the code of an error. */
 function readLines(text: string): unknown {
   assert.ok(text.endsWith('\n'))
   const lines = text.slice(0, -1).split('\n')

@@ -70,7 +70,7 @@ function linesOf(values: readonly unknown[]): string {
 }
 
 /**
- * The answers of an API server: the first line is a page of a list, the rest is a watch, in chunks of any length. An invalid page or event
+ * The responses of an API server: the first line is a page of a list, the rest is a watch, in chunks of any length. An invalid page or event
  * ends it with a RollcallError. The remaining members have unique names.
  */
 export function kubernetesTarget(): Target {

@@ -32,7 +32,7 @@ function states(): State[] {
 }
 
 /**
- * A state from a file or an HTTP body. With an accepted state and any answers of the sources, the plan disconnects no node that the state
+ * A state from a file or an HTTP body. With an accepted state and any responses of the sources, the plan disconnects no node that the state
  * did not list, and its new state is accepted again.
  */
 export function stateTarget(): Target {

@@ -6,7 +6,7 @@ import { namesOf, decidePerAnswer } from './poll.ts'
 const PANIC = 0.5
 
 /**
- * Envoy: it forgets a node only if the answer omits it and it is not healthy (here: not connected). If less than half of the nodes are healthy,
+ * Envoy: it forgets a node only if the response omits it and it is not healthy (here: not connected). If less than half of the nodes are healthy,
  * it forgets none. It closes no connection.
  */
 export const envoy: Algorithm = {

@@ -6,7 +6,7 @@ import { namesOf, decidePerAnswer } from './poll.ts'
 const SHARE = 0.15
 const PERIOD_MS = 60_000
 
-/** Eureka's eviction: every 60 s it removes nodes that the last answer omits, at most 15% of the known nodes. */
+/** Eureka's eviction: every 60 s it removes nodes that the last response omits, at most 15% of the known nodes. */
 export const eureka: Algorithm = {
   name: 'Eureka',
   cutting: 'disconnect_node',

@@ -4,14 +4,14 @@ import type { Plan, PlanInput } from '../../../../core/plan/types.ts'
 import { emptyState } from '../../../../core/plan/state.ts'
 import type { Decide } from '../environment.ts'
 
-/** What a library does after one answer. */
+/** What a library does after one response. */
 export interface Orders {
   readonly connect: readonly NodeName[]
   readonly disconnect: readonly NodeName[]
 }
 
 /**
- * Makes a decision function for a library that polls: it calls `decide` once for each answer, with the answer and the connections. There is no
+ * Makes a decision function for a library that polls: it calls `decide` once for each response, with the response and the connections. There is no
  * wait between dials, no reason and no event.
  */
 export function decidePerAnswer(
@@ -40,7 +40,7 @@ export function decidePerAnswer(
   }
 }
 
-/** Returns the names in an answer; none if it failed. */
+/** Returns the names in a response; none if it failed. */
 export function namesOf(observation: Observation): NodeName[] {
   return (observation.members ?? []).map(({ node }) => node)
 }

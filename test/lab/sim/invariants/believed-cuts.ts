@@ -5,9 +5,9 @@ import type { AgentRecord } from '../agent-record.ts'
 import type { AgentView } from '../world.ts'
 import { checkEachPlan } from './each-plan.ts'
 
-/** Compares each removal with what the sources answered to the agent. Counts the answers that omitted the node. */
+/** Compares each removal with what the sources answered to the agent. Counts the responses that omitted the node. */
 export const believedCuts: Invariant = {
-  name: '(a) A node is disconnected only if sources omitted it for long enough, or if it leaves.',
+  name: '(a) A node is disconnected only if it has been missing for long enough, or is leaving.',
   watch(world, report) {
     return checkEachPlan((record, agent, input, plan) => {
       const finding = check(record, agent, input, plan)
@@ -25,7 +25,7 @@ function check(record: AgentRecord, agent: AgentView, input: PlanInput, plan: Pl
   const own = input.isController ? [] : [self]
   const isBudgeted = removals.length > 0 && isWithinBudget(record, agent, new Set([...links, ...own]), removals)
   const wantedMs = isBudgeted ? Math.max(policy.grace, 3 * intervalMs) : policy.confirm
-  // Each answer after the first counts for one interval at most.
+  // Each response after the first counts for one interval at most.
   const wanted = 1 + Math.ceil(wantedMs / intervalMs)
   for (const node of removals) {
     for (const { left, completes } of record.sourcesOf(node)) {

@@ -9,7 +9,7 @@ const BYTES = 2_000
 
 /** Compares the size of the state with the number of names that the sources and the connections give. */
 export const boundedState: Invariant = {
-  name: '(i) The size of the state is limited.',
+  name: '(i) The size of the state is bounded.',
   watch(world, report) {
     let plans = 0
     return checkEachPlan((record, { self }, { links }, plan) => {

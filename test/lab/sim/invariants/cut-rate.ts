@@ -6,7 +6,7 @@ const ALLOWED = 19
 
 /** Counts how often an agent asks to disconnect the same node within a minute. */
 export const cutRate: Invariant = {
-  name: '(k) No connection is closed and opened again without end.',
+  name: '(k) No connection is closed and reopened endlessly.',
   watch({ time }, report) {
     const cuts = new Map<string, number[]>()
     return {

@@ -32,7 +32,7 @@ function keepRecords({ time, scenario }: World, checks: readonly Check[]): Monit
   }
   return {
     agentStarted(agent, remembers) {
-      // An agent with its old state remembers the old answers, so keep their record.
+      // An agent with its old state remembers the old responses, so keep their record.
       if (remembers === 'nothing' || !all.has(agent.self)) start(agent)
       else all.get(agent.self)?.addStart()
     },

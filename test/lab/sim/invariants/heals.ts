@@ -4,7 +4,7 @@ import type { Invariant } from '../invariant.ts'
 
 /** Looks for missing connections once, when that time has passed since the last fault of the network. */
 export const heals: Invariant = {
-  name: '(e) When a broken network works again, the mesh is complete again within one interval, `maxWait` and one dial.',
+  name: '(e) When a partition heals, the mesh is complete within one interval, `maxWait` and one dial.',
   watch(world, report) {
     const links = watchMissingLinks(world)
     return {

@@ -9,7 +9,7 @@ const AFTER_MS = 90_000
 
 /** Looks at each connection that is lost, whoever has ended it. */
 export const keepsLinks: Invariant = {
-  name: '(o) With a controller, two members for which the network is the same never lose their connection.',
+  name: '(o) With a controller, two members with the same reachability never lose their connection.',
   watch(world, report) {
     if (world.scenario.controllers === undefined) return {}
     const { now } = world.time

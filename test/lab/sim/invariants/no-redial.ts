@@ -2,7 +2,7 @@ import { FAREWELL_MS } from '../bounds.ts'
 import type { Invariant } from '../invariant.ts'
 import { checkEachPlan } from './each-plan.ts'
 
-/** Checks each planned dial: a source must list the node, and it must neither be leaving nor removed. It must not have said that it leaves. */
+/** Checks each planned dial: a source must list the node, and it must neither be leaving nor removed. It must not have sent a leave notice. */
 export const noRedial: Invariant = {
   name: '(f) A removed node is not dialled.',
   watch(world, report) {

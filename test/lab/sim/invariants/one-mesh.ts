@@ -6,7 +6,7 @@ import type { World } from '../world.ts'
 
 /** Every minute, looks for two nodes that are in different meshes though one knows the other and can reach it. */
 export const oneMesh: Invariant = {
-  name: '(h) There are no two separate meshes where there could be one.',
+  name: '(h) The cluster is not split where it could be whole.',
   watch(world, report) {
     const links = watchMissingLinks(world)
     return {

@@ -6,7 +6,7 @@ const IDLE_PLANS = 20
 // A controller that reaches no node tries again after 0.5 to 5 s. Then it hears from each node that it is back.
 const LOST_PLANS = 20
 const BACK_PLANS = 4
-// Each answer can cause one event about a node or source. Dials that end cause a few more.
+// Each response can cause one event about a node or source. Dials that end cause a few more.
 const IDLE_EVENTS = 3
 
 interface Minute {
@@ -19,7 +19,7 @@ interface Minute {
   readonly events: Map<string, number>
 }
 
-/** Counts the plans and the events of each agent, and compares them with the answers, dials and connections of that minute. */
+/** Counts the plans and the events of each agent, and compares them with the responses, dials and connections of that minute. */
 export const rates: Invariant = {
   name: '(m) Plans and events are made only when something happens.',
   watch({ scenario: { controllers = [] }, machines }, report) {

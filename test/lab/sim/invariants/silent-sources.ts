@@ -2,9 +2,9 @@ import type { Invariant } from '../invariant.ts'
 import type { SourceRecord } from '../agent-record.ts'
 import { checkEachPlan } from './each-plan.ts'
 
-/** Checks each removal: all sources that ever listed the node must have given complete answers that are not in doubt. */
+/** Checks each removal: all sources that ever listed the node must have given complete responses that are not in doubt. */
 export const silentSources: Invariant = {
-  name: '(b) Failed, partial and doubted answers disconnect no node.',
+  name: '(b) Failed, partial and suspect responses disconnect no node.',
   watch(world, report) {
     return checkEachPlan((record, { self, policy }, { leaving }, plan) => {
       for (const { type, node } of plan.events) {

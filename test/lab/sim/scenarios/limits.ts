@@ -50,7 +50,7 @@ export const meshOfTwo: Scenario = {
   durationMs: 30 * MINUTE,
 }
 
-/** If one of two sources fails for ever, the other one removes no running node that both listed. */
+/** If one of two sources fails forever, the other one removes no running node that both listed. */
 export const deadSource: Scenario = {
   name: 'limit: a dead source of two',
   about: 'one of two sources fails for ever, and a node that both listed is removed from the list',

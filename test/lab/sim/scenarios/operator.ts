@@ -13,7 +13,7 @@ function ten(name: string, about: string, steps: Step[], durationMs = 16 * MINUT
 const stop = (node: string, at = AT): Step => ({ at, do: 'stop', node, drainMs: 5 * SECOND })
 const start = (node: string, at = AT): Step => ({ at, do: 'start', node })
 
-/** One of two sources omits a node, and the other one gets a new name. So no answer that the agents remember lists the node. */
+/** One of two sources omits a node, and the other one gets a new name. So no response that the agents remember lists the node. */
 export const renaming: Scenario = {
   name: 'a source is renamed',
   about: 'one of two sources lists a node and gets another name in the config, and all agents restart',
@@ -116,16 +116,16 @@ function leftOut(count: number, forMs: number, more: Partial<Scenario> = {}): Sc
 }
 
 export const prices: readonly Price[] = [
-  { what: '1 of 10 omitted', below: leftOut(1, 50 * SECOND), above: leftOut(1, 75 * SECOND) },
-  { what: 'half omitted', below: leftOut(5, 4 * MINUTE), above: leftOut(5, 6 * MINUTE) },
-  { what: 'more than half omitted', below: leftOut(8, 4 * MINUTE), above: leftOut(8, 60 * MINUTE), never: true },
+  { what: '1 of 10 missing', below: leftOut(1, 50 * SECOND), above: leftOut(1, 75 * SECOND) },
+  { what: 'half missing', below: leftOut(5, 4 * MINUTE), above: leftOut(5, 6 * MINUTE) },
+  { what: 'more than half missing', below: leftOut(8, 4 * MINUTE), above: leftOut(8, 60 * MINUTE), never: true },
   {
-    what: '1 of 10 omitted, DNS with a TTL of 60 s',
+    what: '1 of 10 missing, DNS with a TTL of 60 s',
     below: leftOut(1, 50 * SECOND, { sources: { dns: { cache: { ttlMs: 60 * SECOND, resolvers: 'each' } } } }),
     above: leftOut(1, 5 * MINUTE, { sources: { dns: { cache: { ttlMs: 60 * SECOND, resolvers: 'each' } } } }),
   },
   {
-    what: '8 of 10 at random in each answer, the most that DNS names, TTL 60 s',
+    what: 'a random 8 of 10 in each DNS response, TTL 60 s',
     below: sampled(10 * MINUTE),
     above: sampled(60 * MINUTE),
     never: true,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Observation } from '../../../core/model/member.ts'
-import { decayedPenalty, dialWait, raisedPenalty } from '../../../core/plan/backoff.ts'
+import { decayedPenalty, backoffDelay, raisedPenalty } from '../../../core/plan/backoff.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { type Plan, type PlanInput } from '../../../core/plan/types.ts'
 import { defaultPolicy, graceOf, type Policy } from '../../../core/model/policy.ts'
@@ -28,7 +28,7 @@ function topologiesOf(listed: (now: number) => Record<string, Observation | read
   }
 }
 
-test('an answer that lists this node alone is doubted, also while no other node is connected', () => {
+test('a response that lists this node alone is suspect, also while no other node is connected', () => {
   let listed = names(3)
   const planAt = topologiesOf(() => ({ web: listed }))
   planAt(HOUR_MS, { links: [] })
@@ -37,7 +37,7 @@ test('an answer that lists this node alone is doubted, also while no other node 
 })
 
 describe('time', () => {
-  test('a source gives one answer at a time: a second one with the same time changes nothing', () => {
+  test('a source gives one response at a time: a second one with the same time changes nothing', () => {
     const error = { code: 'timeout', message: 'no answer' }
     let answer: Observation = { source: 'web', at: HOUR_MS, outcome: 'failed', error }
     const planAt = topologiesOf(() => ({ web: answer }))
@@ -85,7 +85,7 @@ describe('time', () => {
     assert.ok(staleSince <= mesh.now, `${staleSince - mesh.now} ms ahead`)
   })
 
-  test('with interval never, at most a minute of each gap between two answers counts', () => {
+  test('with interval never, at most a minute of each gap between two responses counts', () => {
     const mesh = agent({ intervalMs: 0 })
     mesh.form(names(4))
     const round = () => mesh.round(names(3), HOUR_MS)
@@ -103,7 +103,7 @@ describe('time', () => {
     assert.equal(mesh.plan.recheckAt, mesh.now + mesh.intervalMs)
   })
 
-  test('a condition that only an answer can end is checked at the next answer, and not by plans without a pause', () => {
+  test('a condition that only a response can end is checked at the next response, and not by plans without a pause', () => {
     const mesh = agent()
     mesh.form(names(4))
     for (let miss = 1; miss <= 13; miss++) mesh.round(names(3), 4_990)
@@ -147,7 +147,7 @@ describe('self', () => {
 })
 
 describe('answers', () => {
-  test('a stale answer does not change which nodes were omitted before', () => {
+  test('a stale response does not change which nodes were missing before', () => {
     const mesh = agent()
     mesh.form(names(4))
     mesh.rounds(10, names(3))
@@ -160,7 +160,7 @@ describe('answers', () => {
     assert.deepEqual(mesh.cuts, ['n4@h'], '13 answers left it out, though a failure came between them')
   })
 
-  test('an answer without ids removes no known id', () => {
+  test('a response without ids removes no known id', () => {
     const mesh = agent()
     const identified = names(3).map((node) => ({ node, status: 'up' as const, id: `of ${node}` }))
     mesh.round(identified)
@@ -207,7 +207,7 @@ describe('doubt', () => {
     assert.equal(isDoubted(mesh), false)
   })
 
-  test('is raised by an answer that lists only this node, however often it comes', () => {
+  test('is raised by a response that lists only this node, however often it comes', () => {
     const mesh = agent()
     mesh.form(names(4))
     mesh.rounds(100, [SELF])
@@ -253,7 +253,7 @@ describe('the budget', () => {
     assert.deepEqual([mesh.cuts, mesh.plan.topologies.web?.guard?.members], [[], 6])
   })
 
-  test('that is met again by a partial answer removes no node for that answer', () => {
+  test('that is met again by a partial response removes no node for that answer', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.rounds(20, names(5))
@@ -289,7 +289,7 @@ describe('absence', () => {
     assert.deepEqual(mesh.cuts, [])
   })
 
-  test('in as many answers as misses is enough if they took the grace', () => {
+  test('in as many responses as misses is enough if they took the grace', () => {
     const mesh = agent({ policy: { misses: 10, grace: 15_000 } })
     mesh.form(names(4))
     mesh.rounds(9, names(3))
@@ -322,7 +322,7 @@ describe('absence', () => {
 })
 
 describe('forgetting', () => {
-  test('an omitted node whose connection was lost at once is kept: its dial did not fail', () => {
+  test('a missing node whose connection was lost at once is kept: its dial did not fail', () => {
     const mesh = agent()
     mesh.form(names(3))
     mesh.round(names(4))
@@ -358,7 +358,7 @@ describe('forgetting', () => {
     assert.ok(!JSON.stringify(mesh.state).includes('n2'), JSON.stringify(mesh.state))
   })
 
-  test('is final while the source is down: no node is dialled because of an answer from an hour ago', () => {
+  test('is final while the source is down: no node is dialled because of a response from an hour ago', () => {
     const mesh = agent()
     mesh.round(names(3))
     mesh.rounds(720, { dns: 'failed' })
@@ -383,13 +383,13 @@ test('a node that leaves one topology is dialled for another', () => {
 })
 
 test('nodes wait for different times before they dial a peer again, each at least half of what the penalty gives', () => {
-  const waits = names(20).map((self) => dialWait(3, 10_000, { self, peer: 'p@h', attempt: 4 }))
+  const waits = names(20).map((self) => backoffDelay(3, 10_000, { self, peer: 'p@h', attempt: 4 }))
   assert.equal(new Set(waits).size, 20)
   assert.ok(
     waits.every((wait) => wait >= 875 && wait <= 1_750),
     waits.join(),
   )
-  assert.equal(new Set(names(20).map((peer) => dialWait(3, 10_000, { self: SELF, peer, attempt: 4 }))).size, 20)
+  assert.equal(new Set(names(20).map((peer) => backoffDelay(3, 10_000, { self: SELF, peer, attempt: 4 }))).size, 20)
 })
 
 test('a failing source is reported as the reason to keep a node after the grace of the other one, not before', () => {
@@ -422,7 +422,7 @@ test('three half-lives after its last failure a peer waits for less than a secon
     penalty = raisedPenalty(decayedPenalty({ penalty, penaltyAt: 0 }, 5_000, 60_000))
   }
   const later = raisedPenalty(decayedPenalty({ penalty, penaltyAt: 0 }, 180_000, 60_000))
-  for (const peer of names(50)) assert.ok(dialWait(later, 10_000, { self: SELF, peer, attempt: 1_000 }) < 1_000)
+  for (const peer of names(50)) assert.ok(backoffDelay(later, 10_000, { self: SELF, peer, attempt: 1_000 }) < 1_000)
 })
 
 test('a topology whose source failed from the start is not formed without a connection', () => {
@@ -477,7 +477,7 @@ describe('a policy with values below the allowed minimum', () => {
 })
 
 describe('the guard', () => {
-  test('also keeps nodes whose removal was confirmed by the answer that exceeds the limit', () => {
+  test('also keeps nodes whose removal was confirmed by the response that exceeds the limit', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.rounds(60, names(6))
@@ -497,7 +497,7 @@ describe('the guard', () => {
   })
 })
 
-test('an answer that claims to hold for a year counts for a day', () => {
+test('a response that claims to hold for a year counts for a day', () => {
   const mesh = agent()
   mesh.round({ dns: { names: names(4), holdsMs: 365 * 24 * HOUR_MS } })
   assert.equal(mesh.state?.topologies.web?.sources.dns?.hold?.ms, 24 * HOUR_MS)
@@ -508,7 +508,7 @@ test('a plan that breaks a rule is not returned: at the last possible time nothi
   assert.throws(() => plan(undefined, given), { code: 'plan_contradiction' })
 })
 
-test('a peer that was dialled before gets its turn, however many new names each answer has', () => {
+test('a peer that was dialled before gets its turn, however many new names each response has', () => {
   const mesh = agent({ policy: { dialsPerRound: 2 } })
   for (let round = 0; round < 20; round++) mesh.round([...names(2), ...names(4 * round, 3)])
   assert.ok(mesh.dials.filter((node) => node === 'n2@h').length > 1)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Policy } from '../../../core/model/policy.ts'
-import { type Answer, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
+import { type ScriptedResponse, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
 
 const MINUTE = 60_000
 
@@ -13,12 +13,12 @@ function formedMesh(count: number, policy: Partial<Policy> = {}): SimulatedMesh 
 }
 
 /**
- * Gives the same answers for this time. Returns the nodes that the agent removed, and the time from the first answer to the first removal.
+ * Gives the same responses for this time. Returns the nodes that the agent removed, and the time from the first response to the first removal.
  */
 function during(
   mesh: SimulatedMesh,
   forMs: number,
-  answers: Record<string, Answer>,
+  answers: Record<string, ScriptedResponse>,
 ): { removed: string[]; afterMs: number } {
   const begin = mesh.now
   const removed: string[] = []
@@ -33,7 +33,7 @@ function during(
   return { removed, afterMs }
 }
 
-describe('an answer about another mesh', () => {
+describe('a response about another mesh', () => {
   test('a zone that lists no connected member, but only unreachable hosts, removes no node', () => {
     for (const strangers of [['app@0.0.0.0'], names(1, 100), names(10, 100)]) {
       const mesh = formedMesh(10)
@@ -60,7 +60,7 @@ describe('an answer about another mesh', () => {
   })
 })
 
-describe('running members that are omitted', () => {
+describe('running members that are missing', () => {
   test('are removed after the grace within the budget', () => {
     const { removed, afterMs } = during(formedMesh(10), 65_000, { dns: names(7) })
     assert.deepEqual([removed.toSorted(), afterMs], [['n10@h', 'n8@h', 'n9@h'], 65_000])
@@ -88,7 +88,7 @@ describe('running members that are omitted', () => {
     }
   })
 
-  test('start their misses again when no more than half are omitted', () => {
+  test('start their misses again when no more than half are missing', () => {
     const mesh = formedMesh(10)
     during(mesh, 20 * MINUTE, { dns: names(4) })
     const { removed, afterMs } = during(mesh, 310_000, { dns: names(5) })
@@ -109,7 +109,7 @@ describe('running members that are omitted', () => {
   test('are removed after confirm in a mesh below four members, without a warning', () => {
     for (const count of [3, 2]) {
       const mesh = formedMesh(count)
-      // In a mesh of two, the answer would otherwise list only this node, and such an answer is doubted.
+      // In a mesh of two, the response would otherwise list only this node, and such a response is suspect.
       const answers = { dns: count === 2 ? ['n1@h', 'n9@h'] : names(2) }
       const { removed, afterMs } = during(mesh, 310_000, answers)
       assert.deepEqual([removed, afterMs], count === 2 ? [[], Infinity] : [['n3@h'], 305_000])
@@ -127,12 +127,12 @@ describe('running members that are omitted', () => {
     }
   })
 
-  test('need confirm if they are omitted one after another and exceed the budget together', () => {
+  test('need confirm if they are missing one after another and exceed the budget together', () => {
     for (const apartMs of [5_000, 30_000, 60_000]) {
       const mesh = formedMesh(10)
       let removed = 0
       for (let gone = 1; gone <= 9; gone++) removed += during(mesh, apartMs, { dns: names(10 - gone) }).removed.length
-      // Each outage ends before its members were omitted for `confirm`.
+      // Each outage ends before its members were missing for `confirm`.
       assert.ok(removed <= 3, `${removed} of 10 are removed, ${apartMs} ms apart`)
     }
   })
@@ -141,7 +141,7 @@ describe('running members that are omitted', () => {
 test('stay for as long as a source that only listens has heard them within confirm', () => {
   const mesh = agent()
   for (const node of names(9, 2)) mesh.alive.add(node)
-  const heard = (nodes: string[]): Answer => ({ partial: nodes, listens: true })
+  const heard = (nodes: string[]): ScriptedResponse => ({ partial: nodes, listens: true })
   for (let round = 0; round < 5; round++) mesh.round({ dns: names(10), gossip: heard(names(10)) })
   // The source hears this node once more, and then no node at all.
   const { removed, afterMs } = during(mesh, 20 * MINUTE, { dns: names(9), gossip: heard([]) })

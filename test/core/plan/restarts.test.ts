@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Member } from '../../../core/model/member.ts'
-import { type Answer, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
+import { type ScriptedResponse, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
 
 const MINUTE = 60_000
 
@@ -12,7 +12,7 @@ function leaving(node: string): Member {
 function rounds(
   mesh: SimulatedMesh,
   forMs: number,
-  answers: Record<string, Answer>,
+  answers: Record<string, ScriptedResponse>,
   look: () => void = () => {},
 ): void {
   for (const begin = mesh.now; mesh.now - begin < forMs; ) {
@@ -50,7 +50,7 @@ describe('a node that announced its leave and starts again under its name', () =
   })
 
   test('keeps that connection while the source that knew of its leave gives only answers in doubt or in part', () => {
-    for (const answer of [[], { partial: [] }] satisfies Answer[]) {
+    for (const answer of [[], { partial: [] }] satisfies ScriptedResponse[]) {
       const mesh = agent()
       for (const node of names(5, 2)) mesh.alive.add(node)
       rounds(mesh, 30_000, { registry: names(6), dns: names(6) })
@@ -118,8 +118,8 @@ describe('this node itself after its removal', () => {
     return mesh
   }
 
-  test('stays out of the mesh at an empty answer, a failure and a silence', () => {
-    for (const answer of [[], 'failed', 'silent'] satisfies Answer[]) {
+  test('stays out of the mesh at an empty response, a failure and a silence', () => {
+    for (const answer of [[], 'failed', 'silent'] satisfies ScriptedResponse[]) {
       const mesh = removed()
       mesh.dials.length = 0
       for (let time = 0; time < 20; time++) {
