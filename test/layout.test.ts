@@ -110,7 +110,7 @@ test('docs/design/architecture.md says what each directory is for', () => {
   const folders = readdirSync(ROOT, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !/^\.|^node_modules$|^dist$/.test(entry.name))
     .map(({ name }) => name)
-  const [, table = ''] = readFileSync(join(ROOT, 'docs/design/architecture.md'), 'utf8').split('| directory |')
+  const [, table = ''] = readFileSync(join(ROOT, 'docs/design/architecture.md'), 'utf8').split('| Directory |')
   const told = [...(table.split('\n\n', 1)[0] ?? '').matchAll(/^\| `(\w+)\/` \|/gm)].map(([, name = '']) => name)
   assert.deepEqual(told.toSorted(), folders.toSorted())
 })

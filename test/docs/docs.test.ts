@@ -26,7 +26,7 @@ const ROOT = new URL('../..', import.meta.url)
 
 describe('the documents', () => {
   test('list the invariants that the simulator checks, in the same words', async () => {
-    const text = await readFile(new URL('docs/design/architecture.md', ROOT), 'utf8')
+    const text = await readFile(new URL('docs/design/simulation.md', ROOT), 'utf8')
     const listed = [...text.matchAll(/^- (\([a-z]\) .*(?:\n {2}.*)*)/gm)].map(([, rule = '']) => {
       return rule.replaceAll(/\n */g, ' ').replaceAll(/\[(.*?)\]\(.*?\)/g, '$1')
     })

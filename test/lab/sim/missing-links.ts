@@ -11,7 +11,7 @@ export interface MissingLinks extends Monitor {
 
 /** Starts to watch a world. */
 export function watchMissingLinks(world: World): MissingLinks {
-  const { time, agents, machines, beam, words, scenario } = world
+  const { time, agents, machines, beam, intents, scenario } = world
   const lostAt = new Map<string, number>()
 
   /** The nodes that the agent wants to connect to, from the state in its plan: listed, not leaving and not removed. */
@@ -41,7 +41,7 @@ export function watchMissingLinks(world: World): MissingLinks {
       if (world.networkWellSince() > since) return []
       return [...agents.values()].flatMap((agent): [NodeName, NodeName][] => {
         if (agent.startedAt > since || !isReady(agent.self, since)) return []
-        const farewells = words.heardBy(agent.self)
+        const farewells = intents.heardBy(agent.self)
         const peers = wanted(agent).filter((node) => {
           // A peer that leaves the mesh closes the connection after each dial. If it comes back and knows nobody, as while its source fails, it is
           // dialled when its leave notice is over.

@@ -72,14 +72,14 @@ export function createSource(
     const members = platform.members(ageMs)
     const known = plain.get(members)
     if (known !== undefined) return known
-    const words = members.flatMap(({ node, status, id: life }): Member[] => {
+    const listed = members.flatMap(({ node, status, id: life }): Member[] => {
       if (status === 'leaving' && !saysLeaving) return []
       return [{ node, status, ...(givesIds && life !== undefined && { id: life }) }]
     })
     // Only a few lists are in use at a time, so the cache can be small.
     if (plain.size > 16) plain.clear()
-    plain.set(members, words)
-    return words
+    plain.set(members, listed)
+    return listed
   }
 
   function ask(asker: NodeName, at: number): { ms: number; answer: () => Observation } {
