@@ -95,7 +95,7 @@ async function runWithCoverage(test: string, folder: string, signal: AbortSignal
     const env = { ...process.env, NODE_V8_COVERAGE: coverage, NODE_COMPILE_CACHE: '' }
     const outcome = await runKiller({ file: test, cpuSeconds: 600 }, { folder, signal, env })
     if (outcome.kind !== 'passed') {
-      throw new Error(`[mutants] expected tests that pass without a fault, got ${outcome.file}: ${outcome.test}`)
+      throw new Error(`expected tests that pass without a fault, got ${outcome.file}: ${outcome.test}`)
     }
     const processes = new Map<string, Map<string, Range[]>>()
     for (const name of await readdir(coverage)) {

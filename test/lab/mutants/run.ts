@@ -46,12 +46,12 @@ function readArguments() {
   })
   const [part = 'all', ...more] = positionals
   if (!['core', 'bounds', 'drawn', 'all'].includes(part) || more.length > 0) {
-    throw new Error(`[mutants] expected core, bounds, drawn or nothing, got ${positionals.join(' ')}`)
+    throw new Error(`expected core, bounds, drawn or nothing, got ${positionals.join(' ')}`)
   }
   const [count, minutes, jobs] = (['count', 'minutes', 'jobs'] as const).map((name) => {
     const number = Number(values[name])
     if (!Number.isInteger(number) || number < 1) {
-      throw new Error(`[mutants] expected --${name} with a number from 1 on, got ${values[name]}`)
+      throw new Error(`expected --${name} with a number from 1 on, got ${values[name]}`)
     }
     return number
   }) as [number, number, number]

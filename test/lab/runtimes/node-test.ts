@@ -24,8 +24,7 @@ export function describe(name: string, body: () => unknown): void {
   suites.push(name)
   const returned = body()
   suites.pop()
-  if (returned instanceof Promise)
-    throw new TypeError(`[runtimes] expected the suite ${names} to be synchronous, got a promise`)
+  if (returned instanceof Promise) throw new TypeError(`expected the suite ${names} to be synchronous, got a promise`)
 }
 
 export function test(name: string, body: () => unknown): void {
@@ -48,7 +47,7 @@ function pathTo(name: string, body: unknown): string {
   const path = [...suites, name].join(' > ')
   if (typeof body === 'function' && body.length === 0) return path
   throw new TypeError(
-    `[runtimes] expected ${path} to be a name and a function without parameters, got more: test/lab/runtimes/node-test.ts knows no options and no context`,
+    `expected ${path} to be a name and a function without parameters, got more: test/lab/runtimes/node-test.ts knows no options and no context`,
   )
 }
 

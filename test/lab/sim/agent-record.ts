@@ -13,7 +13,7 @@ export interface AgentRecord {
   /** Nodes that may have started again after a source reported them leaving: a source that is forgotten now listed them as up. */
   readonly restarted: Set<NodeName>
   /** When a source last listed a node for the first time, again or with another id, on the agent's wall clock. */
-  readonly listedAnew: Map<NodeName, number>
+  readonly relistedAt: Map<NodeName, number>
   /** When each removal was decided, in observed ms. A clock that jumps adds one interval at most. */
   removedAt: { node: NodeName; at: number }[]
   /** Adds that the agent has started with its old state. */
@@ -56,7 +56,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
   const sources = new Map<string, SourceRecord>()
   const removed = new Set<NodeName>()
   const restarted = new Set<NodeName>()
-  const listedAnew = new Map<NodeName, number>()
+  const relistedAt = new Map<NodeName, number>()
   let observedMs = 0
   let heardAt: number | undefined
   let hasStarted = false
@@ -89,7 +89,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
     for (const { node, id } of observation.members) {
       removed.delete(node)
       const isSame = id === undefined || source.ids.get(node) === id
-      if (!isSame || !source.listed.has(node)) listedAnew.set(node, input.now)
+      if (!isSame || !source.listed.has(node)) relistedAt.set(node, input.now)
       // A node with a new id is another node, so the source did not omit it before.
       if (source.left.get(node)?.linked && isSame) source.returned.set(node, at)
       if (id !== undefined) source.ids.set(node, id)
@@ -114,7 +114,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
     sources,
     removed,
     restarted,
-    listedAnew,
+    relistedAt,
     removedAt: [],
 
     addStart: () => void (hasStarted = true),

@@ -13,7 +13,7 @@ const POLL_BACKOFF_MS = 30_000
 const DISPUTE_MS = 60_000
 
 /** For how long a node is not dialled after it has sent a leave notice: 30 x `maxWait`, which no scenario changes. */
-export const FAREWELL_MS = 300_000
+export const LEAVE_NOTICE_MS = 300_000
 
 /** Returns how long the mesh may take to be complete after the last fault of the network: one interval, the longest wait and one dial. */
 export function healingMs({ policy, intervalMs }: Rules): number {

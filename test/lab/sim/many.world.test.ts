@@ -66,10 +66,13 @@ describe('many seeds', () => {
 
   test('an interval may be a duration', async () => {
     const size = ['--nodes', '3', '--hours', '0.1', '--interval']
-    const [worded, plain] = await Promise.all([output('sim.ts', ...size, '30s'), output('sim.ts', ...size, '30000')])
+    const [listedMembers, plain] = await Promise.all([
+      output('sim.ts', ...size, '30s'),
+      output('sim.ts', ...size, '30000'),
+    ])
     const summary = ({ stdout }: { stdout: string }) => /^seed 1 .* hash [0-9a-f]{16}/m.exec(stdout)?.[0]
-    assert.ok(summary(worded) !== undefined)
-    assert.equal(summary(worded), summary(plain))
+    assert.ok(summary(listedMembers) !== undefined)
+    assert.equal(summary(listedMembers), summary(plain))
   })
 })
 

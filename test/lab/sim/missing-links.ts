@@ -1,5 +1,5 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { FAREWELL_MS } from './bounds.ts'
+import { LEAVE_NOTICE_MS } from './bounds.ts'
 import { answers } from './machine.ts'
 import type { AgentView, Monitor, World } from './world.ts'
 
@@ -46,7 +46,7 @@ export function watchMissingLinks(world: World): MissingLinks {
           // A peer that leaves the mesh closes the connection after each dial. If it comes back and knows nobody, as while its source fails, it is
           // dialled when its leave notice is over.
           const { plan, apart = false } = agents.get(node) ?? {}
-          const isLeaving = !apart && (plan?.leave === true || (farewells[node] ?? Infinity) < FAREWELL_MS + ms)
+          const isLeaving = !apart && (plan?.leave === true || (farewells[node] ?? Infinity) < LEAVE_NOTICE_MS + ms)
           const staysOut = scenario.controllers !== undefined && machines.get(node)?.isStopping === true
           return isReady(node, since) && !isLeaving && !staysOut
         })

@@ -68,7 +68,7 @@ export function createSource(
   let asks = 0
 
   /** Returns the platform's list as this source gives it. The same list is always the same array. */
-  function worded(ageMs: number): Member[] {
+  function listedMembers(ageMs: number): Member[] {
     const members = platform.members(ageMs)
     const known = plain.get(members)
     if (known !== undefined) return known
@@ -86,7 +86,7 @@ export function createSource(
     const turn = asks++
     let ms = between(...ANSWER_MS, random)
     let error: { code: string; retryAfterMs?: number } | undefined
-    let members = worded(lagMs)
+    let members = listedMembers(lagMs)
     let [reason, saidAt]: [string | undefined, number] = [undefined, at]
     let most: number | undefined
     for (const { fault, seenBy, since } of faults) {
@@ -101,8 +101,8 @@ export function createSource(
       if (fault.kind === 'partial') members = members.slice(0, fault.count)
       if (fault.kind === 'sampled') members = drawn(members, fault.count)
       if (fault.kind === 'sampled' && fault.isMost) most = fault.count
-      if (fault.kind === 'frozen' || fault.kind === 'stale') members = worded(ageMs)
-      if (fault.kind === 'replicas' && turn % 2 === 0) members = worded(ageMs)
+      if (fault.kind === 'frozen' || fault.kind === 'stale') members = listedMembers(ageMs)
+      if (fault.kind === 'replicas' && turn % 2 === 0) members = listedMembers(ageMs)
       if (fault.kind === 'replacing') members = fault.nodes.map((node) => ({ node, status: 'up' as const }))
       if (fault.kind === 'stale') saidAt = at - ageMs
       if (fault.kind === 'omitting' || (fault.kind === 'flipFlop' && turn % 2 === 0)) {

@@ -1,4 +1,4 @@
-import { FAREWELL_MS } from '../bounds.ts'
+import { LEAVE_NOTICE_MS } from '../bounds.ts'
 import type { Invariant } from '../invariant.ts'
 import { checkEachPlan } from './each-plan.ts'
 
@@ -16,7 +16,7 @@ export const noRedial: Invariant = {
         else if (sources.every(({ leaving }) => leaving.has(node)) && !record.restarted.has(node))
           report({ message: `${self} dials ${node}, which is leaving`, plan })
         else if (
-          (farewells[node] ?? Infinity) < Math.min(FAREWELL_MS, now - (record.listedAnew.get(node) ?? -Infinity))
+          (farewells[node] ?? Infinity) < Math.min(LEAVE_NOTICE_MS, now - (record.relistedAt.get(node) ?? -Infinity))
         )
           report({ message: `${self} dials ${node}, which said that it leaves`, plan })
       }
