@@ -4,7 +4,7 @@ metadata:
   name: app
 spec:
   replicas: 3
-  # A new pod that cannot join the mesh, for example because of a wrong cookie, never becomes ready. The rollout then stops, and all old
+  # A new pod that cannot join the cluster, for example because of a wrong cookie, never becomes ready. The rollout then stops, and all old
   # pods keep running.
   strategy:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
@@ -29,7 +29,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
-            # The kubernetes source makes the same name from the pod's address.
+            # The kubernetes source derives the same name from the pod's address.
             - name: RELEASE_NODE
               value: app@$(POD_IP)
             - name: RELEASE_DISTRIBUTION
@@ -47,7 +47,7 @@ spec:
               containerPort: 4369
             - name: distribution
               containerPort: 9100
-          # The node gets SIGTERM after this time. By then it has left the mesh and the load balancers. `sleep` needs Kubernetes 1.30; for an
+          # Delays SIGTERM until the node has left the cluster and the load balancers. `sleep` needs Kubernetes 1.30; for an
           # older version write `exec: { command: [sleep, "5"] }`.
           lifecycle:
             preStop:
@@ -55,7 +55,7 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
-        # Do not move this container to `initContainers`: Kubernetes stops such a sidecar only after the node has ended.
+        # Do not move this container to `initContainers`: Kubernetes stops such a sidecar only after the node has exited.
         - name: rollcall
           image: registry.example.com/rollcall:0.2.0
           args: [agent]
@@ -71,14 +71,14 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: health }
             periodSeconds: 5
-          # Both preStop hooks start at the same time. If the node needs the mesh while it drains, delete this hook. Other nodes do not dial a
-          # terminating pod, but its connections stay until it ends or until `drain` (60s) has passed.
+          # Both preStop hooks start at the same time. If the node needs its peers while it drains, delete this hook. Other nodes do not dial a
+          # terminating pod, but its connections stay until it exits or until `drain` (60s) has passed.
           lifecycle:
             preStop:
               exec:
                 command: [rollcall, leave]
           resources:
-            # The agent needs a tenth of this CPU. But `rollcall leave` must end before the node's `sleep` does, and on a busy machine it gets
+            # The agent needs a tenth of this CPU, but `rollcall leave` must finish before the node's `sleep` does, and on a busy host it gets
             # no more than this request: with 10m, 0.1 s of work would take 10 s.
             requests: { cpu: 100m, memory: 96Mi }
             limits: { memory: 256Mi }

@@ -1,4 +1,4 @@
-# An Elixir release with a rollcall agent beside each node. Change the names and the images, create the cookie, and apply:
+# An Elixir release with a rollcall sidecar in each pod. Change the names and the images, create the cookie, and apply:
 #
 #   kubectl create secret generic app-cookie --from-literal=cookie="$(openssl rand -hex 32)"
 #   kubectl apply -k infra/kubernetes

@@ -1,5 +1,5 @@
-# Anyone who can reach a node's distribution port and has the cookie can run code on that node. This policy allows only the nodes of the
-# mesh to connect to it. All other ports stay open. The policy has no effect if the network plugin does not support policies.
+# Anyone who can reach a node's distribution port and has the cookie can run code on that node. This policy allows only the
+# cluster's own pods to connect to it. All other ports stay open. The policy has no effect if the network plugin does not support policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,5 +1,5 @@
-# The permissions that the kubernetes source needs, and no others. With `resource: pods` the group is "" and the resource pods; with
-# `resource: endpoints` the group is "" and the resource endpoints. `watch: false` needs no watch.
+# The minimum permissions for the kubernetes source. With `resource: pods`, use apiGroups [""] and resources [pods]. With
+# `resource: endpoints`, use apiGroups [""] and resources [endpoints]. With `watch: false`, the watch verb is not needed.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

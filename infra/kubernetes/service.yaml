@@ -1,11 +1,11 @@
-# This headless Service lists the nodes of the mesh. It balances no traffic: use another Service for that.
+# This headless Service lists the cluster's nodes. It does not load-balance: use another Service for that.
 apiVersion: v1
 kind: Service
 metadata:
   name: app-mesh
 spec:
   clusterIP: None
-  # A node becomes ready only after it has connected to others. So the others must be able to find it before it is ready.
+  # A node becomes ready only after it has connected to its peers, so they must be able to find it before it is ready.
   publishNotReadyAddresses: true
   selector:
     app: app

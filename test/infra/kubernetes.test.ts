@@ -103,7 +103,7 @@ for (const folder of [sidecars, controller]) {
       assert.deepEqual(allowed(one('Role')).sort(), [...new Set(needed(asked))].sort())
     })
 
-    test('give the Role to the account of the pods, in their namespace', () => {
+    test("bind the Role to the pods' service account, in their namespace", () => {
       const { subjects, roleRef } = one('RoleBinding')
       assert.deepEqual(subjects, [{ kind: 'ServiceAccount', name: pod.serviceAccountName }])
       assert.equal(one('ServiceAccount').metadata.name, pod.serviceAccountName)
@@ -115,7 +115,7 @@ for (const folder of [sidecars, controller]) {
     test('probe rollcall at an address that the kubelet can reach', async (t) => {
       const { livenessProbe, readinessProbe, ports } = container(folder)
       const [, host = '', port] = /^(.+):(\d+)$/.exec(config.agent.listen ?? '') ?? []
-      // The mesh of other pods is no reason to stop the update of a controller.
+      // An incomplete mesh must not block a controller's rollout.
       const expected = folder === controller ? '/readyz/sources' : '/readyz'
       assert.deepEqual([livenessProbe.httpGet.path, readinessProbe.httpGet.path], ['/healthz', expected])
       for (const { httpGet } of [livenessProbe, readinessProbe]) {
@@ -131,16 +131,16 @@ for (const folder of [sidecars, controller]) {
       const status = await new Promise((resolve, reject) => {
         const target = url.replace('0.0.0.0', '127.0.0.1')
         const headers = { Host: `10.1.2.3:${port}` }
-        const asked = request(`${target}/healthz`, { headers, agent: false }, (answer) => {
-          answer.resume()
-          resolve(answer.statusCode)
+        const asked = request(`${target}/healthz`, { headers, agent: false }, (response) => {
+          response.resume()
+          resolve(response.statusCode)
         })
         asked.on('error', reject).end()
       })
       assert.equal(status, 200)
     })
 
-    test('run a command that the image has, and mount the config where it looks for it, and the state where it can write', () => {
+    test("run the image's command, with the config in its working directory and the state on a writable volume", () => {
       const [generator] = kustomization.configMapGenerator
       const { args, volumeMounts, securityContext } = container(folder)
       const mounted = (path: string) =>
@@ -160,13 +160,13 @@ for (const folder of [sidecars, controller]) {
       assert.deepEqual(brokenControls(pod), [])
     })
 
-    test('select the pods that they make', () => {
+    test('select their own pods', () => {
       assert.deepEqual(workload.selector.matchLabels, workload.template.metadata.labels)
     })
   })
 }
 
-describe('the manifests for an agent in each pod', () => {
+describe('the sidecar manifests', () => {
   const { workload, config, one } = sidecars
   const { template } = workload
 
@@ -175,11 +175,11 @@ describe('the manifests for an agent in each pod', () => {
     for (const resource of ['pods', 'endpoints'] as const) {
       const [, watched] = needed(await requestsOf(t, { resource, selector: 'app=app' }))
       assert.equal(watched, `watch ${resource}.${kubernetesKinds[resource].group}`)
-      assert.ok(comment.includes(`\`resource: ${resource}\` the group is "" and the resource ${resource}`), comment)
+      assert.ok(comment.includes(`\`resource: ${resource}\`, use apiGroups [""] and resources [${resource}]`), comment)
     }
   })
 
-  test('list the pods of the deployment by a headless service, ready or not', () => {
+  test('list the pods of the deployment through a headless Service, ready or not', () => {
     const { metadata, spec } = one('Service')
     const service = spec as { clusterIP: string; publishNotReadyAddresses: boolean; selector: object }
     assert.deepEqual([service.clusterIP, service.publishNotReadyAddresses], ['None', true])
@@ -204,13 +204,13 @@ describe('the manifests for an agent in each pod', () => {
     })
   })
 
-  test('take the node out of the mesh before it stops', () => {
+  test('make the node leave the cluster before it stops', () => {
     assert.deepEqual(container(sidecars).lifecycle.preStop.exec?.command, ['rollcall', 'leave'])
     // The node must still run at that time.
     assert.ok((container(sidecars, 'app').lifecycle.preStop.sleep?.seconds ?? 0) > 0)
   })
 
-  test('let only the pods of the deployment reach epmd and the distribution of a node, and every client its other ports', () => {
+  test("restrict epmd and the distribution ports to the deployment's pods, and leave all other ports open", () => {
     const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec as NetworkPolicySpec
     const pods = { matchLabels: template.metadata.labels }
     assert.deepEqual([podSelector, policyTypes], [pods, ['Ingress']])
@@ -235,12 +235,12 @@ describe('the manifests for an agent in each pod', () => {
     assert.deepEqual(workload.strategy, { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } })
   })
 
-  test('run nothing as root, and the image gives its user as a number', () => {
+  test('run nothing as root, and the image has a numeric user', () => {
     assert.match(dockerfile.split('\n').findLast((line) => line.startsWith('USER ')) ?? '', /^USER [1-9]\d*(:\d+)?$/)
   })
 })
 
-describe('the manifests for one agent for all pods', () => {
+describe('the controller manifests', () => {
   const { workload, config, one } = controller
 
   test('run two controllers, which have no name in their config: each is named after its host', () => {
@@ -284,7 +284,7 @@ describe('the manifests for one agent for all pods', () => {
     })
   })
 
-  test('let all reach the health of a controller, and only the pods of its namespace its boot listener', () => {
+  test("open a controller's health port to everyone, and its boot listener only to its namespace", () => {
     const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec as NetworkPolicySpec
     const { ports } = container(controller)
     assert.deepEqual([podSelector, policyTypes], [{ matchLabels: workload.template.metadata.labels }, ['Ingress']])
@@ -294,7 +294,7 @@ describe('the manifests for one agent for all pods', () => {
   })
 })
 
-describe('the controls of Pod Security', () => {
+describe('the Pod Security controls', () => {
   const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } }
   const sound: SecuredPod = {
     securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
@@ -321,7 +321,7 @@ describe('the controls of Pod Security', () => {
     ['Capabilities', secured({ capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] } })],
   ]
   for (const [control, pod] of pods) {
-    test(`refuse a pod by ${control}`, () => {
+    test(`reject a pod that violates ${control}`, () => {
       assert.deepEqual([brokenControls(sound), brokenControls(pod)], [[], [control]])
     })
   }

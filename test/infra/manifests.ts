@@ -62,18 +62,18 @@ interface Kustomization {
   readonly configMapGenerator: { readonly name: string; readonly files: string[] }[]
 }
 
-/** A folder of infra/ that `kubectl apply -k` applies. */
+/** A directory in infra/ that `kubectl apply -k` applies. */
 export interface ManifestFolder {
   readonly url: URL
   readonly kustomization: Kustomization
   readonly manifests: readonly Manifest[]
-  /** The only manifest of a kind. Throws if there is none, or another one. */
+  /** The only manifest of a kind. Throws unless there is exactly one. */
   readonly one: (...kinds: string[]) => Manifest
   /** The Deployment or the StatefulSet. */
   readonly workload: Workload
 }
 
-/** Reads a folder of infra/, like `kubernetes`, or one at a URL. */
+/** Reads a directory in infra/, such as `kubernetes`, or one at a URL. */
 export async function readKustomization(name: string | URL): Promise<ManifestFolder> {
   const url = typeof name === 'string' ? new URL(`../../infra/${name}/`, import.meta.url) : name
   const read = (file: string) => readFile(new URL(file, url), 'utf8')

@@ -47,8 +47,8 @@ const SYSCTLS =
 const PROFILES = ['RuntimeDefault', 'Localhost']
 
 /**
- * The rules of the `restricted` policy, including those of `baseline`, that a pod breaks. The names are those of
- * https://kubernetes.io/docs/concepts/security/pod-security-standards/. The API server refuses the pod for each of them.
+ * The rules of the `restricted` policy, including those of `baseline`, that a pod breaks. The names come from
+ * https://kubernetes.io/docs/concepts/security/pod-security-standards/. Any one of them makes the API server reject the pod.
  */
 export function brokenControls(pod: SecuredPod): string[] {
   const { containers, initContainers = [], ephemeralContainers = [], volumes = [] } = pod

@@ -1,4 +1,4 @@
-# Gives each pod of rollcall the name that nodes call at boot: rollcall-0.rollcall and rollcall-1.rollcall. Do not call the Service's own name: nodes
+# Gives each controller the DNS name that nodes call at boot: rollcall-0.rollcall and rollcall-1.rollcall. Do not call the Service's own name: nodes
 # that boot together must reach the same pod first.
 apiVersion: v1
 kind: Service
@@ -6,7 +6,7 @@ metadata:
   name: rollcall
 spec:
   clusterIP: None
-  # A pod is not ready before the app has a pod, and that first pod already calls it.
+  # The controllers are unready until the app has a pod, but that first pod must be able to call them.
   publishNotReadyAddresses: true
   selector:
     app: rollcall

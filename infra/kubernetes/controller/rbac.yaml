@@ -1,4 +1,4 @@
-# The permissions that the kubernetes source needs, and no others.
+# The minimum permissions for the kubernetes source.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,8 +1,8 @@
-# statefulset.yaml sets POD_NAME, and mounts the Secret with the cookie of the app's nodes.
+# statefulset.yaml sets POD_NAME, and mounts the Secret with the app's cookie.
 distribution:
   beam:
     mode: controller
-    # rollcall notices when the Secret changes, and needs no restart.
+    # rollcall reloads this file when the Secret changes, without a restart.
     cookieFile: /var/run/secrets/erlang/cookie
     # The name that nodes call at boot. It resolves in this namespace, through the Service in network.yaml.
     boot: "boot@${POD_NAME}.rollcall"
@@ -11,7 +11,7 @@ distribution:
 topologies:
   app:
     sources:
-      # The pods with this label. rollcall asks each of them for the name of its node.
+      # The pods with this label. rollcall asks each pod for its node name.
       - kubernetes: { resource: pods, selector: app=app }
 agent:
   # The kubelet sends its probes from outside the pod, so a loopback address is not enough. If pods have IPv6 only, write "[::]:8788".

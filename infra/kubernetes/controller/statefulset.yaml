@@ -1,5 +1,5 @@
-# Two of them, so that one can fail: each decides about the nodes that it reached first, and the other one takes them over. A StatefulSet gives each a
-# host name that stays the same. Their Erlang names are made of it, and an Erlang node never forgets a name.
+# Two controllers, for high availability: each manages the nodes that it reached first, and takes over the rest if the other fails. A StatefulSet
+# gives each a stable hostname, and therefore a stable node name. That matters because Erlang never frees a node name.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 2
   serviceName: rollcall
-  # Both start even while neither is ready, as before the app exists, and a config that does not work can be replaced without help.
+  # Starts both pods even while neither is ready (before the app exists), and lets a rollout replace a pod with a broken config.
   podManagementPolicy: Parallel
   selector:
     matchLabels: &rollcall
@@ -21,7 +21,7 @@ spec:
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
-      # On two machines, if there are two.
+      # Spread the replicas across hosts if possible.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -47,8 +47,8 @@ spec:
               containerPort: 4370
           livenessProbe:
             httpGet: { path: /healthz, port: health }
-          # Ready once the source has listed a pod, so a wrong selector stops a rollout at the first replica. Do not use /readyz here: it tells
-          # whether the mesh is complete, and an update may be what repairs it.
+          # Ready once the source has listed a pod, so a wrong selector stops a rollout at the first replica. Do not use /readyz here: it reports
+          # whether the nodes are connected, and would block the very update that repairs the cluster.
           readinessProbe:
             httpGet: { path: /readyz/sources, port: health }
           resources:
@@ -60,7 +60,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
-            # Without subPath: the kubelet never updates a file that is mounted with it.
+            # Do not use subPath: the kubelet never updates such mounts.
             - name: cookie
               mountPath: /var/run/secrets/erlang
               readOnly: true
@@ -78,6 +78,6 @@ spec:
         - name: config
           configMap:
             name: rollcall
-        # After a restart of the container, rollcall still knows which nodes were listed.
+        # Keeps the node list across container restarts.
         - name: state
           emptyDir: {}
