@@ -2,7 +2,7 @@
 export interface Program {
   readonly entry: string
   readonly names: string
-  /** The body of an async function. `url` is a server with a function and a nameserver, and `configOf` makes a config with these sources. */
+  /** The body of an async function. `url` is a server with a discovery function and a nameserver, and `configOf` makes a config with these sources. */
   readonly body: string
   readonly gives: unknown
   readonly needsNode?: true
@@ -41,12 +41,12 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
       return (await (await app.request('${PATH}')).json()).members.map(({ node }) => node)`,
     gives: [NODE, 'app@10.0.0.3'],
   },
-  'answers a request': {
+  'responds to a request': {
     entry: 'rollcall/functions/worker',
     names: 'createWorker',
     body: `const env = { ROLLCALL_CONFIG: JSON.stringify(${STATIC}) }
-      const answer = await createWorker().fetch(new Request(url + '${PATH}'), env, { waitUntil() {} })
-      return (await answer.json()).members[0].node`,
+      const response = await createWorker().fetch(new Request(url + '${PATH}'), env, { waitUntil() {} })
+      return (await response.json()).members[0].node`,
     gives: NODE,
   },
   'serves, and names the packages that are missing': {
@@ -67,7 +67,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     gives: ['complete', 'no_package', 'no_package', 'no_package'],
     needsNode: true,
   },
-  'answers an event': {
+  'responds to an event': {
     entry: 'rollcall/functions/lambda',
     names: 'createHandler',
     body: `const handler = await createHandler({ ROLLCALL_CONFIG: JSON.stringify(${STATIC}) })
@@ -108,7 +108,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
   },
 }
 
-/** The text of a program, which prints `gives` and its result. It has no `await` at the top: esbuild's default formats have none. */
+/** A program's source, which prints `gives` and its result. It avoids top-level `await`, which esbuild's default formats do not support. */
 export function textOf({ entry, names, body }: Program, url: string): string {
   return `import { ${names} } from '${entry}'
     ${/[ (]parse\(/.test(body) ? "import { parseConfig } from 'rollcall/core'" : ''}

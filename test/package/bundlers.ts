@@ -19,7 +19,7 @@ import { type Installed, run } from './installed.ts'
 const VITE = installed('Vite', join(import.meta.dirname, '../peers/node_modules/vite/dist/node/index.js'))
 const PAGE = '<!doctype html><script type="module" src="/main.js"></script>'
 
-/** Each bundles `main.js` of a folder into `dist`, and returns the file that Node runs. A warning is a failure. */
+/** Each bundles `main.js` in a directory into `dist`, and returns the file that Node runs. A warning is a failure. */
 const BUNDLERS: Record<string, (root: string, platform: 'browser' | 'node') => Promise<string>> = {
   async esbuild(root, platform) {
     const outfile = join(root, platform === 'node' ? 'dist/main.cjs' : 'dist/main.js')
@@ -34,16 +34,16 @@ const BUNDLERS: Record<string, (root: string, platform: 'browser' | 'node') => P
     const warn = (text: string) => warnings.push(text)
     const customLogger = { ...vite.createLogger('silent'), warn, warnOnce: warn }
     await writeFile(join(root, 'index.html'), PAGE)
-    // For Node, Vite by default leaves all packages out of the bundle. That would test nothing.
+    // For Node, Vite treats all packages as external by default, which would test nothing.
     const forNode = platform === 'node' && { build: { ssr: 'main.js' }, ssr: { noExternal: true } }
-    // Vite sets NODE_ENV to production. A later `npm ci` of this process would then leave out what a build needs.
+    // Vite sets NODE_ENV to production. A later `npm ci` in this process would then skip the dev dependencies.
     await vite.build({ root, logLevel: 'warn', customLogger, ...forNode }).finally(() => delete process.env['NODE_ENV'])
     assert.deepEqual(warnings, [])
     return join(root, 'dist/main.js')
   },
 }
 
-/** Serves the files of a folder, a function, and DNS over HTTP. */
+/** Serves static files, a discovery function, and DNS over HTTP. */
 function siteOf(folder: string): RequestListener {
   const worker = createWorker()
   const config = {
@@ -51,7 +51,7 @@ function siteOf(folder: string): RequestListener {
     auth: 'none',
     log: { level: 'error' },
   }
-  async function answer(request: Request): Promise<Response> {
+  async function respond(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url)
     if (pathname === '/dns-query') {
       const { questions = [] } = decode(Buffer.from(await request.arrayBuffer()))
@@ -66,11 +66,11 @@ function siteOf(folder: string): RequestListener {
       headers: { 'Content-Type': file.endsWith('.js') ? 'text/javascript' : 'text/html' },
     })
   }
-  const listener = getRequestListener(answer, { overrideGlobalObjects: false })
+  const listener = getRequestListener(respond, { overrideGlobalObjects: false })
   return (request, response) => void listener(request, response)
 }
 
-/** Bundles a program for each entry, without the optional packages, and runs it. `bin` is the folder of `node`. */
+/** Bundles a program for each entry, without the optional packages, and runs it. `bin` is the directory of `node`. */
 export function checkBundles({ folder }: Pick<Installed, 'folder'>, bin: string): void {
   for (const [entry, kB] of Object.entries({ 'rollcall/client': 14, rollcall: 14, 'rollcall/functions': 16 })) {
     it(`adds at most ${kB} kB, compressed, to a bundle with the client of ${entry}`, async (t) => {

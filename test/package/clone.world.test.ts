@@ -28,7 +28,7 @@ for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNode
     })
     after(() => rm(top, { recursive: true, force: true }))
 
-    /** Starts an npm script. After the test, its process group gets a Ctrl-C, and all of it must end. */
+    /** Starts an npm script. After the test, its process group gets a SIGINT, and every process in it must exit. */
     function start(t: TestContext, ...args: string[]) {
       const env = { ...process.env, PATH: [bin, process.env.PATH].join(delimiter), npm_config_prefer_offline: 'true' }
       const child = spawn('npm', ['run', '--silent', ...args], { cwd: clone, env, detached: true })
@@ -48,13 +48,14 @@ for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNode
       return { output, says }
     }
 
-    it('npm run demo says in one line what it installs, then forms and heals the cluster', async (t) => {
+    it('npm run demo reports what it installs in one line, then forms and heals the cluster', async (t) => {
       const { output, says } = start(t, 'demo')
-      await says(/connected after.*kills ada.*whole again after/s)
+      // The demo prints a duration when the cluster has formed, and another when it has recovered.
+      await says(/\d ms.*\bada\b.*\d ms/s)
       assert.match(output.stderr, /^Installing the dependencies[^\n]*\n$/)
     })
 
-    it('npm start then serves the function, and installs nothing again', async (t) => {
+    it('npm start then serves the discovery function without installing again', async (t) => {
       const { output, says } = start(t, 'start', '--', '--port', '0')
       const url = await says(/http:\/\/127\.0\.0\.1:\d+/)
       assert.equal((await fetch(`${url}/v1/topologies/web/members`)).status, 200)

@@ -19,7 +19,7 @@ const made: Plan = plan(undefined, {
   links: [],
   topologies: { web: { sources: ['mine'], intervalMs: 5_000, policy: defaultPolicy, observations } },
 })
-export const answer = { connect: made.connect, intervalMs: config.topologies['web']?.intervalMs }
+export const result = { connect: made.connect, intervalMs: config.topologies['web']?.intervalMs }
 `,
 
   'client.ts': `import { type Client, type Member, up } from 'rollcall'
@@ -77,7 +77,7 @@ const own = createApp({
 })
 await own.request('/v1/topologies/web/members/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' })
 const listed = (await (await own.request('/v1/topologies/web/members')).json()) as { members: { node: string }[] }
-export const answer = { status: response.status, members, listed: listed.members.map(({ node }) => node) }
+export const result = { status: response.status, members, listed: listed.members.map(({ node }) => node) }
 `,
 
   'agent.ts': `import { createAgent, type Distribution } from 'rollcall/agent'
@@ -95,7 +95,7 @@ const distribution: Distribution = {
 const raw = { topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1', 'app@10.0.0.2'] } }] } } }
 const agent = createAgent(parseConfig(raw, { file: 'agent.ts', env: {} }), { distribution })
 const { connected, errors } = await agent.discover({ timeoutMs: 60_000 })
-export const answer = { connected, errors, formed: agent.plan()?.topologies['web']?.formed }
+export const result = { connected, errors, formed: agent.plan()?.topologies['web']?.formed }
 await agent.stop()
 `,
 
@@ -112,7 +112,7 @@ export default { scheduled } satisfies { scheduled(event: { cron: string }, env:
 import { type MemberNode, startMember } from 'rollcall/beam'
 import { parseConfig } from 'rollcall/core'
 
-// The members use their own epmd, only on the loopback. The first member serves it.
+// The nodes use their own epmd on the loopback interface. The first node serves it.
 const epmd = { port: Number(process.argv[1]), addresses: ['127.0.0.1'] }
 const a: MemberNode = await startMember({ name: 'a@127.0.0.1', cookie: 'monster', epmd })
 const b: MemberNode = await startMember({ name: 'b@127.0.0.1', cookie: 'monster', epmd })
@@ -121,7 +121,7 @@ b.expose({ sums: { add: (...terms) => terms.map(Number).reduce((sum, term) => su
 const raw = { node: a.name, topologies: { web: { sources: [{ static: { nodes: [a.name, b.name] } }] } } }
 const agent = createAgent(parseConfig(raw, { file: 'member.ts', env: {} }), { distribution: distributionOf(a) })
 const { connected, errors } = await agent.discover({ timeoutMs: 60_000 })
-export const answer = { connected, errors, back: b.nodes(), sum: await a.rpc(b.name, 'sums', 'add', [1, 2]) }
+export const result = { connected, errors, back: b.nodes(), sum: await a.rpc(b.name, 'sums', 'add', [1, 2]) }
 await agent.stop()
 await b.stop()
 await a.stop()

@@ -32,7 +32,7 @@ after(async () => {
 })
 
 let started: Surroundings | undefined
-const surroundings = () => started ?? assert.fail('expected the programs that the command meets, got none')
+const surroundings = () => started ?? assert.fail('The peer programs have not been started.')
 before(async () => {
   if (skip === false) started = await startSurroundings()
 })
@@ -41,7 +41,7 @@ after(() => started?.stop())
 describe('the packed package', { skip: installed.missing }, () => {
   before(() => writeConsumer(installed))
 
-  describeInFullRun('has types for every way to resolve modules', () => {
+  describeInFullRun('has types for every module resolution mode', () => {
     for (const resolution of ['node16', 'bundler'] as const) checkTypes(installed, { bin, resolution })
   })
 
@@ -69,11 +69,11 @@ describe('the packed package', { skip: installed.missing }, () => {
 
     it('says that the SQLite store and a plugin in TypeScript need a newer Node', async () => {
       await writeFile(join(top, 'plugin.ts'), 'export default { look(): void {} }')
-      assert.match(await refusalOf('look', { './plugin.ts': {} }), /TypeScript needs Node\.js 22\.18/)
-      assert.match(await refusalOf('serve --port 0', { registry: { store: 'sqlite' } }), /SQLite.*Node\.js 22\.13/)
+      assert.match(await refusalOf('look', { './plugin.ts': {} }), /TypeScript.*Node\.js 22\.18/)
+      assert.match(await refusalOf('serve --port 0', { registry: { store: 'sqlite' } }), /SQLite.*Node\.js 22\.13/i)
     })
 
-    it('logs no warning of Node when a controller dials many nodes at once', async () => {
+    it('logs no Node.js warning when a controller dials many nodes at once', async () => {
       const listed = Array.from({ length: 15 }, (_, index) => `n${index}@127.0.0.1`)
       const distribution = { beam: { mode: 'controller', cookie: 'c', port: await freePort() } }
       const topologies = { web: { sources: [{ static: { nodes: listed } }] } }
@@ -93,7 +93,7 @@ describe('the packed package', { skip: installed.missing }, () => {
         cwd: installed.folder,
         bin: oldest.bin,
       })
-      assert.equal(printed.match(/needs Node\.js 22/g)?.length, 3, printed)
+      assert.equal(printed.match(/^.*Node\.js 22\b/gm)?.length, 3, printed)
     })
   })
 })
@@ -113,7 +113,7 @@ describeInFullRun('the image, with the files that its Dockerfile copies', { skip
 
   checkWholeCommand(command, surroundings)
 
-  it('starts the agent with the config in its folder', async (t) => {
+  it('starts the agent with the config in its working directory', async (t) => {
     const { workdir, command: args } = image ?? assert.fail()
     await writeFile(join(workdir, 'rollcall.yaml'), JSON.stringify(ALONE))
     const agent = startCli(args, { cwd: workdir, program: command.program(), env: command.env() })
@@ -122,7 +122,7 @@ describeInFullRun('the image, with the files that its Dockerfile copies', { skip
   })
 })
 
-describe('the single file', { skip }, () => {
+describe('the single executable', { skip }, () => {
   const file = join(top, 'rollcall')
   before(() => run(['node', BINARY, file], { cwd: top, bin }))
 

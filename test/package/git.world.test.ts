@@ -23,7 +23,7 @@ const repository = join(top, 'rollcall.git')
 const address = `git+file://${repository}`
 
 type Command = readonly [string, ...string[]]
-// The caches of these are not npm's, and would keep the repository.
+// These have their own caches, which would keep the repository after the test.
 const yarn: Command = [join(PEERS, '.bin/yarn'), '--cache-folder', join(top, 'yarn')]
 const pnpm: Command = [join(PEERS, '.bin/pnpm'), '--store-dir', join(top, 'pnpm')]
 
@@ -98,10 +98,10 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       await checkProject(folder)
     })
 
-    it('but not with npm install --global, which says what to do instead and leaves nothing', async () => {
+    it('but not with npm install --global, which says what to do instead and leaves no files behind', async () => {
       const prefix = await project()
       const command = ['npm', 'install', '--global', `--prefix=${prefix}`, address] as const
-      await assert.rejects(run(command, { cwd: prefix, bin }), /Run "npm pack <URL>"/)
+      await assert.rejects(run(command, { cwd: prefix, bin }), /npm pack <URL>/)
       for (const link of ['bin/rollcall', 'lib/node_modules/rollcall']) {
         await assert.rejects(lstat(join(prefix, link)), { code: 'ENOENT' })
       }

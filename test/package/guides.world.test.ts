@@ -24,7 +24,7 @@ const COOKIE = 'RELEASE_COOKIE=of-the-guides'
 const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
 const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? assert.fail(`expected ${pattern}`)
 
-/** A new Elixir project with the lines that a page has for rel/env.sh.eex, and its release in the folder `app`. */
+/** Creates an Elixir project with the page's lines for rel/env.sh.eex, and builds its release into the directory `app`. */
 async function buildRelease(name: string, page: string): Promise<string> {
   const cwd = await mkdtemp(join(folder, 'project-'))
   const mix = (...args: string[]) => run(['env', 'MIX_ENV=prod', `MIX_HOME=${cwd}`, 'mix', ...args], { cwd, bin })
@@ -71,20 +71,20 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 
   const ask = (host: Host, line: string) => run(['env', ...on(host, line)], { cwd, bin })
 
-  /** Waits until each node names the two others. */
-  async function meshed(look: (host: Host) => string): Promise<void> {
+  /** Waits until each node lists the other two. */
+  async function untilConnected(listPeers: (host: Host) => string): Promise<void> {
     for (const host of hosts) {
       await until(`${host.address} to be connected to the others`, async () => {
-        const printed = await ask(host, look(host))
+        const printed = await ask(host, listPeers(host))
         return hosts.every((peer) => peer === host || printed.includes(`@${peer.address}"`))
       })
     }
   }
 
-  return { own, hosts, start, ask, meshed }
+  return { own, hosts, start, ask, untilConnected }
 }
 
-describe('releases of Elixir are connected by a user who follows', {
+describe('Elixir releases form a cluster by following', {
   skip: missing || missingPrograms('elixir', 'named', 'systemd-analyze') || missingNamespaces(),
 }, () => {
   it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
@@ -93,31 +93,33 @@ describe('releases of Elixir are connected by a user who follows', {
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
     const printed = await run(['env', `PATH=${PATH}`, 'sh', '-c', lineOf(page, /npx (rollcall init.*)/)], { cwd, bin })
     const deploys = blocks(page, 'sh').find((block) => block.includes('fly deploy'))
-    assert.equal(printed.split('next:\n')[1]?.replaceAll(/^ +/gm, ''), deploys)
+    // The output ends with a heading, and below it exactly the guide's commands.
+    assert.ok(printed.replaceAll(/^ +/gm, '').endsWith(`:\n${deploys}`), printed)
 
-    const { own, hosts, start, meshed } = await startMachines(t, { cwd, name: 'shop', family: 6 })
+    const { own, hosts, start, untilConnected } = await startMachines(t, { cwd, name: 'shop', family: 6 })
     const fly = ({ address }: Host) => `FLY_APP_NAME=shop FLY_IMAGE_REF=shop:deployment-01J8 FLY_PRIVATE_IP=${address}`
     for (const host of hosts) start(host, `${fly(host)} app/bin/shop start`)
-    // Fly puts the file into the machine, and gives the process to the entry point of the image.
+    // Fly copies the file into the machine, and passes the process's arguments to the image's entry point.
     const toml = await readFile(join(cwd, 'rollcall/fly.toml'), 'utf8')
     const [guest, local] = [lineOf(toml, /guest_path = "(.*)"/), lineOf(toml, /local_path = "(.*)"/)]
     start(own, `rollcall ${lineOf(toml, /\[processes\]\s+app = "(.*)"/).replace(guest, `rollcall/${local}`)}`)
-    await meshed((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
+    await untilConnected((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
-  it('docs/guides/controller.md, with the unit for systemd', async (t) => {
+  it('docs/guides/controller.md, with its systemd unit', async (t) => {
     const page = await guide('controller')
     const cwd = await buildRelease('app', page)
     const [[config = ''], [unit = '']] = [blocks(page, 'yaml'), blocks(page, 'ini')]
     await writeFile(join(cwd, 'rollcall.yaml'), config)
     await writeFile(join(cwd, 'rollcall.service'), unit)
-    // It only prints what it ignores, and exits with 0.
+    // systemd-analyze exits with 0 even if it ignores a setting, so check its output.
     assert.equal(await run(['sh', '-c', 'systemd-analyze verify ./rollcall.service 2>&1'], { cwd, bin }), '')
 
-    const { own, hosts, start, ask, meshed } = await startMachines(t, { cwd, name: 'app', family: 4 })
+    const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'app', family: 4 })
     for (const host of hosts) start(host, 'app/bin/app start')
-    const look = "app/bin/app rpc 'IO.inspect(Node.list())'"
-    for (const host of hosts) await until('a node without connections', async () => (await ask(host, look)) === '[]\n')
+    const listPeers = "app/bin/app rpc 'IO.inspect(Node.list())'"
+    for (const host of hosts)
+      await until('a node without connections', async () => (await ask(host, listPeers)) === '[]\n')
     assert.match(await ask(own, lineOf(page, /^npx (rollcall plan)/m)), /connect +app@10\.77\.0\.4/)
 
     for (const path of ['etc/rollcall', `var/lib/${lineOf(unit, /^StateDirectory=(.*)/m)}`]) {
@@ -126,7 +128,7 @@ describe('releases of Elixir are connected by a user who follows', {
     const state = lineOf(page, /Add `(agent: \{ state: .*?)`/).replace('/var', `${cwd}/var`)
     await writeFile(join(cwd, 'etc/rollcall/rollcall.yaml'), `${config}${state}\n`)
     start(own, lineOf(unit, /^ExecStart=(.*)/m).replace('/etc', 'etc'))
-    await meshed(() => look)
+    await untilConnected(() => listPeers)
     await ask(own, lineOf(page, /^npx (rollcall doctor)/m))
   })
 })

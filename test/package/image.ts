@@ -6,10 +6,10 @@ import { run } from './installed.ts'
 const CONTEXT = fileURLToPath(new URL('../..', import.meta.url))
 const DOCKERFILE = join(CONTEXT, 'infra/docker/Dockerfile')
 
-/** The result of a Dockerfile. A folder takes the place of the root of the file system. */
+/** The result of a Dockerfile. A directory stands in for the root file system. */
 export interface Image {
   readonly root: string
-  /** The working directory of its program, as a path outside the folder. */
+  /** The working directory of its program, as a path on this machine. */
   readonly workdir: string
   readonly env: Readonly<Record<string, string>>
   readonly entrypoint: readonly string[]
@@ -17,8 +17,8 @@ export interface Image {
 }
 
 /**
- * Runs the instructions of infra/docker/Dockerfile without Docker. Each stage is a folder below `top`, and absolute paths are inside that
- * folder. The base image is this machine, with the Node in `bin`. Throws at an unknown instruction.
+ * Runs the instructions of infra/docker/Dockerfile without Docker. Each stage is a directory below `top`, and absolute paths are inside that
+ * directory. The base image is this machine, with the Node in `bin`. Throws at an unknown instruction.
  */
 export async function replayDockerfile(top: string, bin: string): Promise<Image> {
   const stages = new Map<string, string>()
@@ -34,10 +34,10 @@ export async function replayDockerfile(top: string, bin: string): Promise<Image>
       image = { root, workdir: root, env: {}, entrypoint: [], command: [] }
       continue
     }
-    if (image === undefined) throw new Error(`expected FROM first, got ${line}`)
+    if (image === undefined) throw new Error(`The Dockerfile must start with FROM, but starts with: ${line}`)
     image = { ...image, ...(await execute(image, { instruction, rest, stages, bin })) }
   }
-  if (image === undefined) throw new Error('expected a Dockerfile with a stage, got none')
+  if (image === undefined) throw new Error('The Dockerfile has no stage.')
   return image
 }
 
@@ -75,18 +75,18 @@ async function execute(
     case 'CMD':
       return { command: JSON.parse(rest) as string[] }
     default:
-      throw new Error(`expected an instruction that this replays, got ${instruction}`)
+      throw new Error(`Cannot replay the Dockerfile instruction ${instruction}.`)
   }
 }
 
 interface CopyOptions {
   readonly to: string
-  /** Whether the target is a folder into which the file is copied. */
+  /** Whether the target is a directory into which the file is copied. */
   readonly isInto: boolean
   readonly isIgnored: (path: string) => boolean
 }
 
-/** For a folder, only its content is copied, as in Docker. */
+/** For a directory, only its content is copied, as in Docker. */
 async function copy(from: string, { to, isInto, isIgnored }: CopyOptions): Promise<void> {
   const options = { recursive: true, verbatimSymlinks: true, filter: (path: string) => !isIgnored(path) }
   if ((await stat(from)).isFile()) return await cp(from, isInto ? join(to, basename(from)) : to, options)

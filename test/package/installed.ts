@@ -35,20 +35,20 @@ const QUICK = [
   '--fetch-retry-mintimeout=500',
   '--fetch-retry-maxtimeout=2000',
 ]
-// Only a limit for commands that hang. The slowest one is an install with an empty cache, which takes much less.
+// A timeout for commands that hang. The slowest one is an install with an empty cache, which takes much less.
 const LIMIT_MS = 600_000
 
 const execute = promisify(execFile)
 
-/** The package, packed by npm and installed into an empty folder. */
+/** The package, packed by npm and installed into an empty directory. */
 export interface Installed {
   readonly folder: string
-  /** The folder of the installed package. */
+  /** The directory of the installed package. */
   readonly root: string
   readonly tarball: string
   /** The size of the tarball in bytes. */
   readonly size: number
-  /** Whether to skip the tests: `false`, or a line that says why npm could not fetch the dependencies. */
+  /** Whether to skip the tests: `false`, or the reason why npm could not fetch the dependencies. */
   readonly missing: string | false
   readonly remove: () => Promise<void>
 }
@@ -56,13 +56,13 @@ export interface Installed {
 export interface RunOptions {
   readonly cwd: string
   /**
-   * The folder of the `node` that comes first in the PATH. Because of `#!/usr/bin/env node`, it also runs npm, npx and the command line.
+   * The directory of the `node` that comes first in the PATH. Because of `#!/usr/bin/env node`, it also runs npm, npx and the command line.
    */
   readonly bin: string
 }
 
 /**
- * Runs a program to its end. If it fails, the error contains its whole output. An `npm install` that hangs runs once more, because npm can wait
+ * Runs a program until it exits. If it fails, the error contains its whole output. An `npm install` that hangs runs once more, because npm can wait
  * forever on its connection to the registry.
  */
 export async function run(command: readonly [string, ...string[]], { cwd, bin }: RunOptions): Promise<string> {
@@ -133,5 +133,5 @@ async function pack(top: string): Promise<string> {
 function unreachable(error: Error): string {
   const [, code] = UNREACHABLE.exec(error.message) ?? []
   if (code === undefined || process.env.PEERS === 'required') throw error
-  return `needs the npm registry, for the dependencies of the package, got ${code}`
+  return `needs the npm registry to install the package's dependencies (${code})`
 }

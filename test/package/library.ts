@@ -11,22 +11,22 @@ import type { PromisedNode } from './nodes.ts'
 const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 const STRICT = ['--noEmit', '--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess']
 const PROGRAMS = [
-  { what: 'rollcall/core, with nothing but the language', lib: 'es2024', types: '', files: ['core.ts'] },
+  { what: 'rollcall/core, with only the ECMAScript types', lib: 'es2024', types: '', files: ['core.ts'] },
   {
-    what: 'rollcall, its client and its functions, with what browsers have',
+    what: 'rollcall, its client and its functions, with the DOM types',
     lib: 'es2024,dom',
     types: '',
     files: ['client.ts', 'functions.ts'],
   },
   {
-    what: 'all entries, with the types of Node',
+    what: 'all entries, with the Node.js types',
     lib: 'es2024',
     types: 'node',
     files: Object.keys(CONSUMER).filter((name) => name.endsWith('.ts')),
   },
 ]
 
-/** Writes the programs that use the package into its folder. */
+/** Writes the programs that use the package into its directory. */
 export async function writeConsumer({ folder }: Installed): Promise<void> {
   for (const [name, text] of Object.entries(CONSUMER)) await writeFile(join(folder, name), text)
 }
@@ -49,8 +49,8 @@ export function checkTypes(
 
 /** Runs the programs on a Node that strips types, and checks their results. */
 export function checkLibrary({ folder }: Installed, { version, bin }: PromisedNode): void {
-  async function answerOf(program: string, ...args: string[]): Promise<unknown> {
-    const script = `import('./${program}').then(({ answer }) => console.log(JSON.stringify(answer)))`
+  async function resultOf(program: string, ...args: string[]): Promise<unknown> {
+    const script = `import('./${program}').then(({ result }) => console.log(JSON.stringify(result)))`
     return JSON.parse(await run(['node', '-e', script, ...args], { cwd: folder, bin }))
   }
 
@@ -68,21 +68,21 @@ export function checkLibrary({ folder }: Installed, { version, bin }: PromisedNo
 
   it('makes a plan, through rollcall/core', async () => {
     const connect = [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
-    assert.deepEqual(await answerOf('core.ts'), { connect, intervalMs: 5_000 })
+    assert.deepEqual(await resultOf('core.ts'), { connect, intervalMs: 5_000 })
   })
 
   it('serves members, through rollcall/functions', async () => {
     const members = [{ node: 'app@10.0.0.2', status: 'up' }]
     const listed = ['app@10.0.0.1', 'app@10.0.0.3']
-    assert.deepEqual(await answerOf('functions.ts'), { status: 200, members, listed })
+    assert.deepEqual(await resultOf('functions.ts'), { status: 200, members, listed })
   })
 
   it('plans and dials over a custom distribution, through rollcall/agent, and stops', async () => {
-    assert.deepEqual(await answerOf('agent.ts'), { connected: ['app@10.0.0.2'], errors: [], formed: true })
+    assert.deepEqual(await resultOf('agent.ts'), { connected: ['app@10.0.0.2'], errors: [], formed: true })
   })
 
-  it('is a member of a mesh that an agent builds, through rollcall/agent', async () => {
+  it('connects two JavaScript nodes, through rollcall/agent', async () => {
     const mesh = { connected: ['b@127.0.0.1'], errors: [], back: ['a@127.0.0.1'], sum: 3 }
-    assert.deepEqual(await answerOf('member.ts', String(await freePorts(1))), mesh)
+    assert.deepEqual(await resultOf('member.ts', String(await freePorts(1))), mesh)
   })
 }

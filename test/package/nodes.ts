@@ -7,7 +7,7 @@ import peers from '../peers/package.json' with { type: 'json' }
 export interface PromisedNode {
   /** The full version, for example 24.21.0. */
   readonly version: string
-  /** The folder of its `node`. */
+  /** The directory of its `node`. */
   readonly bin: string
   /** Whether to skip its tests: `false`, or a line that says what to install. */
   readonly missing: string | false

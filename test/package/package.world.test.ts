@@ -23,7 +23,7 @@ const installed = await installPackage((oldest.missing ? node : oldest).bin)
 const { folder, root, size, missing, remove } = installed
 after(remove)
 
-/** The files of the installed package, relative to its folder. */
+/** The files of the installed package, relative to its directory. */
 async function filesOf(): Promise<string[]> {
   const entries = await readdir(root, { recursive: true, withFileTypes: true })
   const files = entries.filter((entry) => entry.isFile())
@@ -98,20 +98,20 @@ describe('the packed package', { skip: missing }, () => {
     assert.ok(inside.length > 5, `${inside.length} links`)
     for (const { document, link, file, heading } of inside) {
       const text = await readFile(join(root, file), 'utf8').catch(() =>
-        assert.fail(`${document}: ${link} leads nowhere`),
+        assert.fail(`${document}: ${link} is a broken link`),
       )
       if (heading !== undefined) assert.ok(headingsOf(text).includes(heading), `${document}: ${link} has no heading`)
     }
   })
 
-  it('adds only the used code to a bundle: 32 kB for the decision, and a tenth at most for the check of a name', async () => {
+  it('adds only the used code to a bundle: 32 kB for plan, and less than a tenth of that for isNodeName', async () => {
     const [name, decision] = [await bytesOf('isNodeName'), await bytesOf('plan, defaultPolicy')]
     assert.ok(name > 0 && name < decision / 10, `${name} bytes`)
     assert.ok(decision > 10_000 && decision <= 32_000, `${decision} bytes`)
   })
 
   it('imports only Node and its dependencies', async () => {
-    // The command is a bundle without other modules, so it is left out here.
+    // The command is a bundle without other modules, so it is skipped here.
     const modules = (await filesOf()).filter(
       (file) => /\.[jt]s$/.test(file) && !/agent\/(cli|chunks\/.*)\.js$/.test(file),
     )
@@ -145,11 +145,11 @@ describe('the packed package', { skip: missing }, () => {
     for (const targets of Object.values(manifest.exports)) assert.deepEqual(Object.keys(targets), ['types', 'default'])
   })
 
-  it('gives in engines the oldest Node on which it was tested', () => {
+  it('declares the oldest tested Node.js version in engines', () => {
     assert.equal(manifest.engines.node, `>=${oldest.version.replace(/\.0$/, '')}`)
   })
 
-  describe('has types that a strict program can check to the last declaration', () => {
+  describe('has declarations that pass a strict type check', () => {
     checkTypes(installed, { bin: node.bin, resolution: 'nodenext' })
   })
 
@@ -161,7 +161,7 @@ describe('the packed package', { skip: missing }, () => {
 
 describe('the lock files', () => {
   for (const folder of ['', 'test/', 'test/peers/', 'test/lab/sim/', 'infra/aws/']) {
-    it(`${folder}package-lock.json has no address of a registry, so that each user can have another one`, async () => {
+    it(`${folder}package-lock.json has no registry URL, so that users can choose their own`, async () => {
       const { packages } = JSON.parse(await readFile(join(ROOT, `${folder}package-lock.json`), 'utf8'))
       const addresses = Object.values<{ resolved?: string }>(packages).flatMap(({ resolved }) => resolved ?? [])
       assert.deepEqual(addresses, [])

@@ -10,7 +10,7 @@ import { type Postgres, startPostgres } from '../peers/postgres/postgres.ts'
 export const COOKIE = 'monster'
 export const TABLE = 'leases'
 
-/** The programs that the command connects to. They are started once for all its forms. */
+/** The programs that the command connects to. They are started once and shared by all builds of the command. */
 export interface Surroundings {
   readonly epmd: Epmd
   /** Two nodes that connect over TLS. */
@@ -26,7 +26,7 @@ export interface Surroundings {
   stop(): Promise<void>
 }
 
-/** Starts them. */
+/** Starts the Erlang nodes, the DynamoDB emulator and PostgreSQL. */
 export async function startSurroundings(): Promise<Surroundings> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-surroundings-'))
   const { tls, flags } = makeCertificates(folder)

@@ -74,7 +74,7 @@ suite('Elixir releases that call the controllers at boot', { skip, timeout: 3_00
           const all = others.map((number) => run(number))
           await controllers[killed]?.emits('boot_joined')
           await controllers[killed]?.end('SIGKILL')
-          // At least this one comes after the kill.
+          // At least this node boots after the kill.
           all.push(run(first))
           await assertOneLeader(all)
           await Promise.all([killAll(all), ...controllers.map((controller) => controller.end())])

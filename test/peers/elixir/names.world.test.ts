@@ -1,4 +1,4 @@
-// Releases that know nothing of rollcall, and a controller with the files of `rollcall init` as it wrote them. Only the nodes are asked for the result.
+// Runs unmodified Elixir releases with a controller that uses the unedited output of `rollcall init`. The tests check what the nodes themselves report.
 import assert from 'node:assert/strict'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -72,7 +72,7 @@ async function writeAll(folder: string, files: Readonly<Record<string, string>>)
   }
 }
 
-/** Runs `init` in a project and builds its release. Makes three hosts with an epmd each, and one for DNS and the controller. */
+/** Runs `init` in a project and builds its release. Creates three hosts with an epmd each, and one for DNS and the controller. */
 async function openSite(t: TestContext, project: Readonly<Record<string, string>>, family: 4 | 6 = 4) {
   const temporary = await temporaryFolder()
   const folder = temporary.path
@@ -115,7 +115,7 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
       return release.run({ ...options, enter: await enter(machine) })
     },
 
-    /** `within` are further arguments before the program. */
+    /** `within` is a wrapper command that runs the controller. */
     async startController(hostname: string, env: Record<string, string>, within: readonly string[] = []) {
       const [first, ...rest] = [...(await enter({ host: own, hostname })), ...within, process.execPath, CLI]
       const { child } = startCli(['agent', '--config', config], { cwd: folder, env, program: [first, ...rest] })
@@ -135,11 +135,11 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
   }
 }
 
-describe('the files of init connect unchanged releases', {
+describe('the files that init generates connect unmodified releases', {
   skip: missingReleases([ELIXIR_OTP], 'elixir', 'named') || missingNamespaces(),
   timeout: 900_000,
 }, () => {
-  it('with the names of Fly.io, in one cluster for each build of a rolling deploy', async (t) => {
+  it('with Fly.io node names, in one cluster per build during a rolling deploy', async (t) => {
     const script = blocks(await readDocument('docs/guides/fly.md'), 'sh').find((block) =>
       block.includes('RELEASE_NODE'),
     )
@@ -173,7 +173,7 @@ describe('the files of init connect unchanged releases', {
     assert.doesNotMatch(nodes.flatMap(({ lines }) => lines).join('\n'), /01OLD|^lost /m)
   })
 
-  it('with the host names of a StatefulSet', {
+  it('with StatefulSet hostnames', {
     skip: missingPrograms('kube-apiserver', 'openssl'),
   }, async (t) => {
     const site = await openSite(t, { 'k8s/app.yaml': STATEFUL_SET })
@@ -201,7 +201,7 @@ describe('the files of init connect unchanged releases', {
       }),
     )
 
-    // The volumes of the controller's pod. The mounts end with the program.
+    // The volumes of the controller's pod. The mounts disappear when the program exits.
     const run = join(site.folder, 'run')
     await writeAll(run, { 'secrets/erlang/cookie': COOKIE })
     await cp(space.inCluster.serviceAccount, join(run, 'secrets/kubernetes.io/serviceaccount'), { recursive: true })

@@ -13,7 +13,7 @@ import { environmentOf, missingReleases } from '../../support/otp.ts'
 import { isFull } from '../../support/suites.ts'
 import { soon, until } from '../../support/until.ts'
 
-// One Elixir release on each of these, with conda-forge's Elixir 1.19.
+// The OTP versions that each get one Elixir release, built with conda-forge's Elixir 1.19.
 const withElixir = isFull ? ['27', '28', '29'] : ['27', '29']
 const MIX = `
   defmodule App.MixProject do
@@ -21,7 +21,7 @@ const MIX = `
     def project, do: [app: :app, version: "1.0.0"]
   end`
 
-test('releases of Elixir find each other once, also while a command runs in one', {
+test('each Elixir release is listed exactly once, even while an rpc command runs in one of them', {
   skip: missingReleases(withElixir, 'elixir'),
   timeout: 900_000,
 }, async (t) => {
@@ -34,11 +34,11 @@ test('releases of Elixir find each other once, also while a command runs in one'
     await folder.remove()
   })
 
-  /** Builds a release and starts it, with an agent that has the variables of the release. */
+  /** Builds a release and starts it, with a sidecar that has the same environment. */
   async function start(otp: string) {
-    const place = join(folder.path, otp)
-    const env = { ...environmentOf(otp), MIX_ENV: 'prod', MIX_HOME: folder.path, MIX_BUILD_PATH: `${place}-build` }
-    await promisify(execFile)('mix', ['release', '--path', place], { cwd: folder.path, env })
+    const path = join(folder.path, otp)
+    const env = { ...environmentOf(otp), MIX_ENV: 'prod', MIX_HOME: folder.path, MIX_BUILD_PATH: `${path}-build` }
+    await promisify(execFile)('mix', ['release', '--path', path], { cwd: folder.path, env })
     const release = {
       RELEASE_NODE: `otp${otp}@127.0.0.1`,
       RELEASE_COOKIE: 'release',
@@ -47,7 +47,7 @@ test('releases of Elixir find each other once, also while a command runs in one'
       ERL_FLAGS: '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}',
     }
     function run(...args: string[]): ChildProcess {
-      const child = spawn(join(place, 'bin/app'), args, {
+      const child = spawn(join(path, 'bin/app'), args, {
         env: { ...process.env, ...release },
         stdio: ['ignore', 'pipe', 'inherit'],
       })
@@ -61,14 +61,15 @@ test('releases of Elixir find each other once, also while a command runs in one'
       topologies: { web: { interval: '500ms', sources: [{ epmd: {} }] } },
       agent: { listen },
     }
-    await writeFile(`${place}.json`, JSON.stringify(config))
-    await startCli(['agent', '--config', `${place}.json`], { cwd: folder.path, env: release }).says(/answers \/healthz/)
+    await writeFile(`${path}.json`, JSON.stringify(config))
+    const agent = startCli(['agent', '--config', `${path}.json`], { cwd: folder.path, env: release })
+    await agent.says(/"url":"http:/)
     return { run, plan: async () => (await (await fetch(`http://${listen}/v1/plan`)).json()) as Plan }
   }
 
   const apps: Awaited<ReturnType<typeof start>>[] = []
   for (const otp of withElixir) apps.push(await start(otp))
-  // The agents answer before their releases have booted, and `rpc` does not wait.
+  // The sidecars respond before their releases have booted, and `rpc` does not wait.
   await until(
     'all releases to run',
     async () => (await apps[0]?.plan())?.topologies.web?.sources.epmd?.members === apps.length,

@@ -1,4 +1,4 @@
-// A real `mix release` of an application in one file.
+// Builds and runs a real `mix release` of a single-file application.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { environmentOf } from '../../support/otp.ts'
 
-/** The OTP release that has an Elixir. */
+/** The OTP version on which the releases are built. */
 export const ELIXIR_OTP = '27'
 
 /** How to run a command of the release. */
@@ -16,7 +16,7 @@ export interface ReleaseOptions {
   readonly node: string
   readonly cookie: string
   readonly env?: Readonly<Record<string, string>>
-  /** Arguments before the program, which run it on another host. */
+  /** A wrapper command that runs the program on another host. */
   readonly enter?: readonly string[]
 }
 
@@ -34,7 +34,7 @@ export interface BuiltRelease {
   readonly program: string
   /** Runs `bin/app`. @default start */
   run(options: ReleaseOptions, args?: readonly string[]): RunningRelease
-  /** Kills what still runs, and removes the files. */
+  /** Kills the remaining processes and deletes the files. */
   remove(): Promise<void>
 }
 

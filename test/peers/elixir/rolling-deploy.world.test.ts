@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts'
 import { COOKIE, openControlledMesh } from '../erlang/controller/controller-mesh.ts'
 import { buildRelease, ELIXIR_OTP, type RunningRelease } from './releases.ts'
 
-/** An application that joins Mnesia once, at its start. Its lines begin with @: each event of any node, and its state. */
+/** An application that joins Mnesia once, at its start. It prints every node event and its own state, on lines that begin with @. */
 const appWith = (wait: string) => `
   defmodule App do
     use Application
@@ -43,14 +43,14 @@ test('an application does not notice its controller in a rolling deploy of four 
   timeout: 900_000,
 }, async (t) => {
   const [wait = assert.fail()] = blocks(await readDocument('docs/guides/controller.md'), 'elixir')
-  // The limit of the guide is for production. This machine may be slower.
+  // The guide's timeout is meant for production. A test machine may be slower.
   const release = await buildRelease(appWith(wait.replace('15_000', '150_000')))
   const mesh = await openControlledMesh({ otp: ELIXIR_OTP })
   t.after(() => Promise.all([release.remove(), mesh.end()]))
   const all: RunningRelease[] = []
   const running: RunningRelease[] = []
 
-  /** Starts a release, and lists it when its application waits. So the application sees each of its connections being made. */
+  /** Starts a release, and returns once its application is waiting. It is listed only afterwards, so it sees every `nodeup`. */
   async function start(): Promise<void> {
     const node = `app${all.length + 1}@127.0.0.1`
     const env = { ERL_EPMD_PORT: String(mesh.epmd.port), ERL_FLAGS: '-kernel inet_dist_use_interface {127,0,0,1}' }
@@ -83,11 +83,11 @@ test('an application does not notice its controller in a rolling deploy of four 
   }
 
   const count = (pattern: RegExp) => all.flatMap(({ lines }) => lines).filter((line) => pattern.test(line)).length
-  // Six pairs at first, then four for each new release. Both ends see a connection being made, and the end that stays sees its loss.
+  // Six pairs at first, then four for each new release. Both ends see a `nodeup`, and the surviving end a `nodedown`.
   await until('the last events', () => count(/^@nodedown visible/) >= 16)
   assert.deepEqual([count(/^@nodeup visible/), count(/^@nodedown visible/)], [2 * (6 + 4 * 4), 16])
   assert.equal(count(/^@node\w+ hidden (?!remsh-rollcall@)/), 0)
-  // `global` logs this about a node that ends, with any kind of discovery.
+  // `global` logs this when a node stops, with any kind of discovery.
   const isAboutEnd = (line: string) => /requested disconnect from node :"app[1-4]@/.test(line)
   const logged = all.flatMap(({ lines }) => lines.filter((line) => /^[^@]/.test(line) && !isAboutEnd(line)))
   assert.deepEqual(logged, [])

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { until } from '../../support/until.ts'
 import type { RunningRelease } from './releases.ts'
 
-/** Its source. It prints what it had at its start, and then the nodes of its database whenever they change. */
+/** The Elixir source. It prints its state at startup, and then the Mnesia nodes whenever they change. */
 export const SINGLETON_APP = `
   defmodule App do
     use Application
@@ -27,7 +27,7 @@ export const SINGLETON_APP = `
     end
   end`
 
-/** What the application had in `start/2`. */
+/** The application's state in `start/2`. */
 export interface SingletonStart {
   readonly node: string
   readonly at: number

@@ -19,15 +19,15 @@ export interface ControlPlane {
   readonly url: string
   /** The certificate of its CA. */
   readonly ca: string
-  /** Calls the API as an administrator. Throws unless the answer is 2xx or, for DELETE, 404. */
+  /** Calls the API as an administrator. Throws unless the status is 2xx or, for DELETE, 404. */
   call(method: string, path: string, body?: object): Promise<KubernetesObject>
-  /** Starts everything that does not run. Resolves when the API server is ready. */
+  /** Starts the programs that are not running. Resolves when the API server is ready. */
   start(): Promise<void>
   /** Kills everything, as a power failure would. */
   kill(): Promise<void>
-  /** Copies the data of etcd into a folder. Call it while nothing runs. */
+  /** Backs up etcd's data. Call it while the control plane is stopped. */
   backup(): void
-  /** Replaces the data of etcd by the copy, or by nothing. Call it while nothing runs. */
+  /** Restores etcd's data from the backup, or deletes it. Call it while the control plane is stopped. */
   restore(from: 'backup' | 'nothing'): void
   /** Deletes the history of etcd. */
   compact(): Promise<void>
@@ -46,7 +46,7 @@ rules:
 `
 
 /**
- * Makes the certificates and keys of a control plane in a folder. Call `start` next. `controllers` names more controllers of
+ * Creates a control plane's certificates and keys in a directory. Call `start` next. `controllers` names more controllers of
  * kube-controller-manager to run.
  */
 export async function createControlPlane(
@@ -138,8 +138,8 @@ export async function createControlPlane(
     const options: RequestOptions = { method, agent, headers }
     const asked = request(`${url}${path}`, options)
     asked.end(body && JSON.stringify(body))
-    const [answer] = await once(asked, 'response')
-    return { status: answer.statusCode, text: (await buffer(answer)).toString() }
+    const [response] = await once(asked, 'response')
+    return { status: response.statusCode, text: (await buffer(response)).toString() }
   }
 
   return {
@@ -156,7 +156,7 @@ export async function createControlPlane(
     async start() {
       const hint = () => output
       run('etcd')
-      await until('etcd to answer', async () => (await fetch(`${etcdUrl}/health`)).ok, { hint })
+      await until('etcd to respond', async () => (await fetch(`${etcdUrl}/health`)).ok, { hint })
       run('kube-apiserver')
       await until('the API server to be ready', async () => (await send('GET', '/readyz')).status === 200, { hint })
       run('kube-controller-manager')
@@ -181,9 +181,9 @@ export async function createControlPlane(
 
     async compact() {
       const ask = async (path: string, body: object) => {
-        const answer = await fetch(`${etcdUrl}${path}`, { method: 'POST', body: JSON.stringify(body) })
-        if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`)
-        return (await answer.json()) as { header: { revision: string } }
+        const response = await fetch(`${etcdUrl}${path}`, { method: 'POST', body: JSON.stringify(body) })
+        if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`)
+        return (await response.json()) as { header: { revision: string } }
       }
       const { header } = await ask('/v3/kv/range', { key: Buffer.from('none').toString('base64') })
       await ask('/v3/kv/compaction', { revision: header.revision, physical: true })

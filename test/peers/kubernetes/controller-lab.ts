@@ -57,7 +57,7 @@ export interface ControllerLab {
   untilLookup(controller: string): Promise<void>
 }
 
-/** Creates everything in a folder of manifests, as `kubectl apply -k` does, except the generated ConfigMap. An unknown field is an error. */
+/** Creates everything in a directory of manifests, as `kubectl apply -k` does, except the generated ConfigMap. An unknown field is an error. */
 export async function apply(plane: ControlPlane, { manifests }: ManifestFolder, namespace: string): Promise<void> {
   for (const { apiVersion, kind, ...given } of manifests) {
     const group = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
@@ -138,7 +138,8 @@ export async function deployControllers(
   const vmArgs = [...bootLines, `-kernel net_setuptime ${PATIENT_S}`]
   const vmArgsFile = join(project, 'vm.args')
   await writeFile(vmArgsFile, vmArgs.join('\n'))
-  for (const name of CONTROLLERS) await kubelet.container(name).agent.says(/listening for boot calls/)
+  // The log line with these fields means that the boot listener is open.
+  for (const name of CONTROLLERS) await kubelet.container(name).agent.says(/"boot":"boot@[^"]+","port":\d+/)
 
   const lab: ControllerLab = {
     space,

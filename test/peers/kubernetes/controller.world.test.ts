@@ -47,7 +47,7 @@ for (const name of ['kubernetes', 'kubernetes/controller']) {
   })
 }
 
-test('with the files of init, each release of a rolling update joins at boot, and a rollout goes on without the controllers', {
+test('with the files of init, each release of a rolling update joins at boot, and a rollout continues without the controllers', {
   skip: skip || missingReleases([ELIXIR_OTP], 'elixir', 'named') || missingNamespaces(),
   timeout: 900_000,
 }, async (t) => {
@@ -92,7 +92,7 @@ test('with the files of init, each release of a rolling update joins at boot, an
     await space.remove(oldest.name)
     await assertOneCluster(pods)
   }
-  // The names of the controllers are made of their pods' names, and so outlast a restart.
+  // The controllers are named after their pods, so their names survive a restart.
   const hidden = pods[0].rpc('IO.inspect(Enum.sort(Node.list(:hidden)))')
   await hidden.ended
   assert.match(hidden.lines.join(''), /remsh-rollcall@rollcall-0.*remsh-rollcall@rollcall-1/)

@@ -35,7 +35,7 @@ after(async () => {
   await folder?.remove()
 })
 
-/** The controller lists no pod of a node that there is not. */
+/** The EndpointSlice controller skips pods whose Node does not exist. */
 async function createWorker(): Promise<void> {
   await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
 }
@@ -58,7 +58,7 @@ function outline(observation: Observation | undefined): string {
 function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
   const ended = new AbortController()
   const context = contextOf('app@10.77.0.1', ended.signal)
-  // The waits that ran to their end, in ms. A timeout that did not expire is not among them.
+  // The sleeps that completed, in ms. Cancelled timeouts are not included.
   const waits: number[] = []
   const sleep: Clock['sleep'] = async (ms, signal) => {
     await systemClock.sleep(ms, signal)
@@ -75,7 +75,7 @@ function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
     await done
   })
   /**
-   * Waits until the last observation has this outline. Returns the source's longest wait before a retry meanwhile, in ms. Unlike the elapsed
+   * Waits until the last observation has this outline. Returns the source's longest backoff in that time, in ms. Unlike the elapsed
    * time, that does not depend on the load of the machine.
    */
   async function shows(line: string): Promise<number> {
@@ -87,7 +87,7 @@ function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
 }
 
 describe('a real API server', { skip, timeout: 1_200_000 }, () => {
-  test('gives the same nodes by every resource and in every form of names', async () => {
+  test('lists the same nodes for every resource and every host format', async () => {
     const namespace = await createNamespace(plane, 'forms', folder.path)
     await namespace.pod('app-0', { ips: ['10.77.0.10', 'fd77::10'] })
     await namespace.pod('app-1', { ips: ['10.77.0.11', 'fd77::11'], ready: false })
@@ -125,7 +125,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     }
   })
 
-  test('shows a pod that comes, terminates, and is replaced under its name and address', async (t) => {
+  test('reports a pod that starts, terminates, and is replaced with the same name and address', async (t) => {
     const namespace = await createNamespace(plane, 'lives', folder.path)
     await namespace.pod('app-0', { ips: ['10.77.1.10', 'fd77:1::10'] })
     const { shows, told } = watch(t, namespace)
@@ -143,7 +143,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     assert.notEqual(first?.id, second?.id)
   })
 
-  test('accepts a watch from a version that it has forgotten, and says so in the first event', async (t) => {
+  test('accepts a watch from a compacted resource version, and reports 410 in the first event', async (t) => {
     const { inCluster, name } = await createNamespace(plane, 'old', folder.path)
     await plane.compact()
     // A server that has just started knows no older versions.
@@ -160,7 +160,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   })
 
   // It waits for two minutes.
-  itInFullRun('gets two requests at the start, and at most one a minute at rest', async (t) => {
+  itInFullRun('gets two requests at the start, and at most one a minute when idle', async (t) => {
     const namespace = await createNamespace(plane, 'rest', folder.path)
     const requests = () => plane.requests('rest')
     await namespace.pod('app-0', { ips: ['10.77.2.10'] })
@@ -170,9 +170,9 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     await until('the watch', () => requests().length >= 2)
     assert.deepEqual(requests(), ['list', 'watch'])
     const { length } = told
-    await until('two more proofs', () => told.length >= length + 2, { timeoutMs: 600_000 })
+    await until('two more observations', () => told.length >= length + 2, { timeoutMs: 600_000 })
     const minutes = (performance.now() - begin) / 60_000
-    t.diagnostic(`${requests().length - 2} requests in ${minutes.toFixed(1)} minutes at rest: ${requests().join()}`)
+    t.diagnostic(`${requests().length - 2} requests in ${minutes.toFixed(1)} idle minutes: ${requests().join()}`)
     assert.ok(requests().length - 2 <= minutes, requests().join())
   })
 
@@ -203,7 +203,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     assert.ok(Math.max(...Object.values(waited)) <= MAX_BACKOFF_MS, JSON.stringify(waited))
   })
 
-  test('that was restored from a backup, or lost everything, is read again', async (t) => {
+  test('is listed again after a restore from backup, and after losing all data', async (t) => {
     const namespace = await createNamespace(plane, 'backup', folder.path)
     await namespace.pod('app-0', { ips: ['10.77.4.10'] })
     const { shows, log } = watch(t, namespace)

@@ -1,14 +1,11 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { connect, type Server } from 'node:net'
-import { pipeline } from 'node:stream/promises'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { type Running, startCli, temporaryFolder } from '../../support/cli-process.ts'
 import { createControlPlane } from './control-plane.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { createNamespace } from './namespace.ts'
-import { createNetwork, type Host, missingNamespaces } from '../../support/namespaces.ts'
+import { lendPort } from './pod.ts'
+import { createNetwork, missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 
@@ -19,25 +16,10 @@ const CONFIG = JSON.stringify({
   distribution: { beam: { mode: 'sidecar', cookie: COOKIE } },
   topologies: { app: { sources: [{ kubernetes: { service: 'app' } }] } },
 })
-// As a kubelet does it for each container. The mounts end with the program.
+// Mounts the service account as a kubelet does. The mounts disappear when the program exits.
 const WITH_ACCOUNT = `
   folder=/run/secrets/kubernetes.io/serviceaccount
   mount -t tmpfs none /run && mkdir -p $folder && mount --bind "$0" $folder && exec "$@"`
-
-/** Makes a port of this host's loopback reachable on the loopback of another host. */
-async function lendPort(t: TestContext, { enter }: Host, port: number): Promise<void> {
-  // A socket stays in the network where it was opened, whoever holds it.
-  const open = `const server = require('net').createServer().listen(${port}, '127.0.0.1', () => process.send('', server))`
-  const [program, ...args] = [...enter, process.execPath, '-e', open] as const
-  const child = spawn(program ?? '', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-  const [, server] = (await once(child, 'message')) as [string, Server]
-  child.kill()
-  t.after(() => server.close())
-  server.on('connection', (socket) => {
-    // The agent and the API server may end a connection at any time.
-    pipeline(socket, connect(port, '127.0.0.1'), socket).catch(() => undefined)
-  })
-}
 
 test('Erlang nodes in pods find each other through the API server, and lose only the pod that is deleted or replaced', {
   skip: missingPrograms('kube-apiserver', 'openssl', 'erl', 'epmd') || missingNamespaces(),
@@ -94,7 +76,7 @@ test('Erlang nodes in pods find each other through the API server, and lose only
   await three.stop()
   await until('a mesh of two nodes', () => isMesh(one.node, two.node))
 
-  // As a StatefulSet does it: the new pod has the name of the old one, and here also its address.
+  // As in a StatefulSet, the new pod has the old pod's name. Here it also has the same address.
   await two.stop()
   const next = await startPod(1)
   await until('a mesh with the new pod', () => isMesh(one.node, next.node))

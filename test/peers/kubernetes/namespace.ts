@@ -4,7 +4,7 @@ import type { KubernetesResource } from '../../../core/sources/kubernetes.ts'
 import type { InClusterConfig } from '../../../agent/plugins/kubernetes/in-cluster-config.ts'
 import type { ControlPlane } from './control-plane.ts'
 
-/** What a test decides about a pod. */
+/** The pod status that a test sets. */
 export interface PodOptions {
   /** IPv4 first. */
   readonly ips: readonly string[]
@@ -25,7 +25,7 @@ export interface Namespace {
   /** Begins to terminate a pod, which then stays until it is removed. */
   terminate(name: string): Promise<void>
   remove(name: string): Promise<void>
-  /** Lets the service account list and watch, or no more. */
+  /** Grants the service account list and watch. `forbid` revokes them. */
   allow(): Promise<void>
   forbid(): Promise<void>
   /** Writes a new token into the files of the pod. */
@@ -45,8 +45,8 @@ export async function createNamespace(plane: ControlPlane, name: string, folder:
   async function renewToken(): Promise<void> {
     const kind = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest' }
     const asked = { ...kind, spec: { expirationSeconds: 3_600 } }
-    const answer = await plane.call('POST', `${core}/serviceaccounts/app/token`, asked)
-    const { token } = answer.status as { token: string }
+    const response = await plane.call('POST', `${core}/serviceaccounts/app/token`, asked)
+    const { token } = response.status as { token: string }
     await writeFile(join(serviceAccount, 'token'), token)
   }
 

@@ -60,7 +60,7 @@ async function startPods(t: TestContext, family: 4 | 6) {
 }
 
 for (const family of [4, 6] as const) {
-  test(`two nodes in pods with only IPv${family} find each other, though the first nameserver is dead`, {
+  test(`two nodes in pods with only IPv${family} find each other although the first nameserver is dead`, {
     skip: missingPrograms('erl', 'epmd', 'named') || missingNamespaces(),
   }, async (t) => {
     const [one, two] = await startPods(t, family)

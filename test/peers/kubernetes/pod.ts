@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import type { TestContext } from 'node:test'
 import type { Host } from '../../support/namespaces.ts'
 
-// As a kubelet does it for each container. The mounts and the host name end with the program.
+// Sets the hostname and mounts the volumes as a kubelet does. Both disappear when the program exits.
 const WITH_MOUNTS = `
   set -e
   echo "$0" > /proc/sys/kernel/hostname
@@ -22,7 +22,7 @@ export interface Mount {
   readonly mountPath: string
 }
 
-/** Arguments before a program that run it as in a pod: with a host name, and with volumes below /var/run and /var/lib. */
+/** A wrapper command that runs a program as if in a pod: with its own hostname, and with volumes below /var/run and /var/lib. */
 export function enterPod(
   { enter }: Host,
   { hostname, mounts }: { hostname: string; mounts: readonly Mount[] },

@@ -24,7 +24,7 @@ function blocks(language: string, folder: string): string[] {
 
 for (const otp of releases) {
   const options = { skip: missingReleases([otp], 'openssl'), timeout: 300_000 }
-  test(`docs/guides/tls.md works on OTP ${otp}, word for word, also with another CA`, options, async (t) => {
+  test(`docs/guides/tls.md works as written on OTP ${otp}, including the CA rotation`, options, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-guide-'))
     const epmd = await startEpmd()
     t.after(async () => {
@@ -56,7 +56,7 @@ for (const otp of releases) {
 
     const { signal } = t
     const connectAnew = async () => {
-      // A node looks for changed files every two minutes. This is the message of its timer.
+      // A node checks for changed files every two minutes. Send its timer's message now.
       for (const node of [one, two]) await node.evaluate('ssl_pem_cache_dist ! clear_pem_cache')
       await one.evaluate(`erlang:disconnect_node('${two.node}')`)
       member.disconnect(two.node)
@@ -64,13 +64,13 @@ for (const otp of releases) {
         await sidecar.connect(two.node, { signal })
         return (await one.evaluate(`lists:member('${two.node}', nodes())`)) === 'true'
       })
-      await until('the member to connect', async () => {
+      await until('the JavaScript node to connect', async () => {
         await member.connect(two.node)
         return true
       })
     }
     await connectAnew()
-    // A member that keeps its first certificate.
+    // These copies are for a JavaScript node that keeps its first certificate.
     for (const file of ['node.pem', 'node.key', 'trusted.pem'])
       copyFileSync(join(folder, file), join(folder, `old-${file}`))
     run(trustBoth)
