@@ -1,42 +1,44 @@
-# Who is in the mesh, and what follows from it. Try it here, without any network:
+# A sample config. Try it in this directory; it needs no network:
 #
-#   npm start                            the function: who is in the mesh, over HTTP
-#   npm run rollcall -- look             asks each source once
-#   npm run rollcall -- plan             what an agent would do, and why
+#   npm start                            run the discovery function, which lists the nodes over HTTP
+#   npm run rollcall -- look             query each source once
+#   npm run rollcall -- plan             show what an agent would do, and why
 #
 # Durations are 250ms, 5s, 2m or 1h. ${NAME} is replaced by the environment variable NAME; an unset one is an error, and
 # ${NAME:-default} gives a default.
-# All keys: npm run rollcall -- schema
+# All options: docs/reference/configuration.md, or npm run rollcall -- schema
 
 topologies:
   web:
-    interval: 5s # how often each source is asked
+    interval: 5s # polling interval
     sources:
       - static: { nodes: [app@10.0.0.1, app@10.0.0.2, app@10.0.0.3] }
 
       # Every address behind a DNS name is a node, here app@<address>:
       # - dns: { query: web.internal, basename: app }
 
-      # At a node: ask a deployed rollcall function, which knows.
+      # Get the nodes from a deployed discovery function:
       # - function: { url: https://discovery.example.com, token: "${ROLLCALL_TOKEN}" }
 
-      # Anything else: a program that prints node names.
-      # - exec: { command: [./who-is-there.sh] }
+      # Run any program that prints node names:
+      # - exec: { command: [./list-nodes.sh] }
     policy:
-      disconnect: absent # nodes that the sources leave out for `grace` are taken out; never = only connect
+      disconnect: absent # disconnect nodes that are missing from the sources for `grace`; never = only connect
       grace: 1m
 
-# The rest is for the agent, which runs beside each node and dials the others.
+# The next three sections are for the agent. The usual way to run it is as a controller: one process that connects all nodes to each other.
+# The alternative is a sidecar beside each node (mode: sidecar).
 
-node: app@10.0.0.1 # this node; without it ROLLCALL_NODE, then RELEASE_NODE
+# The node that `plan` and a sidecar act for. Default: ROLLCALL_NODE, then RELEASE_NODE. Remove this line for a controller, which has its own name.
+node: app@10.0.0.1
 
 # distribution:
-#   beam: { mode: sidecar, cookie: "${RELEASE_COOKIE}" }
+#   beam: { mode: controller, cookie: "${RELEASE_COOKIE}" }
 
 # agent:
 #   listen: 127.0.0.1:8788 # /healthz, /readyz, /metrics, /v1/plan
-#   state: rollcall-state.json # what it knows, kept over a restart
+#   state: rollcall-state.json # keeps the agent's state across restarts
 
-# Who may call the function. Without it only this machine may; npm run rollcall -- token makes an entry.
+# Who may call the discovery function. Without auth, only localhost may. To generate an entry: npm run rollcall -- token
 # auth:
 #   - { name: agents, sha256: "…", topologies: [web], verbs: [read, plan] }

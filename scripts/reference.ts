@@ -1,111 +1,95 @@
-// Writes docs/reference/configuration.md and the table in docs/reference/sources.md from the JSON Schema of the config: npm run reference
+// Generates docs/reference/configuration.md and the first table of docs/reference/sources.md from the config's JSON Schema: npm run reference
 import { readFileSync, writeFileSync } from 'node:fs'
 import { configJsonSchema } from '../cli/config/schema.ts'
 import type { JsonSchema } from '../cli/config/schema-rules.ts'
 
 const HEAD = `# Configuration
 
-The [options](#options) of \`rollcall.yaml\`, made from \`rollcall schema\`. The rare ones stand in the [appendix](#appendix-for-the-curious).
-The [guides](../README.md) have examples to copy.
-The commands read \`rollcall.yaml\`, \`rollcall.yml\` or \`rollcall.json\` in the current folder; \`--config <file>\` names another file.
+Commands read \`rollcall.yaml\`, \`rollcall.yml\` or \`rollcall.json\` in the current directory, or the file named by \`--config\`. The
+[options](#options) below are generated from \`rollcall schema\`. To print or validate a config, see the [CLI reference](cli.md).
 
-An option without a default can be omitted, unless it is **required**: then the mapping around it must have it.
+## Generating a config
 
-## A first config
+\`rollcall init\` writes a config for the current project, and never overwrites a file. The first match decides, unless you name a target:
 
-\`rollcall init\` writes one for the project in the current folder, and says the next command. It overwrites no file. What it finds first decides:
+| It finds | It writes | Target |
+|---|---|---|
+| \`fly.toml\` | a Fly.io controller app in \`rollcall/\` | \`fly\` |
+| the release's Deployment or StatefulSet, or a libcluster Kubernetes strategy | Kubernetes manifests in \`rollcall/\` | \`kubernetes\` |
+| another libcluster strategy, or a dns_cluster query | \`rollcall.yaml\` with the equivalent source | |
+| none of these | \`rollcall.yaml\` for this machine's nodes | \`local\` |
 
-| it finds | it writes |
-|---|---|
-| \`fly.toml\` | a small app for Fly.io that connects the machines of yours, in \`rollcall/\` |
-| a Deployment or a StatefulSet that looks like the release, or a Kubernetes strategy of libcluster | manifests for Kubernetes, in \`rollcall/\` |
-| another strategy of libcluster, or the query of dns_cluster | \`rollcall.yaml\` with the same source, or a placeholder if \`init\` has no translation |
-| none of these | \`rollcall.yaml\` for the nodes that run on this machine |
+\`init\` runs no project code, and reports [what it read](../guides/migrating.md#what-init-reads). Anything that it cannot translate becomes a
+\`<fill in: …>\` placeholder, which you must replace before the config loads.
 
-\`rollcall init fly\`, \`rollcall init kubernetes\` and \`rollcall init local\` choose the first, the second and the last one.
+## Durations
 
-\`init\` runs no code of the project. It lists each clustering library and strategy that it saw, and says which one it took. A value that it cannot
-evaluate becomes a placeholder, \`<fill in: …>\`, and the config is refused until you replace it. See [what init reads](migrating.md#what-init-reads).
+Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means milliseconds and gets a [warning](#warnings): \`grace: 300\` is 300ms. It is an
+error only if it is below the option's minimum, is quoted, or comes from a variable.
 
-## Durations and variables
+## Environment variables
 
-Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number is read as milliseconds, with a [warning](#warnings): \`grace: 300\` is 300ms, not
-5 minutes. It is an error if it is below the minimum of its option, is in quotes, or comes from a variable.
-
-rollcall replaces \`\${NAME}\` in a value by the environment variable NAME. Write the value in quotes, because braces have a meaning in YAML. A
-variable that is not set is an error. \`\${NAME:-default}\` gives a default, which may be empty. If a value is only \`\${NAME}\`, it can also become a
-number, true or false, or a list with commas or spaces between the entries. A \`dns\` source with an empty \`query\` becomes the source \`none\`:
+\`\${NAME}\` in a value is replaced by that environment variable; an unset one is an error. \`\${NAME:-default}\` supplies a default, which may be
+empty. Quote the value, because braces are YAML syntax. A value that is only \`\${NAME}\` can also become a number, a boolean, or a list separated by
+commas or spaces:
 
 \`\`\`yaml
 topologies:
   web:
     interval: "\${POLL_INTERVAL:-5s}"
     sources:
-      - dns: { query: "\${DNS_CLUSTER_QUERY:-}" } # not set in development: no nodes
+      - dns: { query: "\${DNS_CLUSTER_QUERY:-}" } # unset in development: no nodes
       - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
 \`\`\`
 
-A value counts as it looks: without invisible characters, without spaces and quotes around it, and without the line break that \`echo\` leaves in a
-Secret. A cookie, the \`secret\` of \`gossip\`, \`meta\`, the options of plugins and the arguments of programs stay exactly as they are, because
-others read them too. Any other secret, header, parameter or tag that changes in this way gets a warning.
-\`rollcall doctor\` names a secret that looks like another one.
-
-A value from the environment is never a template: \`$\`, \`{{ … }}\` and \`\${…}\` in it stay as they are. In the file, \`$NAME\` without braces and an
-unfilled template stay too, with a warning.
+- Values lose invisible characters, surrounding spaces and quotes, and a trailing line break. If that changes a secret, header, parameter or tag,
+  you get a warning.
+- Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments are not trimmed, because other programs read them too.
+  \`rollcall doctor\` reports paste errors in the first two.
+- A variable's value is never expanded again. In the file, \`$NAME\` without braces and \`{{ … }}\` are kept literally, with a warning.
 
 ## Warnings
 
-A config with a warning loads. Each warning names the file, the line and the option, and says what to write. [Errors](errors.md#config-warnings)
-lists the codes.
+A config with [warnings](errors.md#config-warnings) still loads. Each warning names the file, line and option.
 
-| where | how it reports warnings |
+| Where | How warnings are reported |
 |---|---|
-| \`rollcall agent\`, \`once\` and \`serve\` | one log line each at the start, with \`code\` and \`path\` |
-| \`rollcall doctor\` | in the group \`config\` |
+| \`rollcall agent\`, \`once\`, \`serve\` | logged at startup, with \`code\` and \`path\` |
+| \`rollcall doctor\` | in the \`config\` group |
 | \`rollcall config\` | on stderr |
-| a controller on Lambda or Workers | one log line each in every round |
-| the discovery function on Lambda | one log line for each duration without a unit, when an instance starts |
-| the discovery function on Workers | not at all: check the file with \`rollcall config --json\` |
-| \`parseConfig\` and \`readConfig\` | in \`warnings\` of the config. \`createAgent\` and \`serve\` log them, and \`createApp\` logs its option \`warnings\` |
+| a controller on Lambda or Workers | logged in every round |
+| the discovery function on Lambda | only durations without a unit, logged at startup |
+| the discovery function on Workers | never; check with \`rollcall config --json\` |
+| \`parseConfig\`, \`readConfig\` | in the result's \`warnings\`, which \`createAgent\` and \`serve\` log; \`createApp\` logs its \`warnings\` option |
 
-## Shared parts
+## YAML anchors
 
-Aliases and merge keys work as in Compose. A key at the top that begins with \`x-\` only holds parts that others share:
+Aliases and merge keys work as in Docker Compose, and top-level keys that start with \`x-\` are ignored:
 
 \`\`\`yaml
-x-calm: &calm { interval: 30s, policy: { grace: 5m } }
+x-slow: &slow { interval: 30s, policy: { grace: 5m } }
 topologies:
-  web: { <<: *calm, sources: [dns: { query: web.internal }] }
-  jobs: { <<: *calm, sources: [dns: { query: jobs.internal }] }
+  web: { <<: *slow, sources: [dns: { query: web.internal }] }
+  jobs: { <<: *slow, sources: [dns: { query: jobs.internal }] }
 \`\`\`
 
 ## Size
 
-A config file that exceeds one of these limits is refused. Reading a file needs less than 512 MB of heap, and 50,000 nodes with two entries of
-\`meta\` each fit. For more nodes, use a source like \`http\` or \`exec\`.
+Within these limits, parsing needs less than 512 MB of heap, and 50,000 nodes with two \`meta\` entries each fit. For more nodes, use the \`http\` or
+\`exec\` source.
 
-| what | limit |
+| Measure | Limit |
 |---|---|
-| size of the file | 4 MiB |
-| values: scalars, lists and maps, counted again at each alias | 300,000 |
-| keys, values, punctuation marks and line breaks together | 1,000,000 |
-| characters in keys and values, counted again at each alias | 33,554,432 |
-| levels of nesting | 32 in an option, 100 in the file |
+| file size | 4 MiB |
+| scalars, lists and maps, with aliases expanded | 300,000 |
+| tokens (keys, values, punctuation, line breaks) | 1,000,000 |
+| characters in keys and values, with aliases expanded | 33,554,432 |
+| nesting levels | 32 in an option, 100 in the file |
 
-\`rollcall init\` skips a manifest that exceeds a limit or is larger than 1 MB, and says so.
-
-## Commands and editors
-
-\`rollcall config\` prints the config as rollcall understands it, with every default and without the secrets. \`rollcall config --json\` prints the part
-that a function reads, for \`ROLLCALL_CONFIG\`. It needs no variable to be set. It warns on stderr about each value that the function would refuse,
-and still exits with 0. A value with a variable is checked only if the variable has a default.
-
-\`rollcall schema\` prints the JSON Schema of the config, with the unit and the default of every option. Your editor can use it to complete and check
-the config: run \`rollcall schema > rollcall.schema.json\`, and put \`# yaml-language-server: $schema=./rollcall.schema.json\` on the first line of the
-config.
+\`rollcall init\` skips and reports a manifest that exceeds a limit or 1 MB.
 `
 
-// What most users set, beside the options that a source requires. Every other option stands in the appendix.
+// The options that most users set, besides those that a source requires. All others are listed under "Advanced options".
 const COMMON = `node distribution auth cors log.level agent.listen agent.token agent.state
   distribution.beam.mode distribution.beam.cookie distribution.beam.port distribution.beam.tls.cert distribution.beam.tls.key distribution.beam.tls.ca
   topologies.interval topologies.sources topologies.hosts topologies.policy.disconnect topologies.policy.grace topologies.policy.minPeers
@@ -115,7 +99,7 @@ const COMMON = `node distribution auth cors log.level agent.listen agent.token a
   consul.url consul.token gossip.secret postgres.channel`.split(/\s+/)
 
 interface Option {
-  /** The keys that lead to it. Those of a source's option begin with the kind of the source. */
+  /** The option's path. For a source's option it starts with the kind of the source. */
   readonly path: readonly string[]
   readonly schema: JsonSchema
   readonly isRequired: boolean
@@ -127,24 +111,24 @@ export function configurationPage(): string {
   return `${HEAD}
 ## Options
 
-A dot stands for a level of the file, and \`*\` for the name of a topology. The options under \`auth\` belong to each [token](tokens.md) in its list.
+\`*\` is a topology's name. The \`auth\` options apply to each [token](../guides/function.md#authentication) in that list. A **required** option
+must be set if its parent is.
 
 ${generalTable(general.filter(isCommon))}
-## Options of sources
+## Source options
 
-Each entry of \`sources\` has one [kind of source](sources.md), and its options: \`- dns: { query: web.internal }\`. A path like
-\`./my-source.ts\`, or an npm package named \`@scope/…\` or \`rollcall-…\`, is a [plugin](plugins.md).
+Each entry of \`sources\` is one [source](sources.md) or [plugin](../guides/plugins.md) with its options: \`- dns: { query: web.internal }\`.
 
 ${sourceTable(ofSources.filter(isCommonInSource))}
-## Appendix: for the curious
+## Advanced options
 
-Most meshes need none of these options. They are as stable as the others.
+Most clusters need none of these. They are as stable as the other options.
 
 ${generalTable(general.filter((option) => !isCommon(option) && !holdsCommon(option)))}
 ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 }
 
-/** The text of docs/reference/sources.md, with its first table made anew. */
+/** The text of docs/reference/sources.md, with its first table regenerated. */
 export function sourcesPage(page: string): string {
   const { kinds, ofSources } = allOptions()
   const rows = kinds.map(({ path: [kind], schema: { description = '' } }) => {
@@ -155,7 +139,7 @@ export function sourcesPage(page: string): string {
   })
   return page.replace(
     /(^\|.*\n)+/m,
-    () => `| source | | common options | replaces |\n|---|---|---|---|\n${rows.join('')}`,
+    () => `| Source | What it lists | Common options | Replaces |\n|---|---|---|---|\n${rows.join('')}`,
   )
 }
 
@@ -176,9 +160,7 @@ function optionsIn(outer: JsonSchema, above: readonly string[]): Option[] {
       if (typeof schema !== 'object') return []
       const path = [...above, key]
       if (schema.description === undefined) {
-        throw new TypeError(
-          `[reference] expected a description of ${path.join('.')}, got none: add it to cli/config/schema-texts.ts`,
-        )
+        throw new TypeError(`The option ${path.join('.')} has no description. Add one to cli/config/schema-texts.ts.`)
       }
       return [
         { path, schema, isRequired: required.includes(key) },
@@ -192,7 +174,7 @@ function isCommon({ path }: Option): boolean {
   return COMMON.includes(path.join('.'))
 }
 
-/** A mapping like `agent` needs no row in the appendix: it stands in the names of common options. */
+/** A section like `agent` needs no row of its own, because its common options already show it. */
 function holdsCommon({ path }: Option): boolean {
   return COMMON.some((name) => name.startsWith(`${path.join('.')}.`))
 }
@@ -209,22 +191,22 @@ function nameInSource({ path }: Option): string {
 
 function generalTable(options: readonly Option[]): string {
   const rows = options.map((option) => rowOf(option.path.join('.').replace(/^topologies\./, '$&*.'), option))
-  return `| option | type | default | |\n|---|---|---|---|\n${rows.join('')}`
+  return `| Option | Type | Default | Description |\n|---|---|---|---|\n${rows.join('')}`
 }
 
-/** An option that is the same in several sources has one row, above the others. */
+/** An option that several sources share gets one row, at the top. */
 function sourceTable(options: readonly Option[]): string {
   const rows = [...Map.groupBy(options, (option) => rowOf(nameInSource(option), option))]
     .toSorted(([, a], [, b]) => b.length - a.length)
     .map(([row, same]) => `| ${quoted(same.map(({ path: [kind = ''] }) => kind))} ${row}`)
-  return `| source | option | type | default | |\n|---|---|---|---|---|\n${rows.join('')}`
+  return `| Source | Option | Type | Default | Description |\n|---|---|---|---|---|\n${rows.join('')}`
 }
 
 function quoted(names: readonly string[]): string {
   return names.map((name) => `\`${name}\``).join(', ')
 }
 
-/** The mappings in a schema: itself, the entries of a list or of a mapping with free names, and alternatives. */
+/** The maps in a schema: the schema itself, the entries of a list or of a map with free keys, and alternatives. */
 function partsOf(schema: JsonSchema): JsonSchema[] {
   const { items, additionalProperties, anyOf = [], properties } = schema
   const inside = [items, additionalProperties, ...anyOf].filter((each) => typeof each === 'object') as JsonSchema[]
@@ -233,21 +215,24 @@ function partsOf(schema: JsonSchema): JsonSchema[] {
 
 function rowOf(name: string, { schema, isRequired }: Option): string {
   const { description = '', default: value } = schema
-  // A default that depends on something is a sentence of the description.
+  // A computed default and the range of a duration are sentences of the description.
   const [sentence, computed] = /(?:^| )Default: (.*?)\.(?= [A-Z]|$)/.exec(description) ?? []
-  const text = sentence === undefined ? description : description.replace(sentence, '').trim()
+  const [duration = '', range] = / A duration(?: of (.*))?\.$/.exec(description) ?? []
+  const text = description
+    .replace(sentence ?? '', '')
+    .replace(duration, '')
+    .trim()
+  const type = range === undefined ? typeOf(schema) : typeOf(schema).replace('duration', `duration (${range})`)
   const given =
     value === undefined
       ? escape(computed ?? '')
       : `\`${JSON.stringify(value).replaceAll('"', '').replaceAll(',', ', ')}\``
-  return `| \`${name}\` | ${typeOf(schema)} | ${isRequired ? '**required**' : given} | ${escape(text)} |\n`
+  return `| \`${name}\` | ${type} | ${isRequired ? '**required**' : given} | ${escape(text)} |\n`
 }
 
 const NAMES: Readonly<Record<string, string>> = {
-  string: 'text',
-  integer: 'whole number',
   array: 'list',
-  object: 'mapping',
+  object: 'map',
 }
 
 function typeOf(schema: JsonSchema): string {
@@ -265,7 +250,7 @@ function typeOf(schema: JsonSchema): string {
   return `${NAMES[kind] ?? kind}${range}`
 }
 
-/** Text as Markdown in a table. */
+/** Escapes text for a Markdown table cell. */
 function escape(text: string): string {
   return text.replaceAll('|', '\\|').replaceAll(/[^\s"]*<[^\s,;]*|\$\{\w+\}/g, '`$&`')
 }

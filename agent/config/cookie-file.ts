@@ -6,10 +6,10 @@ import { decodeText } from '../../runtime/decode.ts'
 const MAX_BYTES = 1_024
 
 /**
- * Reads the cookie in a file. Throws `config` if the file cannot be read or has no cookie.
+ * Reads the cookie from a file. Throws `config` if the file cannot be read or has no cookie.
  *
- * A file that ends with a line break can stand for two cookies, and both are returned, the trimmed one first. `erl` drops the line break when it
- * reads such a file, but a release keeps it when the same Kubernetes Secret is in RELEASE_COOKIE.
+ * A file with a trailing line break is ambiguous, so both cookies are returned, the trimmed one first. `erl` drops the line break when it reads
+ * such a file, but a release keeps it when the same Kubernetes Secret is in RELEASE_COOKIE.
  */
 export function readCookieFile(file: string): [string, ...string[]] {
   const bytes = readSmallFile(file)
@@ -32,6 +32,6 @@ function readSmallFile(file: string): Buffer {
 }
 
 function unusable(file: string, why: string, cause?: unknown): RollcallError {
-  const message = `[config] distribution.beam.cookieFile: ${file} ${why}. It must contain the cookie and nothing else.`
+  const message = `distribution.beam.cookieFile: ${file} ${why}. It must contain the cookie and nothing else.`
   return new RollcallError('config', message, { cause })
 }

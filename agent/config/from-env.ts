@@ -1,14 +1,15 @@
 import { configError } from '../../core/schema/errors.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 
-/** Parses `ROLLCALL_CONFIG` of these variables. Throws `config` if it is no JSON, without the parser's error, which may quote a secret. */
+/** Parses the `ROLLCALL_CONFIG` variable. Throws `config` if it is not JSON. The parser's message is dropped, because it may quote a secret. */
 export function readConfigVariable({ file, env: { ROLLCALL_CONFIG: text } }: ConfigOrigin): unknown {
-  const wrong = (got: string) => configError(file, [], `expected the config as JSON in ROLLCALL_CONFIG, got ${got}`)
-  if (typeof text !== 'string') throw wrong(text === undefined ? 'no such variable' : 'a value that is no text')
+  const invalid = (problem: string) =>
+    configError(file, [], `ROLLCALL_CONFIG ${problem}. Set it to the config as a JSON string.`)
+  if (typeof text !== 'string') throw invalid(text === undefined ? 'is not set' : 'is not a string')
   try {
     return JSON.parse(text.trim())
   } catch (error) {
-    const [, place] = /\((line \d+ column \d+)\)$/.exec(String(error)) ?? []
-    throw wrong(place === undefined ? 'something that does not parse' : `a mistake in its ${place}`)
+    const [position] = /\(line \d+ column \d+\)$/.exec(String(error)) ?? []
+    throw invalid(position === undefined ? 'is not valid JSON' : `is not valid JSON ${position}`)
   }
 }

@@ -1,19 +1,20 @@
+// Determines the agent's own node name, from the config or the environment.
 import { hostname } from 'node:os'
 import { type Config, isController, nameRuleOf } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { isErlangName, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { unfilledIn } from '../../core/config/text/placeholders.ts'
-import { describeSlip } from '../../core/config/text/invisible-characters.ts'
+import { describePasteError } from '../../core/config/text/invisible-characters.ts'
 import { expectedName, readName } from '../../core/model/parse-name.ts'
 
 type Environment = Record<string, string | undefined>
 type AgentConfig = Pick<Config, 'node' | 'distribution'>
 
 /**
- * The name of this node: from the config, else from ROLLCALL_NODE, else from RELEASE_NODE, which an Elixir or Gleam release sets.
- * Undefined if none of them is set. Throws `config` if the variable holds no node name. A controller is no node, and has a name of its own. It is
- * the same at each start, because Erlang nodes never forget a name.
+ * The name of this node: from the config, else ROLLCALL_NODE, else RELEASE_NODE, which an Elixir or Gleam release sets. Undefined if none of
+ * them is set. Throws `config` if the variable is not a node name. A controller is not a node, and has its own default name. That name is the
+ * same at each start, because Erlang nodes keep every name that they have seen as an atom.
  */
 export function findSelf(config: AgentConfig, env: Environment): NodeName | undefined {
   if (config.node !== undefined) return config.node
@@ -22,28 +23,28 @@ export function findSelf(config: AgentConfig, env: Environment): NodeName | unde
     return isErlangName(name) ? name : 'rollcall@localhost'
   }
   const variable = ['ROLLCALL_NODE', 'RELEASE_NODE'].find((name) => env[name])
-  const written = variable === undefined ? undefined : env[variable]
-  if (written === undefined) return undefined
-  const name = readName(written)
+  const raw = variable === undefined ? undefined : env[variable]
+  if (raw === undefined) return undefined
+  const name = readName(raw)
   if (name !== undefined && (nameRuleOf(config) !== 'erlang' || isErlangName(name))) return name
   const expected = name === undefined ? 'expected a node name like app@10.0.0.1' : expectedName(name)
-  const found = unfilledIn(written) ?? describeSlip(written)
-  const cause = found === undefined ? '' : `: there is ${found}`
-  throw new RollcallError('config', `[config] ${variable}: ${expected}, got ${JSON.stringify(written)}${cause}`)
+  const found = unfilledIn(raw) ?? describePasteError(raw)
+  const cause = found === undefined ? '' : `. There is ${found}.`
+  throw new RollcallError('config', `${variable}: ${expected}, got ${JSON.stringify(raw)}${cause}`)
 }
 
 /** As {@link findSelf}, but throws `config` if no name is set. */
 export function requireSelf(config: AgentConfig, { file, env }: { file: string; env: Environment }): NodeName {
   const self = findSelf(config, env)
   if (self !== undefined) return self
-  const sentence = 'expected the name of this node here, in ROLLCALL_NODE or in RELEASE_NODE, got nothing'
+  const sentence = 'the name of this node is missing. Set it here, or in ROLLCALL_NODE or RELEASE_NODE.'
   throw configError(file, ['node'], sentence)
 }
 
-/** Why a controller cannot leave a mesh, and what to do instead. */
-export const CONTROLLER_STAYS = 'it is no node. Take the node out of its source, or stop it'
+/** Why a controller cannot leave a cluster, and what to do instead. */
+export const CONTROLLER_STAYS = 'it is not a node. Remove the node from its source, or stop the node'
 
-/** The node whose name sources may use, for example for the basename of the others. A controller is none. */
+/** The node whose name sources may use, for example as the default basename. Undefined for a controller. */
 export function ownNode(config: AgentConfig, self: NodeName | undefined): NodeName | undefined {
   return isController(config) ? undefined : self
 }

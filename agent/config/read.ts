@@ -1,3 +1,5 @@
+// Loads the config from a file. core/config/ validates it without any I/O; this directory adds what needs the machine: the file itself, the
+// cookie, the host name and the environment.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Config, controllerOf, parseConfig } from '../../core/config/config.ts'
@@ -5,7 +7,13 @@ import { RollcallError } from '../../core/common/error.ts'
 import { readCookieFile } from './cookie-file.ts'
 import { fieldsOf, readYaml } from './yaml.ts'
 
-/** Reads and validates a config file in YAML or JSON. `env` has the values for `${NAME}`. Throws `config` if the file has a mistake. */
+/**
+ * Reads and validates a YAML or JSON config file. `env` has the values for `${NAME}`. Throws `config` if the file is invalid.
+ *
+ * @example
+ * const config = await readConfig('rollcall.yaml', process.env)
+ * await createAgent(config).start()
+ */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
   const config = parseConfig(await readRawConfig(file), { file, env: withCookie(env) })
   const beam = controllerOf(config)
@@ -14,7 +22,7 @@ export async function readConfig(file: string, env: Record<string, string | unde
   return { ...config, distribution: { beam: { ...beam, cookie } } }
 }
 
-/** As {@link readConfig}, for a command that only asks the sources. Nobody needs the cookie then, so it may be missing. */
+/** Like {@link readConfig}, for a command that only queries the sources. It does not need the cookie, so the cookie may be missing. */
 export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
   const written = await readRawConfig(file)
   const { distribution } = fieldsOf(written)
@@ -27,16 +35,15 @@ export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise
   return parseConfig(raw, { file, env })
 }
 
-/** Reads a config file as it is written, without its values for `${NAME}`. Throws `config` if there is none, or if it has a syntax error. */
+/** Reads a config file without validating it or replacing `${NAME}`. Throws `config` if it does not exist or has a syntax error. */
 export async function readRawConfig(file: string): Promise<unknown> {
   if (existsSync(file)) return await readYaml(file)
-  const advice = 'rollcall init writes one, and --config FILE reads one from another place'
-  throw new RollcallError('config', `[config] ${file}: expected a config file, got none: ${advice}`)
+  throw new RollcallError('config', `Config file not found: ${file}. Run rollcall init, or pass --config <file>.`)
 }
 
 /**
- * The variables with RELEASE_COOKIE. If it is not set, it is the cookie that `erl` takes without `-setcookie`: that of this user, in
- * `~/.erlang.cookie`. The file is read only for a config that asks for the variable.
+ * Adds a default for RELEASE_COOKIE: the cookie that `erl` uses without `-setcookie`, from the user's `~/.erlang.cookie`. The file is read only
+ * if the config refers to the variable.
  * https://www.erlang.org/doc/system/distributed.html#security
  */
 export function withCookie(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
@@ -53,16 +60,16 @@ function readOwnCookie({
   HOME,
   XDG_CONFIG_HOME = HOME && join(HOME, '.config'),
 }: NodeJS.ProcessEnv): string | undefined {
-  const places = [HOME, XDG_CONFIG_HOME && join(XDG_CONFIG_HOME, 'erlang')].flatMap((folder) => {
-    return folder ? [join(folder, '.erlang.cookie')] : []
+  const candidates = [HOME, XDG_CONFIG_HOME && join(XDG_CONFIG_HOME, 'erlang')].flatMap((directory) => {
+    return directory ? [join(directory, '.erlang.cookie')] : []
   })
-  const file = places.find((place) => existsSync(place))
+  const file = candidates.find((candidate) => existsSync(candidate))
   try {
     return file && readFileSync(file, 'utf8').trimEnd()
   } catch (cause) {
-    // `sudo erl` makes such a file for root alone.
-    const expected = `expected RELEASE_COOKIE, or a cookie in ${file} that this user can read`
-    const message = `[config] ${expected}, got ${(cause as NodeJS.ErrnoException).code}`
+    // `sudo erl` creates a cookie file that only root can read.
+    const { code } = cause as NodeJS.ErrnoException
+    const message = `Cannot read the cookie in ${file} (${code}). Set RELEASE_COOKIE, or make the file readable for this user.`
     throw new RollcallError('config', message, { cause })
   }
 }

@@ -2,14 +2,13 @@ import { type Config, isController, parseConfig } from '../../core/config/config
 import { configError } from '../../core/schema/errors.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 
-// Each instance of Lambda has another host name, and an Erlang node keeps each name that it has seen as an atom.
+// Each Lambda instance has a different host name, and an Erlang node keeps every name that it has seen as an atom.
 const NAME = 'rollcall@lambda'
 
-/** Validates the config of a controller on Lambda, and gives it a name that stays. Throws `config` for any other kind of agent. */
+/** Validates the config of a controller on Lambda, and gives it a stable name. Throws `config` for any other kind of agent. */
 export function parseScheduledConfig(raw: unknown, origin: ConfigOrigin): Config {
   const config = parseConfig(raw, origin)
   if (isController(config)) return { ...config, node: config.node ?? NAME, isDefaultName: config.node === undefined }
-  const got = config.distribution === undefined ? 'none' : 'another'
-  const sentence = `expected beam with mode: controller, because no node runs on Lambda, got ${got}`
+  const sentence = 'only a controller can run on Lambda, because no node runs there. Use beam with mode: controller.'
   throw configError(origin.file, ['distribution'], sentence)
 }

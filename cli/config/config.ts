@@ -1,3 +1,5 @@
+// `rollcall config`: prints the effective config with its secrets hidden, or with `--json` the part that a discovery function takes. The other
+// files of this directory build the JSON Schema for `rollcall schema`.
 import { stringify } from 'yaml'
 import { type Config, configSchema, isController, parseConfig } from '../../core/config/config.ts'
 import { type ConfigPath, configError, isSecret } from '../../core/schema/errors.ts'
@@ -27,15 +29,15 @@ const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
 type Mapping = Record<string, unknown>
 
 /**
- * Prints the config as rollcall understands it: with the variables replaced, every default filled in and the secrets hidden. With `json`, it
- * prints what a function takes as ROLLCALL_CONFIG. Warnings go to stderr.
+ * Prints the effective config: variables replaced, defaults filled in and secrets hidden. With `json`, prints the value of ROLLCALL_CONFIG for a
+ * discovery function. Warnings go to stderr.
  */
 export async function config({ config: file, json }: CommonOptions): Promise<number> {
   const raw = await readRawConfig(file)
   if (json) {
-    const served = configForFunction(raw, file)
-    printJson(served)
-    printWarnings(functionWarnings(served, raw, file))
+    const functionConfig = configForFunction(raw, file)
+    printJson(functionConfig)
+    printWarnings(functionWarnings(functionConfig, raw, file))
     return 0
   }
   const origin = { file, env: withCookie(process.env) }
@@ -56,7 +58,7 @@ function printWarnings(warnings: readonly ConfigWarning[]): void {
   )
 }
 
-/** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` for a mistake. */
+/** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` if it is invalid. */
 export function resolveConfig(
   raw: unknown,
   origin: { file: string; env: Readonly<Record<string, string | undefined>> },
@@ -68,11 +70,11 @@ export function resolveConfig(
   parseTyped(configSchema, given, raw)
   const { $schema: _editors, ...shown } = given
   const whole = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as Mapping
-  return hideSecrets(isController(config) ? ofController(whole, config) : whole, [])
+  return hideSecrets(isController(config) ? forController(whole, config) : whole, [])
 }
 
-/** The config without the rules that have no meaning for a controller, and with the dial timeout that it uses. */
-function ofController(whole: Mapping, config: Config): Mapping {
+/** The config without the policy options that a controller ignores, and with its effective dial timeout. */
+function forController(whole: Mapping, config: Config): Mapping {
   const topologies = Object.entries(whole['topologies'] as Record<string, { policy: Mapping }>).map(([name, each]) => {
     const { dialsPerRound: _all, readiness: _live, ...policy } = each.policy
     const ms = config.topologies[name]?.policy.dialTimeout ?? 0
@@ -110,7 +112,7 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
     if (isSecretOption(path)) return HIDDEN
     // Unlike most built-in sources, a plugin may take a URL with credentials or a token in it.
     if (isOfPlugin && typeof value === 'string') return hideCredentials(value).replace(/(:\/\/[^?\s]*\?).+/, '$1…')
-    // The query of this address may have a token.
+    // The query of this URL may contain a token.
     if (path.at(-2) === 'dns' && path.at(-1) === 'server') return nameOfServer(String(value))
     // In `https://me:7/x@host`, what reads as a port and a path may be a password.
     return typeof value === 'string' && /^https?:\/\/[^/]*:\d+\/.*@/.test(value) ? hideCredentials(value) : value
@@ -120,35 +122,39 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
 }
 
 /**
- * The part of a config file that a function reads, with each `${NAME}` as written. Throws `config` for a secret that is written out, because
- * this text goes into the settings of a cloud, and for a source that no function can query.
+ * The part of a config file that a discovery function reads, with each `${NAME}` as written. Throws `config` for a literal secret, because this
+ * text goes into a cloud provider's settings, and for a source that a function cannot query.
  */
 export function configForFunction(raw: unknown, file: string): Mapping {
   const { topologies, auth, cors, log } = (typeof raw === 'object' && raw !== null ? raw : {}) as Mapping
   if (typeof topologies !== 'object' || topologies === null) {
-    throw configError(file, ['topologies'], 'expected a mapping of topologies, got none')
+    throw configError(file, ['topologies'], 'missing, or not a map. Add a topology, like web: { sources: [none] }.')
   }
   for (const [topology, options] of Object.entries(topologies)) {
     const { sources = [] } = (options ?? { sources: null }) as Mapping
     if (!Array.isArray(sources)) {
-      throw configError(file, ['topologies', topology, 'sources'], 'write the sources as a list, as in sources: [none]')
+      throw configError(
+        file,
+        ['topologies', topology, 'sources'],
+        'not a list. Write the sources as a list, like sources: [none].',
+      )
     }
     for (const [index, source] of sources.entries()) {
       const [kind = 'none'] = typeof source === 'object' && source !== null ? Object.keys(source) : []
       if (FUNCTION_SOURCES.includes(kind)) continue
-      const expected = `expected a source that a function can query (${FUNCTION_SOURCES.join(', ')}), got ${kind}`
-      const advice = 'give the function a config file of its own'
-      throw configError(file, ['topologies', topology, 'sources', index], `${expected}: ${advice}`)
+      const problem = `a discovery function cannot query the ${kind} source (supported: ${FUNCTION_SOURCES.join(', ')}).`
+      const advice = 'Give the function its own config file.'
+      throw configError(file, ['topologies', topology, 'sources', index], `${problem} ${advice}`)
     }
   }
-  const served = {
+  const functionConfig = {
     topologies,
     ...(auth !== undefined && { auth }),
     ...(cors !== undefined && { cors }),
     ...(log !== undefined && { log }),
   }
-  requireReferences(served, [], file)
-  return served
+  requireReferences(functionConfig, [], file)
+  return functionConfig
 }
 
 function requireReferences(value: unknown, path: ConfigPath, file: string): void {
@@ -158,11 +164,11 @@ function requireReferences(value: unknown, path: ConfigPath, file: string): void
     return
   }
   if (FILTERS.has(ownKeys(path).at(-1))) return
-  // Most headers may be read by everybody: the name says whether one is a secret.
+  // Most headers are not confidential, so the name decides whether one is a secret.
   const isSecretHere = withoutNames(path).at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
-  // A default inside the reference would be a written secret too. A header has a word before it: Bearer ${TOKEN}.
+  // A default inside the reference would be a literal secret too. A header may have a scheme before it: Bearer ${TOKEN}.
   if (!isSecretHere || /^([\w-]+[ =])?\$\{\w+(:-)?\}$/.test(String(value))) return
   const sentence =
-    'expected a variable like ${NAME}, got a secret that is written out: it would be readable in the settings of the function'
+    "this secret is written in plain text, and would be readable in the function's settings. Use a variable like ${NAME}."
   throw configError(file, path, sentence)
 }

@@ -1,3 +1,5 @@
+// zod cannot export a `refine` check as JSON Schema, so this file repeats those checks for editors. test/cli/config/schema.test.ts verifies that
+// both accept and reject the same configs.
 import type * as z from 'zod/mini'
 import { GUESSABLE } from '../../core/config/function-config.ts'
 import { ERLANG_NAME, IPV4, NODE_NAME } from '../../core/model/node-name.ts'
@@ -6,10 +8,10 @@ import { ERLANG_NAME, IPV4, NODE_NAME } from '../../core/model/node-name.ts'
 export type JsonSchema = z.core.JSONSchema.BaseSchema
 
 // A name as `readName` reads it: also an atom, in quotes, or with a comma after it.
-const written = ({ source }: RegExp) => ({ pattern: `^[\\s:"'\`]*(${source.slice(1, -1)})["'\`,;\\s]*$` })
-const NODE = { ...written(NODE_NAME), maxLength: 255 }
-const ERLANG_NODE = { ...NODE, allOf: [written(ERLANG_NAME)] }
-// The pattern is for text only.
+const pasted = ({ source }: RegExp) => ({ pattern: `^[\\s:"'\`]*(${source.slice(1, -1)})["'\`,;\\s]*$` })
+const NODE = { ...pasted(NODE_NAME), maxLength: 255 }
+const ERLANG_NODE = { ...NODE, allOf: [pasted(ERLANG_NAME)] }
+// The pattern applies only to strings.
 const PORT: JsonSchema = { type: ['integer', 'string'], allOf: [{ pattern: '^(\\d+|\\$\\{.+\\})$' }] }
 const REGION = { pattern: '^[a-z0-9]+(-[a-z0-9]+)*$', maxLength: 63 }
 const MULTICAST = '^2(2[4-9]|3\\d)\\.'
@@ -30,7 +32,7 @@ function has(key: string, value: string | boolean, isDefault = false): JsonSchem
   return { properties: { [key]: { const: value } }, ...(!isDefault && { required: [key] }) }
 }
 
-/** Requires an https:// address under `key` beside `caFile`. With `isPlain`, the default address is http://. */
+/** Requires an https:// URL under `key` if `caFile` is set. `isPlain` means that the default URL is http://. */
 function withTls(key: string, isPlain = false): JsonSchema {
   const address = { properties: { [key]: { pattern: '^(?!http:)' } }, ...(isPlain && { required: [key] }) }
   return when({ required: ['caFile'] }, address)
@@ -46,12 +48,9 @@ function when(condition: JsonSchema, rule: JsonSchema): JsonSchema {
   return { if: condition, then: rule }
 }
 
-/**
- * The checks that rollcall makes in functions, as JSON Schema, by the path of the option. zod exports its patterns, minima and maxima
- * itself, so they are not here.
- */
+/** The `refine` checks as JSON Schema, by option path. zod exports patterns, minimums and maximums itself, so they are not here. */
 export const RULES: Readonly<Record<string, JsonSchema>> = {
-  // Shared parts.
+  // Top-level keys that only hold YAML anchors.
   '': { patternProperties: { '^x-': {} } },
   node: NODE,
   distribution: { minProperties: 1, maxProperties: 1 },

@@ -1,13 +1,15 @@
+// The JSON documents of the discovery function's HTTP API. The server, its OpenAPI description and the clients share these schemas, so they
+// cannot drift apart.
 import * as z from 'zod/mini'
 import { memberSchema, remarksShape } from '../model/member-schema.ts'
 
-/** The answer to `GET /v1/topologies/{t}/members`. Ages are in ms. */
+/** The response to `GET /v1/topologies/{t}/members`. Ages are in ms. */
 export type MembersDocument = z.infer<typeof membersDocumentSchema>
 
 const error = z.object({ code: z.string(), message: z.string() })
 const outcome = z.enum(['complete', 'partial', 'failed'])
 
-/** A member as a function lists it, and the answer to `GET` of one member. */
+/** A member as the discovery function lists it. Also the response to `GET` of one member. */
 export const listedMemberSchema = z.extend(memberSchema, {
   since: z.optional(z.number()),
   ends: z.optional(z.number()),
@@ -16,18 +18,19 @@ export const listedMemberSchema = z.extend(memberSchema, {
 /** The schema of {@link MembersDocument}. */
 export const membersDocumentSchema = z.object({
   topology: z.string(),
-  /** Equal for equal members and source outcomes, on every host; see `revisionOf`. */
+  /** The same on every host for the same members and source outcomes; see `revisionOf`. */
   revision: z.string(),
-  /** `complete`: every answer is complete. `failed`: no source answers now. `partial`: anything else. */
+  /** `complete`: every source's response is complete. `failed`: every source is failing. `partial`: anything else. */
   outcome,
-  /** The age of the oldest answer in the document: the largest `ageMs` of the sources that have answered. */
+  /** The age of the oldest response in the document: the largest `ageMs` of the sources that have responded. */
   ageMs: z.number(),
-  /** A source is failing, and its last answer is used instead. */
+  /** A source is failing, and its last response is used instead. */
   stale: z.boolean(),
   members: z.array(listedMemberSchema),
   /**
-   * `ageMs`: how long ago the last answer was requested, also for a failed source; for a source that never answered, how long ago it
-   * failed. `holdsMs`: for how long after that this function may repeat the answer. `most`: the most members that such an answer can list.
+   * `ageMs`: how long ago the last response was requested, also for a failing source; for a source that has never responded, how long ago it
+   * failed. `holdsMs`: how long after that this function may serve the response from its cache. `most`: the maximum number of members in such a
+   * response.
    */
   sources: z.array(
     z.object({
@@ -42,14 +45,14 @@ export const membersDocumentSchema = z.object({
   ),
 })
 
-/** The answer to `PUT` and `DELETE` of a member. With `Prefer: return=representation` it also has the fields of the members document. */
+/** The response to `PUT` and `DELETE` of a member. With `Prefer: return=representation` it also has the fields of the members document. */
 export const registeredDocumentSchema = z.object({
-  /** The length of the lease in ms. Renew it after every third of that time. */
+  /** The lease TTL in ms. Renew the lease every third of that time. */
   ttlMs: z.number(),
   revision: z.string(),
 })
 
-/** The answer to `GET /v1/topologies`: names, source ids and last outcomes, but no node names. */
+/** The response to `GET /v1/topologies`: names, source ids and last outcomes, but no node names. */
 export const topologiesDocumentSchema = z.object({
   topologies: z.array(
     z.object({
@@ -61,7 +64,7 @@ export const topologiesDocumentSchema = z.object({
 
 const address = z.object({ host: z.string(), port: z.number() })
 
-/** The answer to `POST /v1/topologies/{t}/plan`: a `Plan`. */
+/** The response to `POST /v1/topologies/{t}/plan`: a `Plan`. */
 export const planDocumentSchema = z.object({
   connect: z.array(
     z.object({

@@ -1,3 +1,11 @@
+// The rules of the registry's leases, as pure functions. A store (memory, SQLite, a Durable Object, DynamoDB, PostgreSQL) only persists the
+// {@link Lease} and {@link RegistryClock} records that they return.
+//
+// A node registers with a TTL and renews every third of it. When it deregisters, its lease becomes a tombstone that lists it as `leaving`. An
+// outage of the registry must not look like the loss of all nodes, so these invariants hold:
+// - Time in which no node could write does not count against a lease, up to one TTL.
+// - An expired lease stays expired until its node registers again.
+// - The list is `partial` while the store is younger than one TTL, or has seen no renewal for half a TTL.
 import { RollcallError } from '../common/error.ts'
 import { byName, type Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
@@ -5,11 +13,11 @@ import type { NodeName } from '../model/node-name.ts'
 /** What a node sends when it registers or renews its lease. */
 export interface Claim {
   readonly node: NodeName
-  /** A random text for each start of the node. It tells a restarted node from the one before. */
+  /** A random string for each incarnation (start) of the node. It distinguishes a restarted node from the previous one. */
   readonly id: string
   /** The name of the caller's token. */
   readonly by?: string | undefined
-  /** The wanted length of the lease in ms. Absent, or longer than the registry's own: the registry's. */
+  /** The requested TTL in ms. If absent or longer than the registry's TTL, the registry's applies. */
   readonly ttlMs?: number | undefined
   readonly status?: Member['status'] | undefined
   readonly address?: Member['address'] | undefined
@@ -21,29 +29,29 @@ export interface Lease {
   /** The name of the token that registered the node. Absent in leases of older versions. */
   readonly by?: string | undefined
   readonly member: Member & { readonly id: string }
-  /** When this start of the node registered, in ms since the Unix epoch. Absent in leases of older versions. */
+  /** When this incarnation registered, in ms since the Unix epoch. Absent in leases of older versions. */
   readonly since?: number | undefined
   readonly ttlMs: number
-  /** When the lease ends, on the registry's clock at the time of the write: see {@link RegistryClock}. */
+  /** When the lease expires, on the registry's clock at the time of the write: see {@link RegistryClock}. */
   readonly expiresAt: number
   /** The clock's `extendedMs` at the time of the write. Later extensions are added to `expiresAt`. */
   readonly extendedMs: number
-  /** The node has left. Others see it as `leaving` until `expiresAt`, which is one lease later than before. */
+  /** The node has deregistered. Others see it as `leaving` until `expiresAt`, which deregistration extends by one TTL. */
   readonly left?: true
 }
 
 /** What a store keeps about its own time, as plain JSON. Leases run only while nodes can reach the registry to renew them. */
 export interface RegistryClock {
-  /** Since when the store can be written, in ms since the Unix epoch. For the first lease after that it does not yet know every node. */
+  /** Since when the store has been writable, in ms since the Unix epoch. For one TTL after that it may not know every node. */
   readonly since: number
   readonly lastWriteAt: number
-  /** The total extension of all leases in ms, for the times in which no node could write. */
+  /** The total extension of all leases in ms, for the periods in which no node could write. */
   readonly extendedMs: number
-  /** The last extension counts only for leases that, without any extension, end after this time: the others had ended before it. */
+  /** The last extension applies only to leases whose unextended expiry is after this time. The others had already expired. */
   readonly endedBy?: number | undefined
 }
 
-/** A registry at one instant: its clock, the time, and the length of its leases in ms. */
+/** A registry at one instant: its clock, the current time, and its lease TTL in ms. */
 export interface RegistryInstant {
   readonly clock: RegistryClock
   readonly now: number
@@ -56,32 +64,35 @@ export interface LeaseChange {
   readonly write?: { readonly lease: Lease; readonly clock: RegistryClock }
 }
 
-/** Whether a list of the registered nodes has all of them. */
+/** Whether the list of registered nodes is complete. */
 export type RegistryOutcome = { outcome: 'complete'; reason?: string } | { outcome: 'partial'; reason: string }
 
-// A lease below one second is shorter than a message and a pause of the runtime may take.
+// A request and a pause of the runtime can together outlast a TTL below one second.
 const MIN_TTL_MS = 1_000
 
-/** Makes the clock of a new store. */
+/** Creates the clock of a new store. */
 export function startClock(now: number): RegistryClock {
   return { since: now, lastWriteAt: now, extendedMs: 0 }
 }
 
 /**
- * Registers a node or renews its lease. There is nothing to write while more than three quarters of the lease are left and nothing else has
- * changed. Throws `left` for the id of a node that has left.
+ * Registers a node or renews its lease. Skips the write while more than three quarters of the TTL remain and nothing else has changed. Throws
+ * `left` if the node has deregistered with this id.
  */
 export function claim(given: Claim, current: Lease | undefined, at: RegistryInstant): LeaseChange {
   const { node, id, by } = given
   const ttlMs = Math.max(MIN_TTL_MS, Math.min(given.ttlMs ?? at.ttlMs, at.ttlMs))
   const alive = current !== undefined && leftMs(current, at) > 0 ? current : undefined
   if (alive?.left === true && alive.member.id === id) {
-    throw new RollcallError('left', `[registry] expected a new id for ${node}, got the id with which it left`)
+    throw new RollcallError(
+      'left',
+      `${node} has already deregistered with this id. Use a new id each time the node starts.`,
+    )
   }
   const member = memberOf(given)
   const isSame =
     alive !== undefined && alive.left === undefined && JSON.stringify(alive.member) === JSON.stringify(member)
-  // A skipped renewal at most doubles the time between two writes, which must stay below half a lease: see `isIdle`.
+  // A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`.
   if (isSame && alive.ttlMs === ttlMs && leftMs(alive, at) > (ttlMs * 3) / 4) return { ttlMs }
   const clock = advance(at)
   const since = alive?.member.id === id ? alive.since : at.now
@@ -89,14 +100,14 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   return { ttlMs, write: { lease, clock } }
 }
 
-/** Returns the member that a claim makes. */
+/** Returns the member that a claim describes. */
 export function memberOf({ node, status = 'up', id, address, meta }: Claim): Lease['member'] {
   return { node, status, id, ...(address && { address }), ...(meta && { meta }) }
 }
 
 /**
- * Ends a node's lease and leaves a tombstone. There is nothing to write if the node is unknown or has left already. Throws `replaced` if a
- * later start of the node holds the lease.
+ * Ends a node's lease and leaves a tombstone. There is nothing to write if the node is unknown or has already deregistered. Throws `replaced` if
+ * a newer incarnation holds the lease.
  */
 export function release(
   { node, id }: Pick<Claim, 'node' | 'id'>,
@@ -105,10 +116,7 @@ export function release(
 ): LeaseChange {
   if (current === undefined || leftMs(current, at) <= 0) return { ttlMs: at.ttlMs }
   if (current.member.id !== id) {
-    throw new RollcallError(
-      'replaced',
-      `[registry] expected the id of the running ${node}, got another: it was started again since`,
-    )
+    throw new RollcallError('replaced', `${node} has restarted and is now registered with a different id.`)
   }
   if (current.left === true) return { ttlMs: current.ttlMs }
   const clock = advance(at)
@@ -127,11 +135,11 @@ export function release(
 export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): RegistryOutcome & { members: Member[] } {
   const members = [...leases].filter((lease) => leftMs(lease, at) > 0).map(({ member }) => member)
   members.sort(byName)
-  const said = outcomeAt(at)
+  const completeness = outcomeAt(at)
   return {
-    ...said,
+    ...completeness,
     members,
-    ...(members.length === 0 && said.outcome === 'complete' && { reason: 'no node is registered' }),
+    ...(members.length === 0 && completeness.outcome === 'complete' && { reason: 'no node is registered' }),
   }
 }
 
@@ -139,30 +147,30 @@ export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): Regist
 export function outcomeAt(at: RegistryInstant): RegistryOutcome {
   const { clock, now, ttlMs } = at
   if (now - clock.since < ttlMs) {
-    return { outcome: 'partial', reason: 'the registry is younger than one lease' }
+    return { outcome: 'partial', reason: 'the registry has been up for less than one lease TTL' }
   }
-  if (isIdle(at)) return { outcome: 'partial', reason: 'no node has renewed for half a lease' }
+  if (isIdle(at)) return { outcome: 'partial', reason: 'no node has renewed its lease for half a TTL' }
   return { outcome: 'complete' }
 }
 
-/** How long a lease still runs, in ms; 0 or less if it has ended. A lease that has ended stays so until its node registers again. */
+/** The remaining time of a lease in ms; 0 or less if it has expired. An expired lease stays expired until its node registers again. */
 export function leftMs(lease: Lease, at: RegistryInstant): number {
   const extendedMs = extendedMsAt(at) - lease.extendedMs
-  // Where nodes renew too rarely, each renewal extends all leases. Those of stopped nodes must end nevertheless.
+  // If nodes renew too rarely, each renewal extends all leases. The leases of stopped nodes must still expire.
   const left = lease.expiresAt + Math.min(extendedMs, at.ttlMs) - at.now
   return extendedMs > 0 && lease.expiresAt - lease.extendedMs <= (endedByAt(at) ?? -Infinity) ? Math.min(left, 0) : left
 }
 
 /**
- * Whether a store must write the clock after a change. Between two changes of its other values, it is enough to write `lastWriteAt` at
- * every tenth of a lease.
+ * Whether a store must write the clock after a change. While its other fields are unchanged, it is enough to write `lastWriteAt` every tenth of
+ * a TTL.
  */
 export function isClockDue(stored: RegistryClock | undefined, clock: RegistryClock, ttlMs: number): boolean {
   if (stored?.since !== clock.since || stored.extendedMs !== clock.extendedMs) return true
   return Math.abs(clock.lastWriteAt - stored.lastWriteAt) >= ttlMs / 10
 }
 
-/** Whether a store may delete the lease: it ended at least one lease ago, also for an instance whose clock is behind. */
+/** Whether a store may delete the lease. It expired at least one TTL ago, so it has also expired for an instance whose clock is behind. */
 export function isForgotten(lease: Lease, at: RegistryInstant): boolean {
   return leftMs(lease, at) <= -at.ttlMs
 }
@@ -171,15 +179,14 @@ export function isForgotten(lease: Lease, at: RegistryInstant): boolean {
 function advance(at: RegistryInstant): RegistryClock {
   const { clock, now, ttlMs } = at
   const silentMs = now - clock.lastWriteAt
-  // The store was unreachable for longer than a lease, or the system clock was set back. Every running node registers again within the
-  // next lease.
+  // The store was unreachable for longer than a TTL, or the system clock was set back. Every running node registers again within one TTL.
   const since = silentMs > ttlMs || silentMs < -ttlMs / 2 ? now : clock.since
   const lastWriteAt = isIdle(at) ? now : Math.max(now, clock.lastWriteAt)
   return { since, lastWriteAt, extendedMs: extendedMsAt(at), endedBy: endedByAt(at) }
 }
 
 /**
- * The current `endedBy`. A time without a write is noticed only after half a lease. Leases that ended by then are no longer listed, and must
+ * The current `endedBy`. An outage is noticed only after half a TTL without a write. Leases that expired by then are no longer listed, and must
  * not come back.
  */
 function endedByAt(at: RegistryInstant): number | undefined {
@@ -188,16 +195,17 @@ function endedByAt(at: RegistryInstant): number | undefined {
 }
 
 /**
- * The total extension by now. Time without a write does not count against leases. This holds for one lease at most, so that stopped nodes
- * end. If the system clock was ahead and was set back, leases lose the same time. Otherwise they would last until the wrong time comes.
+ * The total extension so far. Time without a write does not count against leases, up to one TTL, so that those of stopped nodes still expire. If
+ * the system clock was ahead and was set back, leases are shortened by the same amount. Otherwise they would last until the clock reaches the
+ * wrong time again.
  */
 function extendedMsAt(at: RegistryInstant): number {
   return at.clock.extendedMs + (isIdle(at) ? Math.min(at.now - at.clock.lastWriteAt, at.ttlMs) : 0)
 }
 
 /**
- * Nodes renew every third of a lease. Half a lease without a renewal means that no node could renew. A last renewal that is as far in the
- * future means that the system clock was set back; instances of a function differ by less.
+ * Nodes renew every third of a TTL, so half a TTL without a renewal means that no node could renew. A last renewal that far in the future means
+ * that the system clock was set back; the clock skew between instances of a function is smaller.
  */
 function isIdle({ clock, now, ttlMs }: RegistryInstant): boolean {
   return Math.abs(now - clock.lastWriteAt) > ttlMs / 2

@@ -1,10 +1,15 @@
+// A revision is a hash of a member list. Clients send it back for conditional requests and long polling, possibly to another instance of the
+// discovery function, so it depends on the content alone.
 import { hash64 } from '../common/hash.ts'
 import type { Member } from '../model/member.ts'
 
 type Outcomes = readonly { source: string; outcome: string; code?: string | undefined }[]
 
 /**
- * Returns a revision for a list of members: equal for equal members, source outcomes and codes, whatever the time, the order or the host.
+ * Returns the revision of a member list. It depends only on the members, source outcomes and codes, not on the time, the order or the host.
+ *
+ * @example
+ * const revision = revisionOf([up('app@10.0.0.1')], [{ source: 'dns', outcome: 'complete' }])
  */
 export function revisionOf(members: readonly Member[], sources: Outcomes): string {
   return revisionWith(digestOf(members), sources)
@@ -17,8 +22,8 @@ export function revisionWith(digest: bigint, sources: Outcomes): string {
 }
 
 /**
- * Returns the sum of the members' hashes. If one member changes, the new sum is known without the others: 10,000 nodes that register one
- * after another would otherwise cost 10,000 hashes each.
+ * Returns the sum of the members' hashes. A sum can be updated incrementally when one member changes: 10,000 nodes that register one after
+ * another would otherwise cost 10,000 hashes each.
  */
 export function digestOf(members: readonly Member[]): bigint {
   return members.reduce((sum, member) => sum + BigInt(`0x${hash64(canonical(member))}`), 0n)

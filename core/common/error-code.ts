@@ -1,4 +1,4 @@
-/** The code of an error that rollcall makes itself. docs/reference/errors.md has the cause and the next step of each. */
+/** The codes of rollcall's own errors. docs/reference/errors.md lists the cause and the next step for each. */
 export type ErrorCode =
   // Connections to other nodes
   | 'cookie_rejected'
@@ -98,7 +98,7 @@ export type ErrorCode =
   | 'dns_no_service'
   | 'dns_timeout'
   | 'dns_unreachable'
-  | `dns_${Lowercase<DnsResponse>}`
+  | `dns_${Lowercase<DnsRcodeName>}`
   | 'dns_truncated'
   | 'dns_http'
   | 'dns_lame'
@@ -133,7 +133,7 @@ export type ErrorCode =
   | 'bad_output'
   | 'no_address'
   | 'bad_node_name'
-  // The function
+  // The discovery function
   | 'unauthenticated'
   | 'verb_forbidden'
   | 'topology_forbidden'
@@ -173,5 +173,5 @@ export type ErrorCode =
   | 'flooded'
   | 'killed'
 
-/** The name of a response code with which a DNS server refuses a question (RFC 1035, section 4.1.1). */
-export type DnsResponse = 'FORMERR' | 'SERVFAIL' | 'NOTIMP' | 'REFUSED' | `RCODE_${number}`
+/** The name of a DNS response code (RCODE) that reports a failure (RFC 1035, section 4.1.1). */
+export type DnsRcodeName = 'FORMERR' | 'SERVFAIL' | 'NOTIMP' | 'REFUSED' | `RCODE_${number}`

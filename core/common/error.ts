@@ -1,3 +1,4 @@
+// The error type of rollcall, and its form as plain data. This directory holds the small helpers that every layer uses; it imports no other.
 import type { ErrorCode } from './error-code.ts'
 import { hideCredentials } from './excerpt.ts'
 
@@ -15,14 +16,17 @@ export interface ErrorInfo {
 }
 
 /**
- * The one error type of rollcall. Programs read `code`, which is stable. People read the message: its first sentence says what failed, and
- * the rest what to do.
+ * The one error type of rollcall. Programs read `code`, which is stable. People read the message: its first sentence says what failed, and the
+ * rest what to do.
+ *
+ * @example
+ * throw new RollcallError('unreachable', 'Cannot reach the inventory at 10.0.0.9:8080. Check that it is running.')
  */
 export class RollcallError extends Error {
   override readonly name = 'RollcallError'
   /** An {@link ErrorCode}, or a code from a user's program or from another version of rollcall. */
   readonly code: string
-  /** How long the other side asked to wait before the next request, in ms. */
+  /** How long the server asked to wait before the next request, in ms. */
   readonly retryAfterMs: number | undefined
 
   constructor(code: ErrorCode, message: string, options: Details = {}) {
@@ -33,8 +37,8 @@ export class RollcallError extends Error {
 }
 
 /**
- * The same class, for any code. The package exports it as `RollcallError`, because users' sources and distributions have codes of their own.
- * rollcall itself uses it only to pass on a code that it was given.
+ * The same class, typed to accept any code. The package exports it as `RollcallError`, because users' plugins and distributions have their own
+ * codes. rollcall itself uses it only to pass on a code that it was given.
  */
 export const AnyCodeError = RollcallError as typeof RollcallError &
   (new (
@@ -42,10 +46,15 @@ export const AnyCodeError = RollcallError as typeof RollcallError &
     message: string,
     options?: Details,
   ) => RollcallError)
-/** An error of rollcall, or of a user's program. */
+/** An error from rollcall, or from a user's program. */
 export type AnyCodeError = RollcallError
 
-/** Describes anything that was thrown, as it is sent over HTTP: with the code of a {@link RollcallError}, else `internal`. */
+/**
+ * Converts any thrown value to plain data, as sent over HTTP. The code is that of a {@link RollcallError}, or else `internal`.
+ *
+ * @example
+ * describeError(new Error('boom')) // { code: 'internal', message: 'boom' }
+ */
 export function describeError(error: unknown): ErrorInfo & { retryAfterMs?: number } {
   if (!(error instanceof RollcallError)) {
     return describeError(new RollcallError('internal', error instanceof Error ? error.message : String(error)))

@@ -1,17 +1,17 @@
+// Helpers for putting untrusted text into messages. A value from a config, a source or a peer may be huge, may contain terminal control
+// characters, or may be a URL with a password, so a message quotes it only through one of these functions.
+
 // More names than this are hard to read in one sentence.
 const MAX_NAMES = 5
 const MAX_CHARACTERS = 80
-// The end of a text after its last word boundary. Dots, colons and slashes are no boundary: half an address would be another address.
+// The part of a string after its last word boundary. Dots, colons and slashes are not boundaries: half an address would look like another one.
 const LAST_WORD = /[^\s"',;(){}[\]<>|]*$/
 // Up to a period that ends a word. A period inside quotes belongs to the quoted value.
 const FIRST_SENTENCE = /^(?:"(?:\\.|[^"\\])*"|[^"])+?(?=\.(?: |$))/
-// Control characters, direction marks, line separators, and all that takes no space. They can hide text, reorder it, or control a terminal.
+// Control characters, direction marks, line separators and zero-width characters. They can hide text, reorder it, or control a terminal.
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{DI}]/gu
 
-/**
- * Describes an outside value in a few words for a message: on one line, with at most `max` characters of a text. Never throws, however deep
- * or odd the value is.
- */
+/** Describes an untrusted value for a message: on one line, with at most `max` characters of a string. Never throws, whatever the value is. */
 export function excerpt(value: unknown, max = MAX_CHARACTERS): string {
   if (typeof value === 'string') return quote(value, max)
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
@@ -40,9 +40,7 @@ export function listNames(names: readonly string[], maxLength = 200): string {
   return more > 0 ? `${first} and ${more} more` : first
 }
 
-/**
- * Returns the beginning of a text, in whole words. If the first word is longer than `max` characters, it returns the length of the text.
- */
+/** Truncates a string at a word boundary. If the first word is longer than `max` characters, returns the string's length instead. */
 export function shorten(text: string, max: number): string {
   if (text.length <= max) return text
   const beginning = text
@@ -77,7 +75,7 @@ export function factOf(message: string): string {
   return FIRST_SENTENCE.exec(message)?.[0] ?? message
 }
 
-/** Joins several messages into one text, adding a period to each that needs one. The last message stays as it is. */
+/** Joins several messages into one string, adding a period to each that needs one. The last message stays as it is. */
 export function joinMessages(messages: readonly string[]): string {
   return messages
     .map((message, index) => (index < messages.length - 1 && !/[.?]$/.test(message) ? `${message}.` : message))
@@ -85,14 +83,14 @@ export function joinMessages(messages: readonly string[]): string {
 }
 
 /**
- * Removes the credentials from the addresses in a sentence: more people read messages than the config. They end at the last `@` of a word,
- * because a password may have any character.
+ * Removes the credentials from the URLs in a sentence, because more people can read messages than the config. Credentials end at the last `@` of
+ * a word, because a password may contain any character.
  */
 export function hideCredentials(text: string): string {
   return text.replace(/\/\/\S*@/g, '//…@')
 }
 
-/** Quotes a text, shortened and without what may be secret in an address: credentials, query and fragment. */
+/** Quotes a string, truncated and without the parts of a URL that may be secret: credentials, query and fragment. */
 function quote(text: string, max: number): string {
   return printableJson(JSON.stringify(shorten(hideCredentials(text).replace(/(:\/\/[^?#\s]*[?#]).+/, '$1…'), max)))
 }

@@ -1,4 +1,4 @@
-/** Whether `text` matches a pattern in which `*` stands for any characters. Takes linear time, unlike a regular expression. */
+/** Whether `text` matches a pattern with `*` wildcards. Takes linear time, unlike a regular expression. */
 export function matches(pattern: string, text: string): boolean {
   const [head = '', ...rest] = pattern.split('*')
   const tail = rest.pop()

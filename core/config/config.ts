@@ -1,7 +1,10 @@
+// The schema of `rollcall.yaml`, and {@link parseConfig}. Parsing replaces `${NAME}` (text/interpolation.ts), checks single values
+// (value-checks.ts), validates against the schema, and then applies the rules that span several sections, such as those for a controller. The
+// part that a discovery function reads is in function-config.ts, so that a Worker does not bundle the rest.
 import * as z from 'zod/mini'
 import { awsSources } from '../sources/aws-sources.ts'
-import { configError, describeGot, unknownName, valueAt } from '../schema/errors.ts'
-import { controlledTopology, refusePattern, requireControlled } from './controller.ts'
+import { configError, describeGot, ruleError, unknownName, valueAt } from '../schema/errors.ts'
+import { controllerTopology, rejectBasenamePattern, checkControllerSource } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
@@ -15,7 +18,7 @@ import { memberSchema, portNumber } from '../model/member-schema.ts'
 import {
   hasOneKey,
   type FunctionConfig,
-  servedShape,
+  sharedConfigShape,
   functionSourceSchemas,
   type SourceConfig,
   topologyConfigs,
@@ -30,8 +33,8 @@ import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
 import { postgresOptionsSchema } from '../sources/postgres.ts'
 import { customSourceSchema, isPlugin, isSourcePath } from '../sources/custom.ts'
 import { rancherOptionsSchema } from '../sources/rancher.ts'
-import { fileAt, placeOf } from './text/positions.ts'
-import { requireUsable, valueWarnings } from './text/value-checks.ts'
+import { fileAt, positionOf } from './text/positions.ts'
+import { requireUsable, valueWarnings } from './value-checks.ts'
 import { createWarn, durationWarnings, type Warn } from './warnings.ts'
 
 export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './function-config.ts'
@@ -55,7 +58,7 @@ export interface Config extends FunctionConfig {
 export type BeamConfig = Omit<z.infer<typeof beamSchema>, 'cookie'> & { cookie: string }
 /** Options of the `exec` distribution after parsing: the programs that connect, disconnect and list. */
 export type ExecDistributionConfig = z.infer<typeof execDistributionSchema>
-/** How the agent connects its node to others. */
+/** How the agent connects nodes. */
 export type DistributionConfig = { beam: BeamConfig } | { exec: ExecDistributionConfig }
 /** Options of the `function` source after parsing; `timeout` in ms. */
 export type FunctionOptions = z.infer<typeof functionOptionsSchema>
@@ -71,12 +74,12 @@ const MAX_META_CHARACTERS = 3_000
 const registrationSchema = z.strictObject({
   ttl: z.optional(durationFrom('1s')),
   meta: z.optional(
-    z.record(z.string(), z.string(), { error: 'expected a mapping of names to texts' }).check(
+    z.record(z.string(), z.string(), { error: 'expected a map of strings' }).check(
       z.refine((meta) => memberSchema.shape.meta.safeParse(meta).success, {
-        error: 'expected names of at most 255 characters, and texts of at most 1024',
+        error: 'expected keys of at most 255 characters and values of at most 1024',
       }),
       z.refine((meta) => JSON.stringify(meta).length <= MAX_META_CHARACTERS, {
-        error: `expected at most ${MAX_META_CHARACTERS} characters in all`,
+        error: `expected at most ${MAX_META_CHARACTERS} characters in total`,
       }),
     ),
   ),
@@ -99,9 +102,10 @@ export const functionOptionsSchema = z
   })
   .check(
     withTls('url'),
-    z.refine(({ token, tokenFile }) => token === undefined || tokenFile === undefined, {
-      error: 'expected either token or tokenFile',
-    }),
+    z.refine(
+      ({ token, tokenFile }) => token === undefined || tokenFile === undefined,
+      ruleError('token and tokenFile are both set. Remove one of the two.'),
+    ),
   )
 /** The schema of the `exec` source's options. */
 export const execOptionsSchema = z.strictObject({ name, command, timeout: z._default(timeoutSchema, 10_000) })
@@ -126,50 +130,48 @@ const beamSchema = z
     list: z.optional(mfa),
   })
   .check(
-    z.refine(({ cookie, cookieFile }) => (cookie ?? cookieFile) !== undefined, {
-      path: ['cookie'],
-      error: 'expected the cookie of the nodes, like "${RELEASE_COOKIE}"',
-    }),
-    z.refine(({ cookie, cookieFile }) => cookie === undefined || cookieFile === undefined, {
-      path: ['cookieFile'],
-      error: 'cookie is set too: remove one of the two',
-    }),
-    z.refine(({ mode, cookieFile }) => mode === 'controller' || cookieFile === undefined, {
-      path: ['cookieFile'],
-      error: 'only a controller reads its cookie from a file: set mode: controller, or use cookie',
-    }),
-    z.refine(({ mode, listen, hidden, allow }) => mode === 'member' || (listen ?? hidden ?? allow) === undefined, {
-      error: 'expected no listen, hidden or allow without mode member: they belong to a node of its own',
-    }),
+    z.refine(
+      ({ cookie, cookieFile }) => (cookie ?? cookieFile) !== undefined,
+      ruleError('no cookie is set. Add cookie: "${RELEASE_COOKIE}".', 'cookie'),
+    ),
+    z.refine(
+      ({ cookie, cookieFile }) => cookie === undefined || cookieFile === undefined,
+      ruleError('cookie is set too. Remove one of the two.', 'cookieFile'),
+    ),
+    z.refine(
+      ({ mode, cookieFile }) => mode === 'controller' || cookieFile === undefined,
+      ruleError('only a controller reads its cookie from a file. Set mode: controller, or use cookie.', 'cookieFile'),
+    ),
+    z.refine(
+      ({ mode, listen, hidden, allow }) => mode === 'member' || (listen ?? hidden ?? allow) === undefined,
+      ruleError('listen, hidden and allow apply only to a JavaScript node. Set mode: member, or remove them.'),
+    ),
     z.refine(
       ({ mode, name, connect, disconnect, list }) =>
         mode === 'sidecar' || (name ?? connect ?? disconnect ?? list) === undefined,
-      {
-        error:
-          'expected no name, connect, disconnect or list without mode sidecar: the name is under node at the top, and the connections are those of Erlang',
-      },
+      ruleError(
+        'name, connect, disconnect and list apply only to mode: sidecar. Remove them, and use the top-level node option for the name.',
+      ),
     ),
-    z.refine(({ mode, epmd }) => mode !== 'controller' || epmd?.host === undefined, {
-      path: ['epmd', 'host'],
-      error: 'expected none in mode controller, because it asks the epmd of each node',
-    }),
+    z.refine(
+      ({ mode, epmd }) => mode !== 'controller' || epmd?.host === undefined,
+      ruleError("a controller queries the epmd on each node's host. Remove this option.", 'epmd', 'host'),
+    ),
     z.refine(
       ({ mode, tls }) => mode !== 'member' || tls === undefined || (tls.cert !== undefined && tls.key !== undefined),
-      {
-        error: 'expected cert and key beside ca in the tls of a member: peers that dial it verify them',
-      },
+      ruleError('with mode: member, peers verify the certificate of this node. Add cert and key to tls.'),
     ),
-    z.refine(({ mode, boot }) => mode === 'controller' || boot === undefined, {
-      path: ['boot'],
-      error: 'only a controller answers boot calls: set mode: controller, or remove boot',
-    }),
-    z.refine(({ boot, epmd }) => boot !== undefined || epmd?.serve === undefined, {
-      path: ['epmd', 'serve'],
-      error: 'only a controller with boot serves an epmd: set boot, or remove serve',
-    }),
+    z.refine(
+      ({ mode, boot }) => mode === 'controller' || boot === undefined,
+      ruleError('only a controller accepts boot calls. Set mode: controller, or remove boot.', 'boot'),
+    ),
+    z.refine(
+      ({ boot, epmd }) => boot !== undefined || epmd?.serve === undefined,
+      ruleError('only a controller with boot serves an epmd. Set boot, or remove serve.', 'epmd', 'serve'),
+    ),
     z.refine(
       ({ boot, tls }) => boot === undefined || tls === undefined || (tls.cert !== undefined && tls.key !== undefined),
-      { path: ['tls'], error: 'with boot, nodes verify the certificate of the controller: add cert and key' },
+      ruleError("with boot, nodes verify the controller's certificate. Add cert and key.", 'tls'),
     ),
   )
 
@@ -202,7 +204,7 @@ const allSources = {
 export type PortableKind = Exclude<keyof typeof functionSourceSchemas | keyof typeof awsSources, 'registry' | 'none'>
 /** The kinds of source that an agent can query. */
 export type SourceKind = Exclude<keyof typeof allSources, 'registry' | 'none'>
-const { $schema, topologies, auth, cors, log } = servedShape(allSources, unknownSource, customSourceSchema)
+const { $schema, topologies, auth, cors, log } = sharedConfigShape(allSources, unknownSource, customSourceSchema)
 
 /** The schema of `rollcall.yaml`, printed by `rollcall schema`. Later versions only add keys. */
 export const configSchema = z.strictObject({
@@ -226,24 +228,29 @@ export const configSchema = z.strictObject({
 })
 
 /**
- * Validates the content of the config `file`, with `${NAME}` replaced from `env`. Throws `config` with the file, the path in it and what
- * was expected. What loads and is probably a mistake is in `warnings`.
+ * Validates the parsed content of a config file, with `${NAME}` replaced from `env`. Throws `config` with the file, the option's path and the
+ * problem. Values that are accepted but probably wrong are reported in `warnings`.
+ *
+ * @example
+ * const raw = { topologies: { web: { sources: [{ dns: { query: '${DNS_QUERY}', basename: 'app' } }] } } }
+ * const config = parseConfig(raw, { file: 'rollcall.yaml', env: { DNS_QUERY: 'web.internal' } })
+ * config.topologies.web.intervalMs // 5000
  */
 export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
   try {
     const values = { ...origin, raw, given: interpolate(raw, origin) }
     requireUsable(values)
-    const config = understand(raw, values.given, origin)
+    const config = buildConfig(raw, values.given, origin)
     const warn = warnIn(raw, origin.file)
     const warnings = [...durationWarnings(configSchema, raw, warn), ...valueWarnings(values, warn)]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
-    throw locatedError(error instanceof RangeError ? tooManyMistakes(origin.file) : error, raw, origin)
+    throw locatedError(error instanceof RangeError ? tooManyErrors(origin.file) : error, raw, origin)
   }
 }
 
-/** The error in place of a RangeError of zod, which passes all issues of a list as the arguments of one call. */
-export function tooManyMistakes(file: string): Error {
+/** The error that replaces zod's RangeError: zod passes all issues of a list as the arguments of one call, which overflows the stack. */
+export function tooManyErrors(file: string): Error {
   return configError(
     file,
     [],
@@ -251,12 +258,12 @@ export function tooManyMistakes(file: string): Error {
   )
 }
 
-/** Makes warnings with the line of their option in `file`, whose content is `raw`. */
+/** Returns a function that creates warnings with their option's line in `file`, whose content is `raw`. */
 export function warnIn(raw: unknown, file: string): Warn {
-  return createWarn((path) => fileAt(file, placeOf(raw, path)))
+  return createWarn((path) => fileAt(file, positionOf(raw, path)))
 }
 
-function understand(raw: unknown, written: unknown, origin: ConfigOrigin): Config {
+function buildConfig(raw: unknown, interpolated: unknown, origin: ConfigOrigin): Config {
   const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
   requireShortControl(rest.agent, origin.file)
   if (rest.node !== undefined && nameRuleOf(rest) === 'erlang' && !isErlangName(rest.node)) {
@@ -269,27 +276,27 @@ function understand(raw: unknown, written: unknown, origin: ConfigOrigin): Confi
     for (const source of sources) {
       const index = entries.findIndex((entry) => entry !== 'none' && isEntryOf(source, entry))
       const where = { file: origin.file, path: [...path, index, source.kind] }
-      if (isController(rest)) requireControlled(source, { ...where, boot: bootNameOf(rest), sources })
-      else refusePattern(source, where)
+      if (isController(rest)) checkControllerSource(source, { ...where, boot: bootNameOf(rest), sources })
+      else rejectBasenamePattern(source, where)
       if (isPlugin(source.kind)) source.where = { ...where, raw }
     }
   }
   if (isController(rest)) {
     const [, second] = Object.keys(configs)
     if (second !== undefined) {
-      const sentence = 'expected one topology for a controller, because all its nodes become one mesh, got a second'
-      throw configError(origin.file, ['topologies', second], `${sentence}: run a controller for each mesh`)
+      const sentence = 'a controller supports only one topology, because it connects all of its nodes to each other.'
+      throw configError(origin.file, ['topologies', second], `${sentence} Run one controller for each cluster.`)
     }
     if (rest.agent.leaveOnExit) {
-      const sentence = 'expected false in mode controller, because that agent is no node that could leave, got true'
+      const sentence = 'a controller is not a node, so it cannot leave the cluster. Remove this option.'
       throw configError(origin.file, ['agent', 'leaveOnExit'], sentence)
     }
     const controlled = Object.entries(configs).map(([topology, each]) => {
-      const hasInterval = valueAt(written, ['topologies', topology, 'interval']) !== undefined
+      const hasInterval = valueAt(interpolated, ['topologies', topology, 'interval']) !== undefined
       const followsTtl = !hasInterval && each.sources.some(({ kind }) => kind === 'dns')
       return [
         topology,
-        controlledTopology({ ...each, ...(followsTtl && { followsTtl }) }, ['topologies', topology], origin.file),
+        controllerTopology({ ...each, ...(followsTtl && { followsTtl }) }, ['topologies', topology], origin.file),
       ]
     })
     return { ...rest, topologies: Object.fromEntries(controlled) }
@@ -300,7 +307,7 @@ function understand(raw: unknown, written: unknown, origin: ConfigOrigin): Confi
   return { ...rest, topologies: Object.fromEntries(narrowed) }
 }
 
-/** Whether the agent connects all nodes to each other, and is none of them. */
+/** Whether the agent is a controller: it connects all nodes to each other, and is not one of them. */
 export function isController(config: Pick<Config, 'distribution'>): boolean {
   return controllerOf(config) !== undefined
 }
@@ -311,7 +318,7 @@ export function controllerOf({ distribution }: Pick<Config, 'distribution'>): Be
   return beam?.mode === 'controller' ? beam : undefined
 }
 
-/** The names that the configured distribution can take. Undefined if the config has none. */
+/** Which node names the configured distribution accepts. Undefined if the config has no distribution. */
 export function nameRuleOf({ distribution }: Pick<Config, 'distribution'>): NameRule | undefined {
   return distribution && ('beam' in distribution ? 'erlang' : 'shell-safe')
 }
@@ -326,9 +333,10 @@ function requireShortControl(agent: Config['agent'], file: string): void {
   // In a URI each byte beyond ASCII is three characters, like %C3.
   const bytes = path === undefined ? 0 : encodeURI(path.replaceAll('%', '_')).replaceAll(/%../g, '_').length
   if (bytes <= MAX_CONTROL_BYTES) return
-  const [key, what] = agent.control === undefined ? ['state', 'control.sock beside it'] : ['control', 'a socket']
-  const expected = `expected a path that leaves ${what} at most ${MAX_CONTROL_BYTES} bytes, got ${bytes}`
-  throw configError(file, ['agent', key], `${expected}: set agent.control to a shorter path`)
+  const [key, socket] =
+    agent.control === undefined ? ['state', 'the control socket beside this file'] : ['control', 'the socket']
+  const problem = `the path of ${socket} has ${bytes} bytes, and the limit is ${MAX_CONTROL_BYTES}.`
+  throw configError(file, ['agent', key], `${problem} Set agent.control to a shorter path.`)
 }
 
 function isEntryOf({ id, kind }: SourceConfig, entry: Record<string, unknown>): boolean {
@@ -336,13 +344,12 @@ function isEntryOf({ id, kind }: SourceConfig, entry: Record<string, unknown>): 
   return Object.hasOwn(entry, kind) && name === id
 }
 
-/** Writes the error for an unknown source. It also says how to configure a plugin. */
+/** Describes an unknown source. If the name looks like a package, it also explains how to configure a plugin. */
 function unknownSource(word: string, name: string, known: readonly string[]): string {
-  if (isSourcePath(name)) return 'expected one path, and under it its options: a mapping whose name is text'
-  if (isPlugin(name)) return 'a plugin needs a list entry of its own, with a map of options in which name is a string'
+  if (isPlugin(name)) return 'a plugin needs its own list entry, with a map of options in which name is a string'
   if (isSourcePath(`./${name}`)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
   const unknown = unknownName(word, name, known)
   // No built-in source has one of these characters, and most package names do.
   if (nearest(name, known) !== undefined || !/^@|\w[/-]\w/.test(name)) return unknown
-  return `${unknown}. A plugin is a file like ./my-source.mjs, or an npm package named @scope/name or rollcall-name, without a version`
+  return `${unknown}. A plugin is a file like ./my-source.mjs, or an npm package named @scope/name or rollcall-name, without a version.`
 }

@@ -1,9 +1,9 @@
-/** The longest path of a Unix socket that macOS takes, in bytes. Linux takes 107. */
+/** The maximum length of a Unix socket path on macOS, in bytes. Linux allows 107. */
 export const MAX_CONTROL_BYTES = 103
 
 /**
- * Returns the path of the agent's control socket: `control`, else one beside the state file. Undefined if the config has neither. It is
- * control.sock beside state.json, and web.json.sock beside web.json: the agents of several nodes may keep their states in one folder.
+ * Returns the path of the agent's control socket: `control`, or else a socket beside the state file. Undefined if the config has neither.
+ * state.json gives control.sock, and web.json gives web.json.sock, so several sidecars can keep their state in one directory.
  */
 export function controlPathOf({
   control,

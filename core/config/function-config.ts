@@ -1,5 +1,15 @@
+// The part of the config that agents and discovery functions share: topologies, sources, `auth`, `cors` and `log`. The set of sources is a
+// parameter, so each host bundles only the schemas of the sources that it can query. config.ts adds the rest for agents.
 import * as z from 'zod/mini'
-import { type ConfigPath, configError, describeGot, explainIssues, knownKeys, unknownName } from '../schema/errors.ts'
+import {
+  type ConfigPath,
+  configError,
+  describeGot,
+  explainIssues,
+  knownKeys,
+  ruleError,
+  unknownName,
+} from '../schema/errors.ts'
 import { type Dialable, isHostEntry } from '../model/allowlist.ts'
 import { intervalSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
@@ -21,18 +31,18 @@ export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
 /** The part of the config that a function uses, after parsing: durations in ms, defaults filled in, each source with its id. */
 export interface FunctionConfig {
   topologies: Record<string, TopologyConfig>
-  /** Who may call the function. Absent: hosts refuse all calls, or serve the loopback only. */
+  /** Who may call the discovery function. If absent, a host rejects all requests or serves loopback only. */
   auth?: 'none' | AuthEntry[] | undefined
-  /** The origins of the pages that may call the function from a browser. */
+  /** The origins that may call the discovery function from a browser (CORS). */
   cors?: string[] | undefined
   log: { level: (typeof LOG_LEVELS)[number] }
-  /** What loads, and is probably a mistake. An agent and a function log each one when they start. @default none */
+  /** Values that are accepted but probably wrong. Agents and functions log each one at startup. @default none */
   warnings?: readonly ConfigWarning[] | undefined
 }
 
 /** One topology of the config after parsing. */
 export interface TopologyConfig extends Dialable {
-  /** How often each source is queried, in ms. 0: never by itself, only on demand. */
+  /** The polling interval in ms. 0 means on demand only. */
   intervalMs: number
   /** Whether DNS is also queried when a TTL ends. Set for a controller whose config has no `interval`. @default false */
   followsTtl?: boolean
@@ -47,7 +57,7 @@ export interface SourceConfig {
   id: string
   kind: string
   options: Record<string, unknown>
-  /** Whether the kind has the option `basename`: the source lists addresses, and makes node names of them. */
+  /** Whether the source has the `basename` option: it lists addresses and builds node names from them. */
   takesBasename?: boolean
   /**
    * Where the config lists the source. Only set for a plugin: its file or package is resolved from the config's directory, and it
@@ -83,21 +93,23 @@ export const functionSourceSchemas = {
 
 const hostEntry = z.string().check(
   z.refine(isHostEntry, {
-    error: 'expected an address, a block like 10.0.0.0/8, or a name like *.internal',
+    error: 'expected an IP address, a CIDR range like 10.0.0.0/8, or a host name like *.internal',
   }),
 )
 
-const wrongHash = { error: 'expected 64 hexadecimal digits: rollcall token prints them' }
-const guessable = { error: 'expected the hash of a random token, got one that is easy to guess: run rollcall token' }
+const wrongHash = { error: 'expected the 64 hexadecimal digits that rollcall token prints' }
+const guessable = ruleError(
+  'this is the hash of a token that is easy to guess. Run rollcall token to get a random one.',
+)
 /** The first 8 digits of the hashes of test, token, secret, changeme and similar words. test/functions/http/auth.test.ts lists them all. */
 export const GUESSABLE =
   'e3b0c4429f86d0813c469e9d2bb80d535e884898057ba03d8c6976e54574069650d858e02a97516c37a8eec1d7e83e28d4f0bc5a8c70b25c04f8996d84983c60' +
   '4813494def260e9a03ac67425994471a8d969eefef797c8115e2b0d365e84be31c8bfe8f2cf24dba2c26b46bba7816bf6ca13d52e2186dbdecd71870ef92b778'
 
-const wrongDate = { error: 'expected a day like 2027-03-31, or a time with its zone like 2027-03-31T18:00Z' }
+const wrongDate = { error: 'expected a date like 2027-03-31, or a time with a zone like 2027-03-31T18:00Z' }
 const untilSchema = z.string(wrongDate).check(z.regex(UNTIL, wrongDate), z.refine(isInCalendar, wrongDate))
 
-// A browser sends its origin in small letters, without a slash at the end and without the usual port.
+// A browser sends its origin in lower case, without a trailing slash and without the default port.
 const originSchema = z.string().check(
   z.regex(/^[A-Za-z][\w+.-]*:\/\/[\w.:[\]-]+\/?$/, {
     error: 'expected an origin like https://admin.example.com, without a path',
@@ -120,7 +132,7 @@ const authEntrySchema = z.strictObject({
 })
 
 const pattern = z.union([text, z.record(text, text)], {
-  error: 'expected a name like api-*@*, or names and texts of meta like { role: api }',
+  error: 'expected a name pattern like api-*@*, or meta values like { role: api }',
 })
 const manyPatterns = z.array(pattern).check(z.minLength(1))
 const shapes = { error: 'expected full, { to: … } or { degree: … }' }
@@ -138,14 +150,14 @@ const meshSchema = z.union(
   shapes,
 )
 
-const someTopology = 'expected at least one topology: a name, and under it its sources'
-const oneKind = { error: 'expected exactly one kind of source in an entry of the list' }
+const someTopology = 'expected at least one topology, like web: { sources: [none] }'
+const oneKind = { error: 'expected exactly one source in each list entry' }
 
 /**
- * Makes the schemas of the config keys that functions and agents share, for the given kinds of source. `others` are schemas for entries of
- * another form. `unknown` writes the error for an unknown kind.
+ * Creates the schemas of the config keys that functions and agents share, for the given kinds of source. `others` are schemas for source entries
+ * of another form (plugins). `unknown` describes an unknown kind.
  */
-export function servedShape(
+export function sharedConfigShape(
   sources: Readonly<Record<string, z.ZodMiniType>>,
   unknown = unknownName,
   ...others: z.ZodMiniType<Record<string, unknown>>[]
@@ -157,7 +169,7 @@ export function servedShape(
     }),
   )
   const sourceSchema = z.union([z.literal('none'), sourceEntrySchema.check(z.refine(hasOneKey, oneKind)), ...others], {
-    error: 'expected none or a kind of source and its options',
+    error: 'expected none, or a source with its options',
   })
   const topologySchema = z.strictObject({
     interval: z._default(intervalSchema, 5_000),
@@ -182,9 +194,9 @@ export function servedShape(
 // One config file may serve agents and functions. A function does not check the keys that only agents read.
 const unread = z.optional(z.unknown())
 
-/** Makes the schema of the config of a function that can query `sources`. */
+/** Creates the schema of the config of a function that can query `sources`. */
 export function functionConfigSchema(sources: Readonly<Record<string, z.ZodMiniType>>) {
-  return z.strictObject({ ...servedShape(sources), node: unread, distribution: unread, agent: unread })
+  return z.strictObject({ ...sharedConfigShape(sources), node: unread, distribution: unread, agent: unread })
 }
 
 /**
@@ -200,13 +212,13 @@ export function parseFunctionConfig(
   return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
 }
 
-/** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the path in it and what was expected. */
+/** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the option's path and the problem. */
 export function validate<Parsed>(
   raw: unknown,
   { file, env, schema }: ConfigOrigin & { schema: z.ZodMiniType<Parsed> },
 ): Parsed {
   if (typeof raw !== 'object' || raw === null || Array.isArray(raw)) {
-    throw configError(file, [], `expected a mapping with the key topologies, ${describeGot(raw, [])}`)
+    throw configError(file, [], `expected a map with the key topologies, ${describeGot(raw, [])}`)
   }
   const parsed = parseTyped(schema, interpolate(raw, { file, env }), raw)
   if (parsed.success) return parsed.data
@@ -215,7 +227,7 @@ export function validate<Parsed>(
 
 /** Gives each source its id. `schemas` has the options of each kind. Throws `config` if two sources of one topology have the same name. */
 export function topologyConfigs(
-  topologies: z.infer<ReturnType<typeof servedShape>['topologies']>,
+  topologies: z.infer<ReturnType<typeof sharedConfigShape>['topologies']>,
   file: string,
   schemas: Readonly<Record<string, z.ZodMiniType>>,
 ): Record<string, TopologyConfig> {
@@ -241,16 +253,16 @@ function sourceConfigs(
   for (const [index, entry] of entries.entries()) {
     const [[kind, value] = ['none', null]] = entry === 'none' ? [] : Object.entries(entry)
     const { name: id = kind, ...options } = (value ?? {}) as Record<string, unknown> & { name?: string }
-    // In development the variable with the name may be empty, with the same config.
+    // In development the variable with the DNS name may be empty, so that the same config works there.
     if (kind === 'none' || (kind === 'dns' && options.query === '')) continue
     const wrong = (sentence: string) => configError(file, ['topologies', topology, 'sources', index, kind], sentence)
     if (kind === 'registry' && sources.some((other) => other.kind === kind)) {
-      throw wrong('expected one registry in a topology, got a second: a node could not choose between them')
+      throw wrong('a topology can have only one registry, because a node cannot choose between two. Remove one.')
     }
     if (sources.some((other) => other.id === id)) {
-      throw wrong(`expected a name of its own, got a second source ${id}: add name: …`)
+      throw wrong(`duplicate source name "${id}". Give one of the two a unique name, for example name: ${id}-2.`)
     }
-    // With the option `node`, the source lists whole names.
+    // With the `node` option, the source lists full node names.
     const takesBasename = options.node === undefined && knownKeys(schemas[kind]).includes('basename')
     sources.push({ id, kind, options, takesBasename })
   }

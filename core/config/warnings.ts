@@ -1,23 +1,23 @@
-// A config that an earlier release accepted must go on loading. So a check that was added later does not throw: it adds a warning to the parsed
+// A config that an earlier release accepted must still load. So a check that was added later does not throw: it adds a warning to the parsed
 // config, and the host that runs the config logs it.
 import type { ErrorCode } from '../common/error-code.ts'
 import { bareDurations } from '../schema/duration.ts'
 import { type ConfigPath, configMessage, valueAt } from '../schema/errors.ts'
 
-/** A value in a config that loads, and probably does not mean what its author meant. */
+/** A config value that is accepted, but probably does not mean what its author intended. */
 export interface ConfigWarning {
   /** Stable, for programs. docs/reference/errors.md lists the codes. */
   readonly code: string
   /** The keys and list positions that lead to the option. */
   readonly path: ConfigPath
-  /** Names the file and the option, how rollcall reads the value, and what to write. It never has a secret. */
+  /** Names the file and the option, how rollcall reads the value, and what to write. It never contains a secret. */
   readonly message: string
 }
 
-/** Makes a warning about the option at `path`. */
+/** Creates a warning about the option at `path`. */
 export type Warn = (code: ErrorCode, path: ConfigPath, sentence: string) => ConfigWarning
 
-/** Makes the warnings of one config. `where` names the file for an option, with the line if it is known. */
+/** Returns the {@link Warn} function for one config. `where` gives an option's file, with the line if it is known. */
 export function createWarn(where: (path: ConfigPath) => string): Warn {
   return (code, path, sentence) => ({ code, path, message: configMessage(where(path), path, sentence) })
 }

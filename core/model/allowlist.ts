@@ -1,35 +1,37 @@
+// Restricts which nodes may be dialled, whatever the sources list. A dialled host receives a digest of the cookie, so a compromised source must
+// not be able to point the agent at arbitrary hosts.
 import type { Member, Observation } from './member.ts'
 import { hostOf, isErlangName, isNodeName, isShellSafe, type NodeName, parseIpv4, parseIpv6 } from './node-name.ts'
 import { matches } from '../common/glob.ts'
 
-/** The names that a distribution can take: those of Erlang nodes, or those that a shell does not evaluate. */
+/** Which node names a distribution accepts: Erlang node names, or names that a shell does not evaluate. */
 export type NameRule = 'erlang' | 'shell-safe'
 
 /** Which nodes may be dialled, whatever a source lists. */
 export interface Dialable {
-  /** Addresses as CIDR blocks or one by one, and host names in which `*` stands for one label or a part of it. @default every host */
+  /** IP addresses, CIDR ranges, and host names in which the wildcard `*` matches within one label. @default every host */
   readonly hosts?: readonly string[] | undefined
-  /** Node names in which `*` stands for any characters. @default every name */
+  /** Node names, with `*` wildcards. @default every name */
   readonly allow?: readonly string[] | undefined
-  /** The names that the caller's distribution can take. @default every node name */
+  /** Which names the caller's distribution accepts. @default every node name */
   readonly names?: NameRule | undefined
 }
 
-/** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be inside. */
+/** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be allowed. */
 export function whyNotDialable(
   { node, address }: { node: NodeName; address?: Member['address'] },
   { hosts, allow, names }: Dialable,
 ): string | undefined {
   if (names === 'erlang' && !isErlangName(node)) return 'not an Erlang node name: it has a port or a special character'
-  if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as an argument of a program'
+  if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as a program argument'
   if (allow?.some((pattern) => matches(pattern, node)) === false) return 'outside allow'
   const isInside = (host: string) => !hosts || hosts.some((entry) => includes(entry, host))
   return isInside(hostOf(node)) && (!address || isInside(address.host)) ? undefined : 'outside hosts'
 }
 
 /**
- * Returns an observation without the nodes that may not be dialled. Each of them gets a name that no node can have, so the plan skips it
- * and reports it. The own node always stays.
+ * Marks the nodes of an observation that may not be dialled. Each gets an invalid name that includes the reason, so the plan skips and reports
+ * it. The local node is always kept.
  */
 export function withDialable<Given extends Observation>(
   observation: Given,
@@ -51,7 +53,7 @@ export function withDialable<Given extends Observation>(
   }
 }
 
-/** Whether `entry` can be in `hosts`: an address, a CIDR block, or a host name whose last label has a letter at its start. */
+/** Whether `entry` is valid in `hosts`: an IP address, a CIDR range, or a host name whose last label starts with a letter. */
 export function isHostEntry(entry: string): boolean {
   const [address = ''] = entry.split('/')
   const bits = bitsOf(address)
@@ -63,7 +65,7 @@ export function isHostEntry(entry: string): boolean {
 function includes(entry: string, host: string): boolean {
   const [address = '', length = 128] = entry.split('/')
   const [block, bits] = [bitsOf(address), bitsOf(host)]
-  // A name is never inside a block: whoever answers for it in DNS chooses its address.
+  // A host name never matches a CIDR range: whoever controls its DNS record chooses its address.
   if (block ?? bits) {
     return block?.length === bits?.length && bits?.startsWith(block?.slice(0, Number(length)) ?? '') === true
   }

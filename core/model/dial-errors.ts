@@ -1,3 +1,4 @@
+// Classifies the error codes of a failed dial, for backoff and for reports.
 import type { ErrorCode } from '../common/error-code.ts'
 
 const REFUSALS: ReadonlySet<string> = new Set<ErrorCode>([
@@ -16,20 +17,20 @@ const DOWN: ReadonlySet<string> = new Set<ErrorCode>([
   'port_unreachable',
 ])
 
-/** Whether a peer that runs repeats this error until somebody changes a config. Each dial writes a line into its log. */
+/** Whether a running peer will keep returning this error until a config changes. Each such dial adds a line to the peer's log. */
 export function isPersistent(code = ''): boolean {
   return REFUSALS.has(code)
 }
 
 /**
- * Whether a person has to look at this error. With `connect_refused` the peer accepts the agent, and not its node. That can also pass by itself, so it
- * is no reason to dial less often.
+ * Whether this error needs an operator. With `connect_refused` the peer accepts the agent but not its node. That can also be transient, so it
+ * does not increase the backoff.
  */
 export function needsOperator(code = ''): boolean {
   return isPersistent(code) || code === 'connect_refused'
 }
 
-/** Whether this is the error of a node that does not run, or whose host does not. */
+/** Whether this error means that the node or its host is down. */
 export function isDown(code = ''): boolean {
   return DOWN.has(code)
 }

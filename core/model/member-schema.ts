@@ -4,7 +4,7 @@ import { isNodeName } from './node-name.ts'
 
 const short = z.string().check(z.maxLength(255))
 
-const A_NODE_NAME = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
+const A_NODE_NAME = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, a unicast host)'
 
 /** The schema of a node name, see `isNodeName`. */
 export const nodeNameSchema = z.string().check(z.refine(isNodeName, { error: A_NODE_NAME }))
@@ -12,7 +12,7 @@ export const nodeNameSchema = z.string().check(z.refine(isNodeName, { error: A_N
 /** The schema of a port number, 1 to 65535. */
 export const portNumber = z.int().check(z.minimum(1), z.maximum(65535))
 
-/** The schema of a member, for lists from outside. */
+/** The schema of a member in an untrusted list. */
 export const memberSchema = z.object({
   node: nodeNameSchema,
   status: z.enum(['up', 'leaving']),
@@ -21,7 +21,7 @@ export const memberSchema = z.object({
   meta: z.optional(z.record(short, z.string().check(z.maxLength(1024)))),
 })
 
-/** The schemas of `reason`, `code` and `notices`: what a response says beside its members. */
+/** The schemas of `reason`, `code` and `notices`: what a response reports besides its members. */
 export const remarksShape = {
   reason: z.optional(z.string()),
   code: z.optional(z.string()),

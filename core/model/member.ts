@@ -1,19 +1,23 @@
+// The data that flows from sources to `plan()`: a source's lookup produces an {@link Observation}, which lists {@link Member}s and says whether
+// the list is complete, partial or failed. Only a complete list can lead to a removal. This directory holds the types and small pure functions
+// that all layers share.
+import type { ErrorInfo } from '../common/error.ts'
 import type { HostPort } from '../common/host-port.ts'
 import type { NodeName } from './node-name.ts'
 import type { Remarks } from './notice.ts'
 
-/** One node as a source lists it. `id` tells a restarted node from the one before with the same name. */
+/** One node as a source lists it. `id` distinguishes incarnations (restarts) of a node with the same name. */
 export interface Member {
   node: NodeName
-  /** `leaving`: the node said so itself, or its platform did, for example for a terminating pod. */
+  /** `leaving`: the node or its platform has announced a shutdown, for example for a terminating pod. */
   status: 'up' | 'leaving'
   id?: string
   /** Where to dial the node if its name is not enough. */
   address?: HostPort
   meta?: Record<string, string>
-  /** Since when a function lists this start of the node, in ms since the Unix epoch. Absent if the function does not know. */
+  /** Since when the discovery function has listed this incarnation, in ms since the Unix epoch. Absent if unknown. */
   since?: number
-  /** When its registration ends unless the node renews it, in ms since the Unix epoch. */
+  /** When its registration expires unless the node renews it, in ms since the Unix epoch. */
   ends?: number
 }
 
@@ -23,28 +27,33 @@ export interface MemberUpdate {
   readonly member: Member
 }
 
-/** The result of one query of one source. */
+/** The result of one lookup in one source. */
 export type Observation = {
   source: string
-  /** When the source gave this answer, in ms since the Unix epoch. */
+  /** When the source gave this response, in ms since the Unix epoch. */
   at: number
   /**
-   * For how long after `at` a cache may repeat this answer, in ms: the rest of a TTL, or the period of a cache. For several caches in a
-   * row, their sum. Absent: each query gets a new answer.
+   * How long after `at` a cache may repeat this response, in ms: the remaining TTL, or the cache's period. For a chain of caches, their sum. If
+   * absent, each lookup gets a fresh response.
    */
   holdsMs?: number
-  /** The most members that such an answer can list: 8 for DNS, as in answers of Route 53 and Cloud Map. Absent: no such limit. */
+  /** The maximum number of members in such a response: 8 for DNS, because Route 53 and Cloud Map truncate there. If absent, there is no limit. */
   most?: number
   /** The members that were written since `at`, if a cache adds them to a response that it repeats. Each node has at most one entry. */
   updates?: readonly MemberUpdate[]
 } & (
   | ({ outcome: 'complete'; members: Member[] } & Remarks)
-  /** `listens`: the source listens for nodes on a network, so its silence about a node means nothing. */
+  /** `listens`: the source is passive, like gossip, so its silence about a node means nothing. */
   | ({ outcome: 'partial'; members: Member[]; reason: string; listens?: true } & Remarks)
-  | { outcome: 'failed'; members?: Member[]; error: { code: string; message: string; retryAfterMs?: number } }
+  | { outcome: 'failed'; members?: Member[]; error: ErrorInfo & { retryAfterMs?: number } }
 )
 
-/** Makes a member that is up from a name. */
+/**
+ * Creates a member with the status `up`.
+ *
+ * @example
+ * up('app@10.0.0.1') // { node: 'app@10.0.0.1', status: 'up' }
+ */
 export function up(node: NodeName): Member {
   return { node, status: 'up' }
 }
@@ -64,20 +73,20 @@ export function byName(a: Member, b: Member): number {
   return a.node < b.node ? -1 : 1
 }
 
-/** Puts a member into a list that is sorted by name, in place of the one with its name. Gives a new list. */
+/** Returns a copy of a list sorted by name, with `member` inserted or replaced. */
 export function withMember(members: readonly Member[], member: Member): Member[] {
-  const at = placeOf(members, member.node)
+  const at = indexFor(members, member.node)
   return members.toSpliced(at, members[at]?.node === member.node ? 1 : 0, member)
 }
 
 /** Finds a member in a list that is sorted by name. */
 export function memberNamed(members: readonly Member[], node: NodeName): Member | undefined {
-  const member = members[placeOf(members, node)]
+  const member = members[indexFor(members, node)]
   return member?.node === node ? member : undefined
 }
 
-/** Where a node is in a sorted list, or would be. */
-function placeOf(members: readonly Member[], node: NodeName): number {
+/** The index at which a node is in a sorted list, or would be inserted. */
+function indexFor(members: readonly Member[], node: NodeName): number {
   let [from, to] = [0, members.length]
   while (from < to) {
     const middle = (from + to) >> 1

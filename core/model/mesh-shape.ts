@@ -2,12 +2,12 @@ import type { Member } from './member.ts'
 import { matches } from '../common/glob.ts'
 
 /**
- * Which members a node connects to by itself. `full`: all of them. `to`: those that match one of the entries. `degree`: about so many, so
- * that all nodes are connected with each other over a few others.
+ * Which members a node dials. `full`: all of them. `to`: those that match one of the entries. `degree`: about that many, chosen so that every
+ * node can reach every other in a few hops.
  */
 export type MeshShape = 'full' | { readonly to: readonly MemberPattern[] } | { readonly degree: number }
 
-/** Node names in which `*` stands for any characters, or such patterns for `meta`: all of them must match. */
+/** A node name with `*` wildcards, or a map of such patterns for `meta`, all of which must match. */
 export type MemberPattern = string | Readonly<Record<string, string>>
 
 /** Whether `to` of the mesh matches a member. */

@@ -19,7 +19,7 @@ export const NODE_NAME = /^(?!nonode@nohost$)[!-?A-~]+@(?![0:.]+$|2(2[4-9]|3\d|5
  */
 export const ERLANG_NAME = /^(?!-)[\w.+%/?#-]+@(\w[\w.-]*|\[?(?=.*::|([^:]+:){6})[\da-fA-F:.]+(%[\w.-]+)?\]?)$/
 
-/** The pattern of an IPv4 address. Leading zeros are refused, since some programs read them as octal. */
+/** The pattern of an IPv4 address. Leading zeros are rejected, since some programs read them as octal. */
 export const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/
 
 // Eight groups of four digits, the last two as an IPv4 address. Longer text could exhaust the stack when it is spread into arguments.
@@ -36,8 +36,8 @@ export function isErlangName(text: unknown): boolean {
 }
 
 /**
- * Whether a name or a host stays data in a command line of a shell, and in a quoted string of Elixir, Erlang or JSON. Neither it nor its host
- * looks like an option of a program.
+ * Whether a name or a host is safe from injection in a shell command line, and in a quoted string of Elixir, Erlang or JSON. Neither the name
+ * nor its host may look like a command-line option.
  */
 export function isShellSafe(text: string): boolean {
   return !/[^!-~]|["$&'();<>\\`{|}]|(^|@)-/.test(text)
@@ -53,12 +53,17 @@ export function hostOf(node: NodeName): string {
   return node.slice(node.indexOf('@') + 1)
 }
 
-/** Joins `basename@host`, with an IPv6 host in RFC 5952 form. The result may not be valid: check it with {@link isNodeName}. */
+/**
+ * Joins `basename@host`, with an IPv6 host in RFC 5952 form. The result may not be valid: check it with {@link isNodeName}.
+ *
+ * @example
+ * nodeName('app', '[FD00:0::1]') // 'app@fd00::1'
+ */
 export function nodeName(basename: string, host: string): NodeName {
   return `${basename}@${canonicalHost(host)}`
 }
 
-/** Returns a host as it is written in a node name: IPv6 in RFC 5952 form without brackets, anything else unchanged. */
+/** Returns a host as written in a node name: IPv6 in RFC 5952 form without brackets, anything else unchanged. */
 export function canonicalHost(host: string): string {
   const bare = host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host
   const groups = parseIpv6(bare)

@@ -17,7 +17,7 @@ export interface Notice {
   message: string
 }
 
-/** What a response says beside its members. `reason` and `code` summarize the notices: all their messages, and the first code. */
+/** What a response reports besides its members. `reason` and `code` summarize the notices: all their messages, and the first code. */
 export interface Remarks {
   reason?: string
   code?: string

@@ -1,3 +1,5 @@
+// Lenient parsing of node names and lists. People copy them from an Elixir shell, a web page or an env file, so they arrive as atoms, in quotes
+// or with invisible characters.
 import { canonicalHost, isNodeName, type NodeName, parseIpv4, parseIpv6 } from './node-name.ts'
 
 // A semicolon separates only names: in another list, it may be a part of an entry.
@@ -8,30 +10,30 @@ const INVISIBLE = /(?!\p{Join_C}|\p{VS})\p{DI}/gu
 const PORT = /^[^@]*@(\w+:\/\/)?[^:]+:\d|]:\d/
 
 /**
- * Reads a list in one text, as in a variable: with commas or white space, in the quotes that `docker run --env-file` keeps, as JSON, or as
- * Elixir and Erlang print it.
+ * Parses a list from one string, such as an environment variable. It may be separated by commas or white space, in the quotes that `docker run
+ * --env-file` keeps, JSON, or as Elixir and Erlang print it.
  */
 export function readList(text: string): string[] {
   const entries = unquoted(visible(text).trim()).replace(/^\[([^[\]]*)]$/, '$1')
   return entries.split(BETWEEN).map(unquoted).filter(Boolean)
 }
 
-/** Removes invisible characters, and makes each kind of space a plain one. */
+/** Removes invisible characters, and replaces each kind of space with a plain one. */
 export function visible(text: string): string {
   return text.replace(INVISIBLE, '').replace(/\p{Zs}/gu, ' ')
 }
 
-/** Replaces typographic quotes by those that programs know. */
+/** Replaces typographic quotes with ASCII quotes. */
 export function withPlainQuotes(text: string): string {
   return text.replace(/[“-‟]/g, '"').replace(/[‘-‛]/g, "'")
 }
 
-/** Returns a text or an atom without its quotes. With another such quote inside, it stays as it is. */
-export function unquoted(written: string): string {
-  const text = withPlainQuotes(written)
+/** Returns a string or an atom without its quotes. With another such quote inside, it stays as it is. */
+export function unquoted(raw: string): string {
+  const text = withPlainQuotes(raw)
   const [at, end] = [text.startsWith(':') ? 1 : 0, text.length - 1]
   const quote = text.charAt(at)
-  return /["'`]/.test(quote) && text.indexOf(quote, at + 1) === end && end > at ? written.slice(at + 1, end) : written
+  return /["'`]/.test(quote) && text.indexOf(quote, at + 1) === end && end > at ? raw.slice(at + 1, end) : raw
 }
 
 /**
@@ -41,12 +43,12 @@ export function unquoted(written: string): string {
 export function readName(written: unknown): NodeName | undefined {
   const [name, more] = typeof written === 'string' ? readList(written) : []
   const node = name?.replace(/(?<=@).+/, (host) => canonicalHost(host))
-  // Two addresses in one field are a mistake of the source, which may hide a running node.
+  // Two addresses in one field are an error of the source. Taking only the first could hide a running node.
   if (more !== undefined && (parseIpv4(more) ?? parseIpv6(more))) return undefined
   return [more === undefined && node, written].find(isNodeName)
 }
 
-/** Says what a text that is not an Erlang node name should have been. `usual` is the sentence if the reason is not a port in its host. */
+/** Returns the `expected …` phrase for a string that is not an Erlang node name. `usual` applies unless the cause is a port in its host. */
 export function expectedName(written: string, usual = 'expected an Erlang node name like app@10.0.0.1'): string {
   return PORT.test(written) ? 'expected a host without a port' : usual
 }

@@ -1,40 +1,42 @@
+// The tunable rules of `plan()`, their defaults, and the reason for each default. docs/design/decisions.md explains how they work together.
+
 /** The rules of a topology for connecting and disconnecting. Durations are in ms. */
 export interface Policy {
   /**
-   * `absent` disconnects nodes that the sources keep omitting; `never` only connects.
+   * `absent` disconnects nodes that stay missing from the sources; `never` only connects.
    * @default 'absent'
    */
   disconnect: 'absent' | 'never'
   /**
-   * How long the sources must omit a node before it is removed: longer than a readiness flap and than two TTLs of a cluster's DNS. Never
-   * below 3 intervals.
+   * How long a node must be missing before it is removed. The default outlasts a readiness flap and two TTLs of a cluster's DNS. It is raised to
+   * at least 3 periods: a source's period is its polling interval or its TTL, whichever is longer.
    * @default 60_000
    */
   grace: number
   /**
-   * Makes `grace` long enough for so many answers: at least `misses` - 1 periods.
+   * Raises `grace` to cover this many responses: at least `misses` - 1 periods.
    * @default 3
    */
   misses: number
   /**
-   * The share of the members that may be removed within `confirm` without confirmation. If more are omitted at once, the source is probably
+   * The fraction of the members that may be removed within `confirm` after only `grace`. If more are missing at once, the source is probably
    * broken.
    * @default 0.3
    */
   budget: number
   /**
-   * The share of the connected members above which no node is removed because sources omit it. 1: no such limit.
+   * If more than this fraction of the connected members is missing, none of them is removed. 1 turns the limit off.
    * @default 0.5
    */
   limit: number
   /**
-   * How long the sources must omit nodes beyond the budget before they are removed, and how long a doubt lasts: longer than several deploys
-   * of a source.
+   * How long nodes beyond the budget must be missing before they are removed, and how long a source stays suspect. The default outlasts several
+   * deploys of a source.
    * @default 300_000
    */
   confirm: number
   /**
-   * How long a member without a connection is remembered when no answer comes: longer than most outages of a source.
+   * How long a disconnected member is remembered while no source responds. The default outlasts most outages of a source.
    * @default 3_600_000
    */
   stale: number
@@ -44,7 +46,7 @@ export interface Policy {
    */
   drain: number
   /**
-   * How many dials may be under way at once: enough for most meshes, and few enough for a large one.
+   * The maximum number of concurrent dials: enough for most clusters, without overloading a large one.
    * @default 64
    */
   dialsPerRound: number
@@ -54,12 +56,12 @@ export interface Policy {
    */
   dialTimeout: number
   /**
-   * The time in which a peer's penalty halves. After some minutes without a failure nothing is left of it.
+   * The half-life of a peer's backoff. After a few minutes without a failure, it has decayed completely.
    * @default 60_000
    */
   halfLife: number
   /**
-   * The longest wait between two dials of a peer, and so the longest delay after a network partition has healed.
+   * The maximum backoff between two dials of a peer, and so the longest delay after a network partition has healed.
    * @default 10_000
    */
   maxWait: number
@@ -70,7 +72,7 @@ export interface Policy {
   reconnect: boolean
   /**
    * How many members must be connected before the topology counts as formed. Absent: 1 if a source lists another member, else 0. With 0 a
-   * node without any connection is formed, whether or not the sources answer.
+   * node without any connection is formed, whether or not the sources respond.
    */
   minPeers?: number | undefined
   /**
@@ -79,7 +81,7 @@ export interface Policy {
    */
   readiness: 'latched' | 'live'
   /**
-   * The most members of an answer. A longer answer is cut there and counts as `partial`: its source probably lists too much.
+   * The maximum number of members in a response. A longer one is truncated and counts as `partial`: its source probably lists too much.
    * @default 10_000
    */
   maxMembers: number
@@ -87,7 +89,12 @@ export interface Policy {
 
 const LIMIT = 0.5
 
-/** The policy of a topology whose config has none. */
+/**
+ * The policy of a topology whose config has none.
+ *
+ * @example
+ * const policy = { ...defaultPolicy, grace: 120_000 }
+ */
 export const defaultPolicy: Readonly<Policy> = {
   disconnect: 'absent',
   grace: 60_000,
@@ -108,50 +115,47 @@ export const defaultPolicy: Readonly<Policy> = {
 
 type NewerRule = 'limit' | 'reconnect' | 'readiness'
 
-/** A policy that a program writes itself. It may lack the rules that the first release did not have: they have their defaults then. */
+/** A policy as a caller passes it. The options that were added after the first release are optional, and have their defaults if absent. */
 export interface WrittenPolicy extends Omit<Policy, NewerRule>, Partial<Pick<Policy, NewerRule>> {}
 
-// With smaller values, a peer that does not answer is dialled hundreds of times in ten seconds, and each plan orders the next one at once.
-const LEAST_INTERVAL_MS = 100
-const LEAST_WAIT_MS = 100
-const LEAST_HALF_LIFE_MS = 1_000
+// With smaller values, an unresponsive peer is dialled hundreds of times in ten seconds, and each plan schedules the next one immediately.
+const MIN_INTERVAL_MS = 100
+const MIN_WAIT_MS = 100
+const MIN_HALF_LIFE_MS = 1_000
 
 /**
  * Raises values to the minimum that the config allows, and adds missing ones, for callers that do not use the config. An interval of 0 stays
  * 0: never.
  */
-export function withFloors<Asked extends { intervalMs: number; policy: Policy }>(asked: Asked): Asked {
-  const { intervalMs, policy }: { intervalMs: number; policy: WrittenPolicy } = asked
+export function withFloors<Settings extends { intervalMs: number; policy: Policy }>(settings: Settings): Settings {
+  const { intervalMs, policy }: { intervalMs: number; policy: WrittenPolicy } = settings
   return {
-    ...asked,
-    intervalMs: intervalMs > 0 ? atLeast(LEAST_INTERVAL_MS, intervalMs) : 0,
+    ...settings,
+    intervalMs: intervalMs > 0 ? atLeast(MIN_INTERVAL_MS, intervalMs) : 0,
     policy: {
       limit: LIMIT,
       reconnect: true,
       ...policy,
-      halfLife: atLeast(LEAST_HALF_LIFE_MS, policy.halfLife),
-      maxWait: atLeast(LEAST_WAIT_MS, policy.maxWait),
+      halfLife: atLeast(MIN_HALF_LIFE_MS, policy.halfLife),
+      maxWait: atLeast(MIN_WAIT_MS, policy.maxWait),
     },
   }
 }
 
-/** Returns the value, or `least` if the value is smaller or not a number. */
-function atLeast(least: number, value: number): number {
-  return value >= least ? value : least
+/** Returns the value, or `minimum` if the value is smaller or not a number. */
+function atLeast(minimum: number, value: number): number {
+  return value >= minimum ? value : minimum
 }
 
 /**
- * How long a node must be omitted by sources that say something new once per `periodMs`, in ms. Never below 3 periods: one answer may be
- * wrong, but hardly three in a row.
+ * The effective `grace` in ms, for sources that give a fresh response once per `periodMs`. Never below 3 periods: one response may be wrong, but
+ * three in a row are unlikely to be.
  */
 export function graceOf({ grace, misses }: Policy, periodMs: number): number {
   return Math.max(grace, Math.max(3, misses - 1) * periodMs)
 }
 
-/**
- * How long sources must omit nodes beyond the budget, and how long a doubt lasts, in ms, if the sources say something new once per
- * `periodMs`.
- */
+/** The effective `confirm` in ms, for sources that give a fresh response once per `periodMs`. Never below 10 periods. */
 export function confirmOf({ confirm }: Policy, periodMs: number): number {
   return Math.max(confirm, 10 * periodMs)
 }

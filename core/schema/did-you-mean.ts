@@ -1,11 +1,11 @@
 /** Returns the entry of `known` that `name` was probably meant to be; undefined if none is similar. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
-  // The distance takes time for each letter, and a key may have millions.
+  // The edit distance costs time for each letter, and a key may have millions.
   if (name.length > 100) return undefined
   const [best] = known
     .map((candidate) => ({ candidate, distance: editDistance(plain(name), plain(candidate)) }))
     .sort((a, b) => a.distance - b.distance)
-  // A third of the letters may differ: `query` may have one mistake, and `dns` is never taken for `ec2`.
+  // A third of the letters may differ: `query` may have one typo, and `dns` is never taken for `ec2`.
   return best !== undefined && best.distance <= Math.max(1, name.length / 3) ? best.candidate : undefined
 }
 

@@ -1,14 +1,15 @@
+// Durations are written with a unit (`250ms`, `5s`, `2m`, `1h`) and are numbers of ms after parsing.
 import * as z from 'zod/mini'
-import type { ConfigPath, OwnSentence } from './errors.ts'
+import type { ConfigPath, IssueParams } from './errors.ts'
 
 const UNITS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/
 const INTERVAL = /^(never|\d+(\.\d+)?(ms|s|m|h))$/
-// A bare number is seconds to some readers and milliseconds to others.
+// A number without a unit is ambiguous: some readers assume seconds, others milliseconds.
 const BARE = /^\d+(\.\d+)?$/
 const EXPECTED = 'expected a duration like 250ms, 5s, 2m or 1h'
 // The schemas that read a plain number as ms.
-const takingNumbers = new WeakSet()
+const acceptsNumbers = new WeakSet()
 
 /** Parses `250ms`, `5s`, `2m` or `1h` into ms; undefined for anything else. */
 export function parseDuration(text: string): number | undefined {
@@ -18,52 +19,52 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** A duration in the config; a number of ms after parsing. */
-export const durationSchema = written(DURATION, EXPECTED, 0)
+export const durationSchema = durationString(DURATION, EXPECTED, 0)
 
-/** Makes the schema of a duration that is at least `least`; a number of ms after parsing. */
-export function durationFrom(least: string) {
-  const leastMs = msOf(least)
-  return written(DURATION, EXPECTED, leastMs).check(z.gte(leastMs, { error: `expected at least ${least}` }))
+/** Creates the schema of a duration of at least `minimum`; a number of ms after parsing. */
+export function durationFrom(minimum: string) {
+  const minMs = msOf(minimum)
+  return durationString(DURATION, EXPECTED, minMs).check(z.gte(minMs, { error: `expected at least ${minimum}` }))
 }
 
-/** A timeout, in ms after parsing. 0 is refused: it would leave no time at all, and does not mean "no limit". */
+/** A timeout, in ms after parsing. 0 is rejected: it would leave no time at all, and does not mean "no limit". */
 export const timeoutSchema = durationFrom('1ms')
 
 /**
- * How often something is queried, in ms after parsing: at least 100 ms. `never` becomes 0. A written 0 is refused, since it could mean "all
- * the time" or "never".
+ * A polling interval, in ms after parsing: at least 100 ms. `never` becomes 0. A literal 0 is rejected, since it could mean "continuously" or
+ * "never".
  */
-export const intervalSchema = written(
+export const intervalSchema = durationString(
   INTERVAL,
   `${EXPECTED}, or never`,
   100,
   z.refine((text) => text === 'never' || msOf(text) >= 100, { error: 'expected at least 100ms, or never' }),
 )
 
-/** Returns what is wrong with a text that is not a duration: `5 has no unit: 5s or 5ms?`. */
+/** Explains why a string is not a duration: `5 has no unit: 5s or 5ms?`. */
 export function durationMistake(text: string): string {
   return BARE.test(text) ? noUnit(text) : `${EXPECTED}, got ${JSON.stringify(text)}`
 }
 
 /**
- * Makes the schema of a text that means a time. A plain number counts as ms, because configs of the first release have some. Below
- * `leastMs` it was probably meant as seconds, and is refused.
+ * Creates the schema of a duration string. A plain number is read as ms, because the first release accepted that. Below `minMs` it was probably
+ * meant as seconds, and is rejected.
  */
-function written(form: RegExp, expected: string, leastMs: number, ...checks: z.core.$ZodCheck<string>[]) {
+function durationString(form: RegExp, expected: string, minMs: number, ...checks: z.core.$ZodCheck<string>[]) {
   const withUnit = z
-    .transform((given) => (typeof given === 'number' && given >= leastMs ? `${given}ms` : given))
+    .transform((given) => (typeof given === 'number' && given >= minMs ? `${given}ms` : given))
     .check(
       z.refine((given) => typeof given === 'object' || !BARE.test(given as string), {
         error: ({ input }) => noUnit(input),
-        params: { explain: noUnit } satisfies OwnSentence,
+        params: { explain: noUnit } satisfies IssueParams,
       }),
     )
-  takingNumbers.add(withUnit)
+  acceptsNumbers.add(withUnit)
   const text = z.string(expected).check(z.regex(form, expected), ...checks)
   return z.pipe(withUnit, z.pipe(text, z.transform(msOf)))
 }
 
-/** The schemas inside a schema of zod. Each kind of schema has some of them. */
+/** The schemas nested in a zod schema. Each kind of schema has some of these fields. */
 interface InnerSchemas {
   readonly shape?: Readonly<Record<string, unknown>>
   readonly options?: readonly unknown[]
@@ -75,13 +76,13 @@ interface InnerSchemas {
 }
 
 /**
- * Lists the durations in `value` that are plain numbers, except 0, which is the same in each unit. It follows the schema, because a key does not
- * tell: the `ttl` of `gossip` counts hops, and a parameter of a query may be called `timeout`.
+ * Lists the durations in `value` that are plain numbers, except 0, which is the same in every unit. It walks the schema, because the key alone
+ * is not enough: the `ttl` of `gossip` counts hops, and a query parameter may be called `timeout`.
  */
 export function bareDurations(schema: unknown, value: unknown, path: ConfigPath = []): ConfigPath[] {
   const def = (schema as z.core.$ZodType | undefined)?._zod?.def as InnerSchemas | undefined
   if (!def || !value || typeof value === 'string') return []
-  if (takingNumbers.has(schema as object)) return typeof value === 'number' ? [path] : []
+  if (acceptsNumbers.has(schema as object)) return typeof value === 'number' ? [path] : []
   const { shape, element, valueType = element, options = [def.innerType, def.in, def.out] } = def
   if (!shape && !valueType) return options.flatMap((each) => bareDurations(each, value, path))
   return Object.entries(value).flatMap(([key, entry]) =>
@@ -89,17 +90,17 @@ export function bareDurations(schema: unknown, value: unknown, path: ConfigPath 
   )
 }
 
-function noUnit(written: unknown): string {
-  const amount = String(written)
+function noUnit(raw: unknown): string {
+  const amount = String(raw)
   return `${amount} has no unit: ${amount}s or ${amount}ms?`
 }
 
-/** Converts a text that a schema has accepted to ms. Only `never` is not a duration: it becomes 0. */
+/** Converts a string that a schema has accepted to ms. Only `never` is not a duration: it becomes 0. */
 function msOf(text: string): number {
   return parseDuration(text) ?? 0
 }
 
-/** Writes how long something takes or is ago, in the largest unit that fits: `12 s`, `5 min`, `3 h` or `2 d`. */
+/** Formats a duration or an age in the largest unit that fits: `12 s`, `5 min`, `3 h` or `2 d`. */
 export function describeDuration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1_000))
   if (seconds < 120) return `${seconds} s`

@@ -1,3 +1,9 @@
+// Turns zod's issues into config errors of the form `file: path: lower-case problem. What to do.` This directory holds what all config schemas
+// share: common fields, durations, error wording and the redaction of secrets.
+//
+// A schema's own message is the first half of a comparison (`expected a list`), and {@link explainIssues} appends the value (`, got 5`). A rule
+// that does not compare values supplies its whole message with {@link ruleError}. Values are taken from the raw config, where each `${NAME}` is
+// still in place, and the values of secret options are never shown.
 import type * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt, quoteName } from '../common/excerpt.ts'
@@ -7,62 +13,67 @@ import { type ConfigPath, withoutNames } from './option-path.ts'
 export type { ConfigPath }
 
 const KINDS: Record<string, string> = {
-  string: 'text',
+  string: 'a string',
   number: 'a number',
-  int: 'a whole number',
+  int: 'an integer',
   boolean: 'true or false',
-  object: 'a mapping',
-  record: 'a mapping',
+  object: 'a map',
+  record: 'a map',
   array: 'a list',
 }
-// The unit of a maximum that is not a number.
+// The unit of a maximum length.
 const COUNTED: Record<string, string> = { string: ' characters', array: ' entries' }
-// Messages never show the values of these keys: more people read logs than the config. The arguments of a program may have a password.
+// Messages never show the values of these keys: more people can read logs than the config. A program's arguments may contain a password.
 const SECRET = /cookie|token|secret|passw|pwd|authoriz|api.?key|headers|^exec$/i
-// The address of a database has a password.
+// A database URL contains a password.
 const DATABASE = /^(postgres|registry)$/
 const ADDRESS = /url$|server$|endpoint/
-// An address with credentials. They may have any characters, and may have lost their host: `https://me:half-of-a-password`.
+// A URL with credentials. They may contain any characters, and the host may be cut off: `https://me:half-of-a-password`.
 const CREDENTIALS = /@|:(?!\/|\d+\b)/
 
-/** The kind of a mistake, in the terms of zod. It has no part of the value. */
+/** The kind of a validation error, in zod's terms. It contains no part of the value. */
 export interface ConfigIssue {
   readonly code: z.core.$ZodIssue['code']
   /** The type that the option takes, if the value has another one. */
   readonly expected?: string | undefined
 }
 
-/** The fields of an error about one place in a config. */
-export interface ConfigMistake {
+/** The fields of an error about one option of a config. */
+export interface OptionErrorFields {
   readonly path: ConfigPath
   /** The message without the file and the path. */
   readonly sentence: string
-  /** What the schema found. Absent for a mistake that another check found. */
+  /** The schema's issue. Absent if a check outside the schema found the error. */
   readonly issue?: ConfigIssue | undefined
 }
 
-/** The `params` of an issue that writes its whole sentence, where `got …` at the end would not read well. */
-export interface OwnSentence {
-  /** Gets the value as it is written, with each `${NAME}`. */
-  readonly explain?: (written: unknown) => string
+/** The `params` of an issue that supplies its whole message, to which no `got …` is appended. */
+export interface IssueParams {
+  /** Receives the raw value, with each `${NAME}` in place. */
+  readonly explain?: (raw: unknown) => string
 }
 
-/** Makes the error for one mistake: `[config] <file>: <path>: <sentence>`. */
+/** The options of `z.refine` for a rule that supplies its whole message. `path` is relative to the checked value. */
+export function ruleError(message: string, ...path: string[]) {
+  return { path, error: message, params: { explain: () => message } satisfies IssueParams }
+}
+
+/** Creates a config error: `<file>: <path>: <sentence>`. */
 export function configError(
   file: string,
   path: ConfigPath,
   sentence: string,
   issue?: ConfigIssue,
-): RollcallError & ConfigMistake {
+): RollcallError & OptionErrorFields {
   return Object.assign(new RollcallError('config', configMessage(file, path, sentence)), { path, sentence, issue })
 }
 
-/** Writes an error or a warning about the option at `path`. `where` is the file, with the line if it is known. */
+/** Formats an error or a warning about the option at `path`. `where` is the file, with the line if it is known. */
 export function configMessage(where: string, path: ConfigPath, sentence: string): string {
-  return `[config] ${where}: ${sentenceAt(path, sentence)}`
+  return `${where}: ${sentenceAt(path, sentence)}`
 }
 
-/** Joins `<path>: <sentence>`. An empty path is left out. */
+/** Joins `<path>: <sentence>`. An empty path is skipped. */
 export function sentenceAt(path: ConfigPath, sentence: string): string {
   return path.length === 0 ? sentence : `${formatPath(path)}: ${sentence}`
 }
@@ -75,18 +86,18 @@ export function describeGot(raw: unknown, path: ConfigPath): string {
   return isHidden(value, path) ? `got ${KINDS[typeof value]} that is not shown here` : `got ${excerpt(value)}`
 }
 
-/** Whether messages leave out this value of the option at `path`. */
+/** Whether messages must hide this value of the option at `path`. */
 export function isHidden(value: unknown, path: ConfigPath): boolean {
   if (value === undefined || typeof value === 'object') return false
   // In `cookie = abc`, YAML reads the key as a part of the value.
   if (SECRET.test(/^[\w ]*=/.exec(value as string)?.[0] ?? '')) return true
-  // A file that is only text may be a cookie file.
+  // A file that is a single string may be a cookie file.
   return (
     path.length === 0 || isSecret(path) || (ADDRESS.test(path.at(-1) as string) && CREDENTIALS.test(value as string))
   )
 }
 
-/** Returns the value at `path`. A text in the place of a list stands for each of its entries. */
+/** Returns the value at `path`. If a string such as `${NODES}` is written in place of a list, it is returned for each entry. */
 export function valueAt(raw: unknown, path: ConfigPath): unknown {
   return path.reduce<unknown>(
     (at, key) => (typeof at === 'string' ? at : (at as Record<PropertyKey, unknown> | null | undefined)?.[key]),
@@ -94,7 +105,7 @@ export function valueAt(raw: unknown, path: ConfigPath): unknown {
   )
 }
 
-/** Returns the variable's name if a text is exactly one `${NAME}`; else undefined. */
+/** Returns the variable's name if a string is exactly one `${NAME}`; else undefined. */
 export function variableOf(value: unknown): string | undefined {
   return typeof value === 'string' ? /^\$\{(\w+)[^}]*\}$/.exec(value)?.[1] : undefined
 }
@@ -104,12 +115,12 @@ export function isSecret(path: ConfigPath): boolean {
   return isDatabaseUrl(path) || withoutNames(path).some((key) => SECRET.test(key as string))
 }
 
-/** Whether the value at `path` is the address of a database. */
+/** Whether the value at `path` is a database URL. */
 export function isDatabaseUrl(path: ConfigPath): boolean {
   return path.at(-1) === 'url' && DATABASE.test(withoutNames(path).at(-2) as string)
 }
 
-/** Makes the error for the most likely mistake. An unknown key comes first, since it is often a misspelt required key. */
+/** Creates the error for the most likely cause. An unknown key comes first, since it is often a misspelled required key. */
 export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
   const inner = issues.flatMap(innermost)
   const mistake = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
@@ -125,12 +136,9 @@ export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[],
   )
 }
 
-type AnyIssue = Partial<ConfigIssue & { path: ConfigPath; message: string; params: OwnSentence }>
+type AnyIssue = Partial<ConfigIssue & { path: ConfigPath; message: string; params: IssueParams }>
 
-/**
- * The error map for zod: says what a schema without a message of its own expected. Every sentence begins with `expected`, except for
- * unknown keys.
- */
+/** The error map for zod: the message of a schema that has none of its own. Every message begins with `expected`, except for unknown keys. */
 export function expectation(issue: z.core.$ZodRawIssue): string {
   switch (issue.code) {
     case 'invalid_type':
@@ -138,7 +146,7 @@ export function expectation(issue: z.core.$ZodRawIssue): string {
     case 'invalid_union':
       return `expected ${alternatives(allowedBy(issue))}`
     case 'too_small':
-      if (issue.origin === 'string') return 'expected some text'
+      if (issue.origin === 'string') return 'expected a non-empty string'
       return issue.origin === 'array' ? 'expected at least one entry' : `expected at least ${issue.minimum}`
     case 'too_big':
       return `expected at most ${issue.maximum}${COUNTED[issue.origin] ?? ''}`
@@ -167,11 +175,11 @@ export function unknownName(word: string, name: string, known: readonly string[]
 /** Returns the issues inside a union's value, if one branch accepted the type of the value. */
 export function innermost(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
   if (issue.code !== 'invalid_union') return [issue]
-  const branch = issue.errors.find(([first]) => first !== undefined && tookTheKind(first))
+  const branch = issue.errors.find(([first]) => first !== undefined && acceptedType(first))
   return branch?.flatMap((inside) => innermost({ ...inside, path: [...issue.path, ...inside.path] })) ?? [issue]
 }
 
-function tookTheKind({ code, path }: z.core.$ZodIssue): boolean {
+function acceptedType({ code, path }: z.core.$ZodIssue): boolean {
   return path.length > 0 || (code !== 'invalid_type' && code !== 'invalid_value')
 }
 

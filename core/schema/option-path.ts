@@ -1,20 +1,20 @@
-// A path in a config mixes the keys of rollcall with names that the user chose. Rules that go by a key must not match such a name: a topology
-// may be called `tokens` or `exec`.
+// A config path mixes rollcall's keys with names that the user chose. Rules that depend on a key must not match such a name: a topology may be
+// called `tokens` or `exec`.
 
-/** A place in the config: keys and list positions. */
+/** The path of an option: map keys and list indexes. */
 export type ConfigPath = readonly PropertyKey[]
 
-// The options that are maps with keys of the user.
+// The options that are maps with user-defined keys.
 const USER_MAPS = /^(headers|query|form|up|leaving|tags|meta|to|attributes)$/
 
-/** The keys of a path without the name of its topology, and of its plugin. `*` takes the place of each. */
+/** A path with `*` in place of the topology's name and the plugin's name. */
 export function withoutNames(path: ConfigPath): ConfigPath {
   if (path[0] !== 'topologies') return path
   // A name with a value directly under it may be an option with the wrong indentation, such as `cookie`.
   return path.map((key, at) => (at < path.length - 1 && (at === 1 || (at === 4 && isInPlugin(path))) ? '*' : key))
 }
 
-/** Whether a path leads to a plugin. No built-in source has `/` or `-` in its kind, and each plugin has. */
+/** Whether a path leads into a plugin. Every plugin's name contains `/` or `-`, and no built-in source's does. */
 export function isInPlugin(path: ConfigPath): boolean {
   return path[2] === 'sources' && /[/-]/.test(path[4] as string)
 }

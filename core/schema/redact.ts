@@ -1,25 +1,27 @@
+// Decides which options are secrets, and removes their values from text that rollcall did not write: the errors of servers, libraries, programs
+// and plugins may repeat a token or a password.
 import { type ConfigPath, isDatabaseUrl, isSecret } from './errors.ts'
 import { isInPlugin, isUserKey, withoutNames } from './option-path.ts'
 
-// Programs quote a secret in parts: up to a slash, or with some characters encoded. So every 8 characters of it are hidden. A shorter part may
-// be a word of a message, as in `another-token`, and a secret of less than 5 characters too.
+// Programs may quote only a part of a secret: up to a slash, or with some characters encoded. So every substring of 8 characters is hidden. A
+// shorter part, or a secret of fewer than 5 characters, may be an ordinary word of a message, as in `another-token`.
 const PARTS = /(?=(.{8}|^.{5,7}$))/gm
 const CREDENTIALS = /^(\w[\w+.-]*):\/\/([^:]*)(?::([^]*))?@/
 const PASSWORDS = /[?&]\w*password=([^&#]*)/g
-// A shorter argument is mostly the name of a subcommand.
+// A shorter argument is usually the name of a subcommand.
 const MIN_ARGUMENT = 8
 
 /**
- * Whether the option at `path` is a secret itself. It judges by the nearest key: the `url` under `token` is none. Every header
- * and every argument of a program may be one, and in a query many APIs call it only `key`. The path of a file is none.
+ * Whether the option at `path` is itself a secret. The nearest key decides: the `url` under `token` is not one. Every header and every program
+ * argument may be one, and many APIs call their query parameter just `key`. A file path is not a secret.
  */
-export function isSecretOption(written: ConfigPath): boolean {
-  const path = withoutNames(written)
+export function isSecretOption(raw: ConfigPath): boolean {
+  const path = withoutNames(raw)
   const keys = path.filter((key) => typeof key === 'string')
   const [key = '', parent] = keys.toReversed()
   if (isProgram(path)) return Number(path.at(-1)) > 0
-  // These two are options that contain secrets. As the name of a parameter or a tag they say nothing.
-  if (/^(exec|headers)$/.test(key) && parent !== 'headers' && isUserKey(written) && !isInPlugin(written)) return false
+  // As options, these two contain secrets. As the name of a parameter or a tag they are ordinary words.
+  if (/^(exec|headers)$/.test(key) && parent !== 'headers' && isUserKey(raw) && !isInPlugin(raw)) return false
   const isPair = parent === 'headers' || (parent === 'query' && /key/i.test(key))
   return isPair || isDatabaseUrl(path) || (isSecret([key]) && !/file$/i.test(key))
 }
@@ -38,14 +40,14 @@ export function secretsOf(value: unknown, path: ConfigPath = []): string[] {
   const [address, scheme = '', user = '', password] = CREDENTIALS.exec(value) ?? []
   if (address !== undefined) {
     const inQuery = Array.from(value.matchAll(PASSWORDS), ([, each = '']) => each)
-    // Elsewhere a token may stand alone. A database names the user in its errors, and that helps.
+    // In other URLs the user part may be a token. A database names the user in its errors, which is useful.
     return [password ?? (scheme.startsWith('postgres') ? '' : user), ...inQuery].flatMap(decoded)
   }
   if (!isSecretOption(path)) return []
   return isProgram(path) && value.length < MIN_ARGUMENT ? [] : [value]
 }
 
-/** A text as it is, and decoded if it is encoded as in a URL. */
+/** A string, and its percent-decoded form if it has one. */
 function decoded(text: string): string[] {
   try {
     return [text, decodeURIComponent(text)]
@@ -54,11 +56,11 @@ function decoded(text: string): string[] {
   }
 }
 
-/** Removes secrets from a text that another program or library wrote, also where it has only a part of one, or has encoded it. */
+/** Removes secrets from the output of another program or library, also if they are partial or percent-encoded. */
 export function withoutSecrets(text: string, secrets: readonly string[], shown = '***'): string {
   const forms = secrets.flatMap((secret) => [secret, encodeURIComponent(secret.toWellFormed())]).join('\n')
   const any = Array.from(forms.matchAll(PARTS), ([, part]) => part?.replace(/\W/g, '\\$&')).join('|')
-  // Each match goes on to the end of the last part in it.
+  // Each match extends to the end of the last overlapping substring.
   return any ? text.replace(new RegExp(`((?=${any}).)*(${any})`, 'gi'), shown) : text
 }
 

@@ -13,7 +13,7 @@ export interface AwsOptions {
 // The region becomes part of the host that receives credentials.
 const REGION = /^[a-z0-9]+(-[a-z0-9]+)*$/
 
-/** Whether `value` can be the name of a region. */
+/** Whether `value` is a well-formed region name. */
 export function isRegion(value: string): boolean {
   return value.length <= 63 && REGION.test(value)
 }

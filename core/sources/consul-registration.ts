@@ -1,3 +1,4 @@
+// With `register: true`, the agent registers its node as an instance of the Consul service, with a TTL check and the node name in the metadata.
 import type { Member } from '../model/member.ts'
 import { hostOf, isNodeName, type NodeName } from '../model/node-name.ts'
 import { portNumber } from '../model/member-schema.ts'
@@ -14,7 +15,7 @@ export interface ConsulRegistration {
 
 /** How long a registration is healthy without a renewal, in ms. */
 export const CONSUL_TTL_MS = 60_000
-// A node that died without leaving is gone after this time. An agent that restarts, or an upgrade, takes less. Consul allows no less than 1m.
+// A node that crashed is deregistered after this time. An agent restart or an upgrade takes less. Consul's minimum is 1m.
 const DEREGISTER_AFTER = '5m'
 
 /** Returns the id of the instance. It is the same at each start of the node, so that a crashed one is replaced. */
@@ -23,7 +24,7 @@ export function instanceId({ service, node }: Pick<ConsulRegistration, 'service'
 }
 
 /**
- * Returns the body that registers a node. Its only check is renewed by the agent of the node.
+ * Returns the request body that registers a node. The node's agent renews its only check.
  * https://developer.hashicorp.com/consul/api-docs/agent/service#register-service
  */
 export function registrationBody({ service, tags, node, id, address }: ConsulRegistration) {
@@ -59,7 +60,7 @@ export function registeredIn(service: unknown, address: string): Member | undefi
   }
 }
 
-/** Returns the text under a key; empty if there is none. */
+/** Returns the string under a key; empty if there is none. */
 export function textAt(value: unknown, key: string): string {
   const found = ((value ?? {}) as Record<string, unknown>)[key]
   return typeof found === 'string' ? found : ''

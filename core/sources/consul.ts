@@ -1,3 +1,4 @@
+// The options of the `consul` source, and the request path and response parser for Consul's health endpoint.
 import * as z from 'zod/mini'
 import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
@@ -8,14 +9,14 @@ import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import { registeredIn, textAt } from './consul-registration.ts'
 import { addressFor, type Family } from './family.ts'
-import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `consul` source after parsing; `timeout` in ms. */
 export type ConsulOptions = z.infer<typeof consulOptionsSchema>
 
 // The checks that maintenance mode adds, for a node of Consul or for a service.
 const MAINTENANCE = /^_(node|service)_maintenance/
-const noPassing = 'unknown key passing: write health: passing to leave out instances with a failing check'
+const noPassing = 'unknown key passing. To skip instances with a failing check, write health: passing.'
 
 const optionsSchema = z
   .strictObject(
@@ -48,7 +49,7 @@ export const consulOptionsSchema = z.pipe(
   optionsSchema,
 )
 
-/** A query to one datacenter. With `since` it waits for a change after that index. */
+/** A query to one datacenter. With `since` it is a blocking query, which waits for a change after that index. */
 export interface HealthQuestion {
   /** Absent: the datacenter of the Consul agent. */
   readonly datacenter?: string | undefined
@@ -70,19 +71,22 @@ export function healthPath(
 }
 
 /**
- * Reads the nodes in an answer of the health endpoint. An instance that a rollcall agent has registered has its name in its metadata. Any
- * other node is named by the address of its service, else by that of its host, in this node's own family if there are both; the port belongs
- * to the service. An instance in maintenance mode is leaving. The latest registrations come first: a node that started again may have one of each start. Throws
- * `bad_answer` if the answer is not a list.
+ * Reads the nodes in a response of the health endpoint. An instance that a rollcall agent registered has its node name in its metadata. Any
+ * other node is named by its service address, or else its host's address, in the local node's IP family if there are both; the port belongs to
+ * the service and is ignored. An instance in maintenance mode is leaving. The latest registrations come first, because a restarted node may have
+ * one for each incarnation. Throws `bad_answer` if the response is not a list.
  * https://developer.hashicorp.com/consul/api-docs/health#list-service-instances-for-service
  */
-export function readHealth(answer: unknown, naming: HealthNaming): ParsedResponse {
-  if (Array.isArray(answer)) {
-    const latest = (answer as unknown[]).toSorted((a, b) => modifiedAt(b) - modifiedAt(a))
+export function readHealth(response: unknown, naming: HealthNaming): ParsedResponse {
+  if (Array.isArray(response)) {
+    const latest = (response as unknown[]).toSorted((a, b) => modifiedAt(b) - modifiedAt(a))
     return collect(latest.map((entry) => memberOf(entry, naming)))
   }
-  const got = answer === null ? 'null' : `a ${typeof answer}`
-  throw new RollcallError('bad_answer', `[consul] expected a list of instances, got ${got}: is url a Consul agent?`)
+  const got = response === null ? 'null' : `a ${typeof response}`
+  throw new RollcallError(
+    'bad_answer',
+    `Invalid response from Consul: expected a list of instances, got ${got}. Check that url points to a Consul agent.`,
+  )
 }
 
 /**
@@ -96,7 +100,7 @@ export function readIndex(header: string | null): number | undefined {
   return Number.isSafeInteger(index) ? Math.max(1, index) : undefined
 }
 
-/** Which instances are nodes, and what their names are made of. `family` is that of this node's own name. */
+/** Which instances are nodes, and how to name them. `family` is the IP family of the local node's name. */
 export interface HealthNaming extends Pick<ConsulOptions, 'health'> {
   readonly basename: string
   readonly family?: Family | undefined
@@ -112,21 +116,21 @@ function memberOf(entry: unknown, { basename, health, family }: HealthNaming): M
   const { Node: host, Service: service, Checks: checks } = (entry ?? {}) as Record<string, unknown>
   const isAtHost = textAt(service, 'Address') === ''
   const address = textAt(isAtHost ? host : service, 'Address')
-  if (address === '') return `[consul] expected an address of the instance ${excerpt(textAt(service, 'ID'))}, got none`
+  if (address === '') return `Consul instance ${excerpt(textAt(service, 'ID'))} has no address.`
   const own = registeredIn(service, address)
   const addresses = [address, ...taggedIn(isAtHost ? host : service)]
-  const member = own ?? memberNamed(nodeName(basename, addressFor(family, addresses) ?? address), 'consul')
+  const member = own ?? parseMember(nodeName(basename, addressFor(family, addresses) ?? address), 'Consul')
   if (typeof member === 'string') return member
   const all = Array.isArray(checks) ? (checks as unknown[]) : []
-  // Consul itself would leave out an instance in maintenance as not passing. It would then seem absent, and not leaving.
+  // Consul's own `passing` filter would drop an instance in maintenance, which would then look missing instead of leaving.
   if (all.some((check) => MAINTENANCE.test(textAt(check, 'CheckID')))) return { ...member, status: 'leaving' }
   const isPassing = all.every((check) => textAt(check, 'Status') === 'passing')
   return health === 'any' || isPassing ? member : undefined
 }
 
-/** The tagged addresses in the local network: a text at a host, and a mapping with a port at a service. */
-function taggedIn(place: unknown): string[] {
+/** The tagged LAN addresses. On a host each is a string, and on a service a map with an address and a port. */
+function taggedIn(owner: unknown): string[] {
   const { lan_ipv4, lan_ipv6 } =
-    ((place ?? {}) as { TaggedAddresses?: Record<string, unknown> | null }).TaggedAddresses ?? {}
+    ((owner ?? {}) as { TaggedAddresses?: Record<string, unknown> | null }).TaggedAddresses ?? {}
   return [lan_ipv4, lan_ipv6].map((each) => (typeof each === 'string' ? each : textAt(each, 'Address'))).filter(Boolean)
 }

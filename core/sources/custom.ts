@@ -1,8 +1,8 @@
-// The names by which a config refers to a plugin. Only these forms make rollcall import code, so a misspelt source name stays an error.
+// The names by which a config refers to a plugin. Only these forms make rollcall import code, so a misspelled source name stays an error.
 import * as z from 'zod/mini'
 import { name } from '../schema/fields.ts'
 
-// Require a path: a bare `my-source.ts` may be a misspelt kind.
+// Require a path: a bare `my-source.ts` may be a misspelled kind.
 const PATH = /^(\.{1,2})?\/.*\.(ts|js|mjs)$/
 // No segment starts with a dot, so `..` cannot lead from a permitted name to another package.
 const PACKAGE = /^(@\w[\w.-]*\/|rollcall-)\w[\w.-]*(\/[\w-][\w.-]*)*$/

@@ -1,7 +1,9 @@
+// The options of the `dns` source, and the interpretation of DNS responses. The transports (UDP, TCP and HTTPS) are in sources/dns/. A response
+// counts as an empty list only if the server says so (NXDOMAIN or NODATA); a referral or an unrelated record is an error.
 import * as z from 'zod/mini'
 import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
-import type { DnsResponse, ErrorCode } from '../common/error-code.ts'
+import type { DnsRcodeName, ErrorCode } from '../common/error-code.ts'
 import { up } from '../model/member.ts'
 import { isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { basename, name } from '../schema/fields.ts'
@@ -11,7 +13,7 @@ import type { ParsedResponse, EmptyReason } from './outcome.ts'
 /** Options of the `dns` source after parsing; `timeout` in ms. */
 export type DnsOptions = z.infer<typeof dnsOptionsSchema>
 
-// Only an HTTP address can have credentials and a query.
+// Only an HTTP URL can have credentials and a query.
 const SERVER = /^((udp|tcp):\/\/[^\s?#@]+|https?:\/\/[^\s/?#]\S*)$/
 // Printable ASCII except the dot. This is wider than a host name, for `_epmd._tcp` and for `0/25` as in RFC 2317.
 const DNS_NAME = /^[!-\-/-~]{1,63}(\.[!-\-/-~]{1,63})*\.?$/
@@ -21,12 +23,12 @@ const HOST_NAME = /^[\w.-]+$/
 const MAX_ALIASES = 16
 
 const wrongQuery = {
-  // The text of a variable may hold several names. After this error it is tried as a list.
+  // A variable may hold several names. After this error its value is tried as a list.
   abort: true,
-  error: 'expected a DNS name alone like web.internal (no URL, port or address; several are a list)',
+  error: 'expected a DNS name like web.internal (no URL, port or IP address), or a list of names',
 }
 
-const withoutTls = { path: ['server'], error: 'expected an https:// address beside caFile' }
+const withoutTls = { path: ['server'], error: 'expected an https:// URL because caFile is set' }
 
 const options = z.strictObject({
   name,
@@ -61,11 +63,11 @@ export interface DnsMessage {
   readonly type?: 'query' | 'response' | undefined
   /** The second 16 bits of the header (RFC 1035, section 4.1.1). */
   readonly flags?: number | undefined
-  /** The flag TC: the answer was truncated to fit its packet. */
+  /** The TC flag: the response was truncated to fit its packet. */
   readonly flag_tc?: boolean | undefined
-  /** The flag AA: the server is an authority for the zone. */
+  /** The AA flag: the server is authoritative for the zone. */
   readonly flag_aa?: boolean | undefined
-  /** The flag RA: the server resolves names of other zones too. */
+  /** The RA flag: recursion is available. */
   readonly flag_ra?: boolean | undefined
   readonly questions?: readonly { readonly name: string; readonly type: string }[] | undefined
   readonly answers?: readonly DnsRecord[] | undefined
@@ -85,33 +87,33 @@ export interface DnsRecord {
   readonly extendedRcode?: number | undefined
 }
 
-/** The content of an answer to one question. */
+/** The parsed response to one question. */
 export interface DnsResult {
   /** Addresses, SRV targets or PTR names. Empty if the server said that there are none. */
   readonly hosts: readonly string[]
-  /** The server sent {@link MAX_DNS_HOSTS} records, so there may be more. It stays true if some of `hosts` are left out later. */
+  /** The server sent {@link MAX_DNS_HOSTS} records, so the list may be truncated. It stays true if some of `hosts` are filtered out later. */
   readonly isFull: boolean
   /**
-   * How the server said that there are none. `dns_nxdomain`: the name does not exist. `dns_nodata`: it has no such records.
-   * `dns_no_service`: the SRV record says that there is no service.
+   * Why the result is empty. `dns_nxdomain`: the name does not exist. `dns_nodata`: it has no records of this type. `dns_no_service`: the SRV
+   * record says that there is no service.
    */
   readonly nobody?: readonly EmptyReason[]
   /** Why the name may have more hosts than these. */
   readonly warnings: readonly string[]
   /**
-   * For how long a resolver may repeat a part of this answer, in ms. It keeps each record set for its own TTL (RFC 2181, section 5.2), so the
-   * longest one counts. Absent if nothing in the answer has a TTL.
+   * How long a resolver may cache any part of this response, in ms. It keeps each record set for its own TTL (RFC 2181, section 5.2), so the
+   * longest one counts. Absent if nothing in the response has a TTL.
    */
   readonly holdsMs?: number | undefined
-  /** The answer ends with an alias: query this name next. */
+  /** The response ends with an alias: query this name next. */
   readonly alias?: string
   readonly additionals: readonly DnsRecord[]
 }
 
 const NXDOMAIN = 3
-const RCODES: Readonly<Record<number, DnsResponse>> = { 1: 'FORMERR', 2: 'SERVFAIL', 4: 'NOTIMP', 5: 'REFUSED' }
+const RCODES: Readonly<Record<number, DnsRcodeName>> = { 1: 'FORMERR', 2: 'SERVFAIL', 4: 'NOTIMP', 5: 'REFUSED' }
 
-/** Makes the error for a question or its answer: `[dns] expected <sentence>`. */
+/** Creates the error for a question or its response: `[dns] expected <sentence>`. */
 export function dnsError(
   code: ErrorCode,
   sentence: string,
@@ -137,42 +139,43 @@ export function nameOfServer(server: string): string {
 }
 
 /**
- * Reads an answer of `server`, and follows the aliases in it. Throws if it is not a usable answer: `dns_servfail`, `dns_refused` and other
+ * Reads a response of `server`, and follows the aliases in it. Throws if it is not a usable response: `dns_servfail`, `dns_refused` and other
  * response codes, `dns_lame`, `dns_alias_loop`, `dns_malformed`.
  */
 export function readResponse(question: DnsQuestion, message: DnsMessage, server: string): DnsResult {
   const { type, flags = 0, questions = [], answers = [], authorities = [], additionals = [] } = message
-  const fail = (code: ErrorCode, got: string) =>
-    dnsError(code, `${question.type} ${question.name} from ${server}, got ${got}`)
+  const about = `${question.type} ${question.name}`
+  const fail = (code: ErrorCode, what: string, advice = '') =>
+    new RollcallError(code, `The DNS query for ${about} to ${server} returned ${what}.${advice && ` ${advice}`}`)
   const [echo] = questions
   const echoed = questions.length === 1 && echo?.type === question.type && isSameName(echo.name, question.name)
-  if (type !== 'response' || !echoed) throw fail('dns_malformed', 'an answer to another question')
+  if (type !== 'response' || !echoed) throw fail('dns_malformed', 'the response to another question')
 
   // EDNS puts the upper bits in a record of their own. Without them, BADVERS (16) would look like success without records.
   const rcode = (flags & 15) + 16 * (additionals.find(({ type }) => type === 'OPT')?.extendedRcode ?? 0)
   if (rcode !== 0 && rcode !== NXDOMAIN) {
-    const name: DnsResponse = RCODES[rcode] ?? `RCODE_${rcode}`
+    const name: DnsRcodeName = RCODES[rcode] ?? `RCODE_${rcode}`
     throw fail(
-      `dns_${name.toLowerCase() as Lowercase<DnsResponse>}`,
-      `${name}: does this server serve the name? (dig tells more)`,
+      `dns_${name.toLowerCase() as Lowercase<DnsRcodeName>}`,
+      name,
+      'Check with dig that this server serves the name.',
     )
   }
-  const about = `${question.type} ${question.name}`
-  const warnings = message.flag_tc ? [`[dns] the answer for ${about} is truncated`] : []
+  const warnings = message.flag_tc ? [`The DNS response for ${about} is truncated.`] : []
   // A server may make an alias from a DNAME record, and give it a TTL of 0.
   const aliases = answers.filter((record) => /^[CD]NAME$/.test(record.type)).map((alias) => [alias])
-  const answer = (hosts: readonly string[], records: readonly DnsRecord[], rest?: Partial<DnsResult>) => {
+  const result = (hosts: readonly string[], records: readonly DnsRecord[], rest?: Partial<DnsResult>) => {
     return {
       hosts,
       isFull: isFull(records),
       warnings,
       additionals,
-      holdsMs: longest([...aliases, records].map(holdOf)),
+      holdsMs: longest([...aliases, records].map(cacheTimeOf)),
       ...rest,
     }
   }
   const without = (code: ErrorCode, what: string, records = authorities.filter((record) => record.type === 'SOA')) =>
-    answer([], records, { nobody: [{ reason: `${what} for ${about} from ${server}`, code }] })
+    result([], records, { nobody: [{ reason: `${what} for ${about} from ${server}`, code }] })
   // After aliases, NXDOMAIN is about the last one (RFC 6604).
   if (rcode === NXDOMAIN) return without('dns_nxdomain', 'NXDOMAIN')
 
@@ -182,26 +185,31 @@ export function readResponse(question: DnsQuestion, message: DnsMessage, server:
     if (found.length > 0) {
       // The root as an SRV target means that there is no service (RFC 2782).
       const hosts = found.flatMap(hostIn).filter((host) => host !== '.')
-      return hosts.length > 0 ? answer(hosts, found) : without('dns_no_service', 'no service', found)
+      return hosts.length > 0 ? result(hosts, found) : without('dns_no_service', 'no service', found)
     }
     const [alias] = recordsOf(answers, name, 'CNAME')
     if (alias === undefined) {
-      if (name !== question.name) return answer([], [], { alias: name })
-      // Another name's records may be those of another mesh, so this is no NODATA.
-      const stranger = answers.find((record) => !isSameName(record.name, name))
-      if (stranger !== undefined) throw fail('dns_malformed', `only records of ${JSON.stringify(stranger.name)}`)
-      // Nothing may have fitted into the packet.
-      if (message.flag_tc) return answer([], [])
+      if (name !== question.name) return result([], [], { alias: name })
+      // Another name's records may belong to another cluster, so this is not NODATA.
+      const unrelated = answers.find((record) => !isSameName(record.name, name))
+      if (unrelated !== undefined) throw fail('dns_malformed', `only records of ${JSON.stringify(unrelated.name)}`)
+      // The packet may have been too small for any record.
+      if (message.flag_tc) return result([], [])
       if (!isLame(message)) return without('dns_nodata', 'NODATA')
-      throw fail('dns_lame', 'a referral to other servers: set `server` to one that resolves, or that serves the zone')
+      throw fail(
+        'dns_lame',
+        'a referral to other servers',
+        'Set server to a recursive resolver, or to one that serves the zone.',
+      )
     }
-    if (typeof alias.data !== 'string' || !isDnsName(alias.data)) throw fail('dns_malformed', `an odd alias of ${name}`)
+    if (typeof alias.data !== 'string' || !isDnsName(alias.data))
+      throw fail('dns_malformed', `an invalid alias for ${name}`)
     name = alias.data
   }
   throw fail('dns_alias_loop', `more than ${MAX_ALIASES} aliases`)
 }
 
-/** Makes a lookup for the addresses in an additional section. It gives no hosts for a name that is not there. */
+/** Indexes the addresses in an additional section. The returned function gives no hosts for a name that is not there. */
 export function createAddressBook(
   additionals: readonly DnsRecord[],
 ): (name: string, type: 'A' | 'AAAA') => Omit<DnsResult, 'additionals'> {
@@ -212,22 +220,25 @@ export function createAddressBook(
   )
   return (name, type) => {
     const records = book.get(key(type, name)) ?? []
-    return { hosts: records.flatMap(hostIn), isFull: isFull(records), warnings: [], holdsMs: holdOf(records) }
+    return { hosts: records.flatMap(hostIn), isFull: isFull(records), warnings: [], holdsMs: cacheTimeOf(records) }
   }
 }
 
 /** Makes members of hosts, all with one basename. */
-export function membersOf(basename: string, answer: Omit<DnsResult, 'additionals'>): ParsedResponse {
-  const { hosts, warnings, nobody } = answer
+export function membersOf(basename: string, response: Omit<DnsResult, 'additionals'>): ParsedResponse {
+  const { hosts, warnings, nobody } = response
   const names = hosts.map((host) => nodeName(basename, host))
   const members = names.filter(isNodeName).map(up)
-  const odd = names.length - members.length
-  const about = { members, nobody, isFull: answer.isFull }
-  if (odd === 0) return { ...about, warnings }
-  return { ...about, warnings: [...warnings, `[dns] ${odd} of ${names.length} names cannot be node names`] }
+  const invalid = names.length - members.length
+  const about = { members, nobody, isFull: response.isFull }
+  if (invalid === 0) return { ...about, warnings }
+  return {
+    ...about,
+    warnings: [...warnings, `${invalid} of ${names.length} DNS results do not form valid node names.`],
+  }
 }
 
-/** The most hosts in a multivalue answer of Route 53 or Cloud Map. Each answer is a new random choice. */
+/** The maximum number of hosts in a multivalue response of Route 53 or Cloud Map. Each response is a new random subset. */
 export const MAX_DNS_HOSTS = 8
 
 function isFull(records: readonly DnsRecord[]): boolean {
@@ -257,11 +268,11 @@ export function longest(times: readonly (number | undefined)[]): number | undefi
 }
 
 /** Returns for how long a resolver keeps a record set, in ms. If its TTLs differ, the lowest counts (RFC 2181, section 5.2). */
-function holdOf(records: readonly DnsRecord[]): number | undefined {
+function cacheTimeOf(records: readonly DnsRecord[]): number | undefined {
   return records.length > 0 ? 1_000 * Math.min(...records.map(ttlOf)) : undefined
 }
 
-/** Returns the TTL of a record in seconds. That of a SOA record is for the answer that there is no record (RFC 2308, section 5). */
+/** Returns the TTL of a record in seconds. A SOA record gives the negative-caching TTL (RFC 2308, section 5). */
 function ttlOf({ type, ttl = 0, data }: DnsRecord): number {
   // No valid TTL has the highest bit (RFC 2181, section 8).
   if (ttl >= 2 ** 31) return 0
@@ -277,7 +288,7 @@ function hostIn({ type, data }: DnsRecord): string[] {
   return typeof host === 'string' ? [host] : []
 }
 
-// An answer without records means NODATA only if the server is an authority or resolves names (RFC 2308, section 2.2). A referral looks the
+// A response without records means NODATA only if the server is an authority or resolves names (RFC 2308, section 2.2). A referral looks the
 // same except for its NS records. If it counted as NODATA, all nodes would seem gone.
 function isLame({ flag_aa, flag_ra, authorities = [] }: DnsMessage): boolean {
   if (authorities.some(({ type }) => type === 'SOA')) return false

@@ -1,3 +1,4 @@
+// The options of the `ec2` source, and the filters and response parser for DescribeInstances.
 import * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
@@ -6,7 +7,7 @@ import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { awsOptions } from './aws.ts'
 import { withTls } from './base-url.ts'
 import type { Family } from './family.ts'
-import { memberNamed } from './outcome.ts'
+import { parseMember } from './outcome.ts'
 
 /** Options of the `ec2` source after parsing; `timeout` in ms. */
 export type Ec2Options = z.infer<typeof ec2OptionsSchema>
@@ -23,7 +24,7 @@ export const ec2OptionsSchema = z
         .record(z.string().check(z.minLength(1), z.maxLength(128)), z.nullable(z.string().check(z.maxLength(256))))
         .check(
           z.refine((tags) => Object.keys(tags).length <= MAX_TAGS, {
-            error: `expected at most ${MAX_TAGS} tags: an instance has no more`,
+            error: `expected at most ${MAX_TAGS} tags (the limit of EC2)`,
           }),
         ),
       {},
@@ -38,7 +39,7 @@ export interface Ec2Filter {
   readonly Values: string[]
 }
 
-/** What the node names are made of, beside the answer. `family` is that of this node's own name. */
+/** What is needed to build node names from a response. `family` is the IP family of the local node's name. */
 export interface Ec2Naming {
   readonly basename: string
   readonly address: Ec2Options['address']
@@ -50,13 +51,13 @@ export type Entry = Member | string | undefined
 
 const UP = new Set(['pending', 'running'])
 const LEAVING = new Set(['shutting-down', 'stopping'])
-const NOWHERE = new Set(['stopped', 'terminated'])
+const NOT_RUNNING = new Set(['stopped', 'terminated'])
 
-/** Makes the filters for the nodes: instances that have all the tags, and that run or ran a moment ago. Wildcards in a value work. */
+/** Returns the filters that select the nodes: instances that have all the tags, and are running or shutting down. Values may have wildcards. */
 export function filtersOf(tags: Readonly<Record<string, string>>): Ec2Filter[] {
   return [
     ...Object.entries(tags).map(([tag, value]) => ({ Name: `tag:${tag}`, Values: [value] })),
-    // Answers contain terminated instances for about an hour. A fleet that is often replaced would have pages of them.
+    // Responses contain terminated instances for about an hour. A fleet that is often replaced would have pages of them.
     { Name: 'instance-state-name', Values: [...UP, ...LEAVING] },
   ]
 }
@@ -68,14 +69,14 @@ export function literally(value: string): string {
 
 /**
  * Reads the nodes on one page of DescribeInstances. An instance in the state `shutting-down` or `stopping` is leaving. A running instance
- * without the wanted address gives a warning; one that is not running is left out. Throws `bad_answer` if this is not such a page.
+ * without the wanted address gives a warning; one that is not running is skipped. Throws `bad_answer` if this is not such a page.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
 export function readReservations(page: unknown, naming: Ec2Naming): Entry[] {
   return instancesOf(page).map((instance) => (typeof instance === 'string' ? instance : memberOf(instance, naming)))
 }
 
-/** Returns the value of a tag of the only instance in an answer; undefined if the instance has no such tag. */
+/** Returns the value of a tag of the only instance in a response; undefined if the instance has no such tag. */
 export function readTag(page: unknown, tag: string): string | undefined {
   const [instance] = instancesOf(page)
   if (typeof instance !== 'object') throw invalidResponse('this instance', instance)
@@ -92,40 +93,41 @@ export function nextToken(page: unknown): string | undefined {
   return typeof token === 'string' && token !== '' ? token : undefined
 }
 
-/** Returns each instance as an object, or a text that says why it is not one. */
+/** Returns each instance as an object, or a string that says why it is not one. */
 function instancesOf(page: unknown): (object | string)[] {
   const { Reservations: reservations } = (page ?? {}) as { Reservations?: unknown }
   // EC2 sends this list even when it is empty. Another page with status 200, such as a login page, has none and must not count as an empty
-  // answer.
+  // list.
   if (!Array.isArray(reservations)) throw invalidResponse('a list of reservations', reservations)
   return (reservations as unknown[]).flatMap((reservation) => {
     const { Instances: instances } = (reservation ?? {}) as { Instances?: unknown }
     // A reservation always has instances, so these could not be read.
     if (!Array.isArray(instances) || instances.length === 0) {
-      return [`[ec2] expected the instances of a reservation, got ${excerpt(instances)}`]
+      return [`An EC2 reservation lists no instances (got ${excerpt(instances)}).`]
     }
     return (instances as unknown[]).map((instance) =>
       typeof instance === 'object' && instance !== null
         ? instance
-        : `[ec2] expected an instance, got ${excerpt(instance)}`,
+        : `EC2 listed an invalid instance (got ${excerpt(instance)}).`,
     )
   })
 }
 
 function memberOf(instance: object, naming: Ec2Naming): Entry {
   const { InstanceId: id, State } = instance as { InstanceId?: unknown; State?: { Name?: unknown } | null }
-  if (typeof id !== 'string' || id === '' || id.length > 255) return `[ec2] expected an InstanceId, got ${excerpt(id)}`
+  if (typeof id !== 'string' || id === '' || id.length > 255)
+    return `An EC2 instance has no valid InstanceId (got ${excerpt(id)}).`
   const state = State?.Name
-  if (typeof state !== 'string') return `[ec2] expected the state of the instance ${id}, got ${excerpt(state)}`
-  if (NOWHERE.has(state)) return undefined
+  if (typeof state !== 'string') return `EC2 instance ${id} has no state (got ${excerpt(state)}).`
+  if (NOT_RUNNING.has(state)) return undefined
   const isLeaving = LEAVING.has(state)
-  if (!isLeaving && !UP.has(state)) return `[ec2] expected a known state of the instance ${id}, got ${excerpt(state)}`
+  if (!isLeaving && !UP.has(state)) return `EC2 instance ${id} has the unknown state ${excerpt(state)}.`
   const { basename, address } = naming
   const host = hostOf(instance as Record<string, unknown>, naming)
   if (host === undefined) {
-    return state === 'running' ? `[ec2] expected the ${address} address of the instance ${id}, got none` : undefined
+    return state === 'running' ? `EC2 instance ${id} has no ${address} address.` : undefined
   }
-  const member = memberNamed(nodeName(basename, host), 'ec2')
+  const member = parseMember(nodeName(basename, host), 'EC2')
   return typeof member === 'string' ? member : { ...member, ...(isLeaving && { status: 'leaving' }), id }
 }
 
@@ -160,5 +162,8 @@ function ipv6(value: unknown): string | undefined {
 }
 
 function invalidResponse(expected: string, got: unknown): RollcallError {
-  return new RollcallError('bad_answer', `[ec2] expected ${expected}, got ${excerpt(got)}: is endpoint one of EC2?`)
+  return new RollcallError(
+    'bad_answer',
+    `Invalid response from EC2: expected ${expected}, got ${excerpt(got)}. Check the endpoint option.`,
+  )
 }

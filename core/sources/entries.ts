@@ -5,7 +5,7 @@ import { memberSchema } from '../model/member-schema.ts'
 import { isNodeName } from '../model/node-name.ts'
 import { newestIncarnations } from './newest-incarnation.ts'
 
-/** The readable part of a list from outside. */
+/** The valid part of an untrusted member list. */
 export interface Entries {
   /** Sorted, each name once. */
   readonly members: Member[]
@@ -22,12 +22,12 @@ export function readEntries(entries: readonly unknown[]): Entries {
   const first = listed.indexOf(undefined)
   return {
     members,
-    warning: `${count} of ${entries.length} entries are no members, the first is entry ${first + 1}, ${nameOdd(entries[first])}`,
+    warning: `${count} of ${entries.length} entries are invalid; the first is entry ${first + 1}, ${describeInvalid(entries[first])}`,
   }
 }
 
-/** Names an entry that is no member, and its first field that is wrong. */
-function nameOdd(entry: unknown): string {
+/** Describes an invalid entry and its first invalid field. */
+function describeInvalid(entry: unknown): string {
   const { node: name = entry } = (entry ?? {}) as { node?: unknown }
   if (typeof name === 'string' && !isNodeName(name)) return `${excerpt(name)}: expected a node name`
   const { error } = memberSchema.safeParse(entry, { error: expectation })

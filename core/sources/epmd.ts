@@ -1,3 +1,4 @@
+// The options of the `epmd` source, the parser for `.hosts.erlang` files, and the filter for the names that an epmd lists.
 import * as z from 'zod/mini'
 import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
@@ -5,14 +6,14 @@ import { excerpt } from '../common/excerpt.ts'
 import { portNumber } from '../model/member-schema.ts'
 import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
-import { alone, name, text } from '../schema/fields.ts'
+import { singleValue, name, text } from '../schema/fields.ts'
 import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
-import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `epmd` source after parsing; `timeout` in ms. */
 export type EpmdSourceOptions = z.infer<typeof epmdOptionsSchema>
 
-// All hosts are queried at once, each on its own socket. A mesh of BEAM nodes is far smaller.
+// All hosts are queried at once, each on its own socket. A cluster of BEAM nodes is far smaller.
 const MAX_HOSTS = 512
 
 const wrongHost = 'expected a host like box.internal, 10.0.0.5 or fd00::5'
@@ -24,10 +25,10 @@ const aHost = z.refine<string>(isHost, {
 export const epmdOptionsSchema = z.strictObject({
   name,
   hosts: z.optional(
-    z.union([text.check(alone, aHost), z.array(text.check(aHost)).check(z.minLength(1), z.maxLength(MAX_HOSTS))]),
+    z.union([text.check(singleValue, aHost), z.array(text.check(aHost)).check(z.minLength(1), z.maxLength(MAX_HOSTS))]),
   ),
   hostsFile: z.optional(text),
-  match: z._default(z.union([text.check(alone), z.array(text).check(z.minLength(1))]), '*'),
+  match: z._default(z.union([text.check(singleValue), z.array(text).check(z.minLength(1))]), '*'),
   port: z.optional(portNumber),
   timeout: z._default(timeoutSchema, 5_000),
 })
@@ -42,8 +43,8 @@ const DOT = /\.(?=[\s%]|$)/y
  * `hosts_file_malformed` with the line: like OTP, it reads the whole file or nothing.
  * https://www.erlang.org/doc/apps/kernel/net_adm.html#host_file/0
  */
-export function readHosts(written: string, file: string): string[] {
-  const content = withPlainQuotes(visible(written))
+export function readHosts(raw: string, file: string): string[] {
+  const content = withPlainQuotes(visible(raw))
   const hosts: string[] = []
   let at = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {
@@ -55,42 +56,42 @@ export function readHosts(written: string, file: string): string[] {
   const fail = (expected: string): never => {
     const line = content.slice(0, at).split('\n').length
     const got = at === content.length ? 'the end of the file' : excerpt(content.slice(at), 20)
-    throw new RollcallError('hosts_file_malformed', `[epmd] ${file}, line ${line}: expected ${expected}, got ${got}`)
+    throw new RollcallError(
+      'hosts_file_malformed',
+      `${file}, line ${line}: expected ${expected}, got ${got}. Write each host in quotes and end it with a dot, as in 'box.internal'.`,
+    )
   }
   for (take(BLANK); at < content.length; take(BLANK)) {
     const begin = at
-    const [, atom, string, bare] = take(TERM) ?? fail("a host in quotes, like 'box.internal'.")
+    const [, atom, string, bare] = take(TERM) ?? fail('a host')
     const found = atom ?? string ?? bare ?? ''
     if (!isHost(found)) {
       at = begin
-      fail("a host that can stand in a node name, like 'box.internal'.")
+      fail('a host that is valid in a node name')
     }
     take(BLANK)
-    if (take(DOT) === null) fail("a dot after the host (a host with dots of its own needs quotes, 'box.internal'.)")
+    if (take(DOT) === null) fail('a dot after the host')
     hosts.push(found)
   }
   if (hosts.length > MAX_HOSTS) {
-    throw new RollcallError(
-      'hosts_file_malformed',
-      `[epmd] ${file}: expected at most ${MAX_HOSTS} hosts, got ${hosts.length}`,
-    )
+    throw new RollcallError('hosts_file_malformed', `${file}: expected at most ${MAX_HOSTS} hosts, got ${hosts.length}`)
   }
   return hosts
 }
 
-// The commands `rpc` and `remote` of an Elixir release run in a node of their own. For the node `app` it is for example `rpc-1a2b-app`.
+// The `rpc` and `remote` commands of an Elixir release start a temporary node, such as `rpc-1a2b-app` for the node `app`.
 const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-(.+)$/
 
 /**
- * Makes members of the names in an epmd that match. A name that is not valid in a node name is left out, with a warning. The commands of
- * Elixir releases are left out too.
+ * Converts the matching names of an epmd to members. An invalid name is skipped with a warning. The temporary nodes of Elixir release commands
+ * are skipped silently.
  */
 export function nodesAt(host: string, names: readonly string[], match: EpmdSourceOptions['match']): ParsedResponse {
   const patterns = [match].flat()
   const isCommand = (registered: string) => names.includes(COMMAND_NODE.exec(registered)?.[1] ?? '')
   const isWanted = (registered: string) => patterns.some((pattern) => matches(pattern, registered))
   const chosen = names.filter((registered) => isWanted(registered) && !isCommand(registered))
-  return collect(chosen.map((registered) => memberNamed(nodeName(registered, host), 'epmd')))
+  return collect(chosen.map((registered) => parseMember(nodeName(registered, host), 'epmd')))
 }
 
 function isHost(text: string): boolean {

@@ -1,9 +1,16 @@
+// The options of the `gossip` source, its heartbeat format, and the table of nodes that were recently heard. The `postgres` source uses the same
+// table. Sockets and encryption are in agent/plugins/gossip/.
+//
+// Each node announces itself at a fixed interval. An authenticated heartbeat carries a timestamp, and the table keeps these invariants:
+// - A heartbeat without a timestamp can add a node, but never mark one as leaving.
+// - A timestamp must be newer than the node's last one and within the clock tolerance, which bounds replay attacks.
 import * as z from 'zod/mini'
 import { durationSchema } from '../schema/duration.ts'
 import { parseJson } from '../common/json.ts'
 import { type Member } from '../model/member.ts'
 import { nodeNameSchema, portNumber } from '../model/member-schema.ts'
 import { type NodeName, parseIpv4 } from '../model/node-name.ts'
+import { ruleError } from '../schema/errors.ts'
 import { name, text } from '../schema/fields.ts'
 
 /** Options of the `gossip` source after parsing; `heartbeat` in ms. */
@@ -49,12 +56,15 @@ export const gossipOptionsSchema = z
     }),
     z.refine(({ broadcast, group }) => !broadcast || group === undefined || !isMulticast(group), {
       path: ['group'],
-      error: 'expected a broadcast address, since broadcast is set',
+      error: 'expected a broadcast address because broadcast is set',
     }),
-    z.refine(({ wire, cluster }) => wire === 'rollcall' || cluster === undefined, {
-      path: ['cluster'],
-      error: "expected no cluster, since libcluster's datagrams carry none: tell clusters apart by secret or port",
-    }),
+    z.refine(
+      ({ wire, cluster }) => wire === 'rollcall' || cluster === undefined,
+      ruleError(
+        "libcluster's datagrams carry no cluster name. Remove this option, and separate clusters by secret or port.",
+        'cluster',
+      ),
+    ),
   )
 
 function isMulticast(group: string): boolean {
@@ -111,7 +121,7 @@ export function parseHeartbeat(body: string): { heartbeat: Required<Heartbeat>; 
   return { heartbeat: { node, status, stamp: { at, sequence } }, cluster }
 }
 
-/** The nodes that were heard lately. Heartbeats add nodes to it, and silence removes them. */
+/** The nodes that were recently heard. Heartbeats add nodes, and silence removes them. */
 export interface HeartbeatTable {
   /**
    * Records a heartbeat. `news`: the list has changed. `known`: it has not. `old`: the heartbeat is a duplicate, late or replayed.
@@ -136,7 +146,7 @@ const MAX_ENTRIES = 20_000
 // After this time, even a stamp from the future is outside the tolerance.
 const STAMP_MS = 2 * CLOCK_TOLERANCE_MS + 1
 
-/** Makes a list that keeps a node for `heardMs` after its last heartbeat. */
+/** Creates a list that keeps a node for `heardMs` after its last heartbeat. */
 export function createHeartbeatTable({
   heardMs,
   limit = MAX_ENTRIES,

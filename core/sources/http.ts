@@ -1,3 +1,5 @@
+// The options of the `http` source, which reads nodes from any JSON API, and the mapping from list entries to members. json-path.ts has the path
+// syntax.
 import * as z from 'zod/mini'
 import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
@@ -6,7 +8,7 @@ import { fill, isLike, pick } from './json-path.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { caFile, httpUrl, withTls } from './base-url.ts'
 import { addressFor, type Family } from './family.ts'
-import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `http` source after parsing; `timeout` in ms. */
 export type HttpSourceOptions = z.infer<typeof httpOptionsSchema>
@@ -56,23 +58,26 @@ export const httpOptionsSchema = z
     z.refine(({ host, node }) => !host !== !node, { error: 'expected host or node' }),
   )
 
-/** Makes the error for an answer without the value that an option describes. */
+/** Creates the error for a response that lacks the value that `option` describes. `expected` is a noun phrase. */
 export function invalidResponse(expected: string, got: unknown, option: string): RollcallError {
-  return new RollcallError('bad_answer', `[http] expected ${expected}, got ${excerpt(got)}: check ${option}`)
+  return new RollcallError(
+    'bad_answer',
+    `Invalid response from the API: expected ${expected}, got ${excerpt(got)}. Check the ${option} option.`,
+  )
 }
 
 /** Reads the list in a page. Throws `bad_answer` if there is none: this does not mean that there are no nodes. */
 export function readItems(page: unknown, items = ''): readonly unknown[] {
   const found = pick(page, items)
   if (Array.isArray(found)) return found
-  // A server in Go sends null for an empty list.
+  // Go servers send null for an empty list.
   if (found === null && items) return []
-  throw invalidResponse(`a list in ${items || 'the answer'}`, found ?? page, 'items')
+  throw invalidResponse(`a list in ${items || 'the response'}`, found ?? page, 'items')
 }
 
 /**
  * Reads the nodes in the entries of a list. `node` is the template of their names. Of several addresses it takes the one of `family`. An entry
- * that is up but has no host gives a warning. Throws `bad_answer` if there are entries but no node: the options may not fit the answer.
+ * that is up but has no host gives a warning. Throws `bad_answer` if there are entries but no node: the options may not fit the response.
  */
 export function readNodes(
   entries: readonly unknown[],
@@ -82,14 +87,14 @@ export function readNodes(
   const { id: idFrom = '', up, leaving } = options
   const found = collect(
     entries.map((entry) => {
-      const isLeaving = leaving && holds(entry, leaving)
-      if (!isLeaving && !holds(entry, up)) return undefined
+      const isLeaving = leaving && meetsConditions(entry, leaving)
+      if (!isLeaving && !meetsConditions(entry, up)) return undefined
       const named = fill(node, entry, (values) => addressFor(family, values))
-      // An IPv6 network, 2001:db8:1::/64, is no host.
+      // An IPv6 prefix such as 2001:db8:1::/64 is not a host.
       if (named === undefined || /::(\/(?!128$)\d+)?$/.test(named))
         return isLeaving ? undefined : withoutHost(node, named, entry)
-      // An address may have the length of its network: 10.0.0.5/24.
-      const member = memberNamed(named.replace(/\/\d+$/, ''), 'http')
+      // An address may have a prefix length: 10.0.0.5/24.
+      const member = parseMember(named.replace(/\/\d+$/, ''), 'The API')
       if (typeof member === 'string') return member
       const id = fill(idFrom, entry)?.slice(0, 255)
       return { ...member, ...(isLeaving && { status: 'leaving' }), ...(id && { id }) } as const
@@ -99,7 +104,7 @@ export function readNodes(
   throw invalidResponse('entries that match up', entries[0], 'up')
 }
 
-/** Says which field of an entry the template of its name needs in vain. */
+/** Returns a warning that names the field that the name template needs and the entry lacks. */
 function withoutHost(node: string, named: string | undefined, entry: unknown): string {
   const path = node.split(/[{}]/).find((each, index) => index % 2 && !fill(`{${each}}`, entry))
   if (path === undefined) return invalidResponse(node, named ?? entry, 'host or node').message
@@ -107,6 +112,6 @@ function withoutHost(node: string, named: string | undefined, entry: unknown): s
   return invalidResponse(`${path} of ${excerpt(name ?? id)}`, pick(entry, path), 'host or node').message
 }
 
-function holds(entry: unknown, wanted: z.infer<typeof conditions>): boolean {
+function meetsConditions(entry: unknown, wanted: z.infer<typeof conditions>): boolean {
   return Object.entries(wanted).every(([path, values]) => isLike(pick(entry, path), values))
 }

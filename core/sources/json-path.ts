@@ -1,3 +1,4 @@
+// The small path language in the options of the `http` source.
 import { matches } from '../common/glob.ts'
 
 // `[key=pattern]`, a key in quotes, or a plain key.
@@ -5,7 +6,7 @@ const STEP = /\[([^\]=]*)=([^\]]*)\]|"([^"]+)"|([^."[\]]+)/g
 
 /**
  * Finds the value at a path in parsed JSON, as in `networks.v4[type=private].ip`; undefined if there is none. The steps are keys, positions
- * in a list, `*` for every value of a mapping, `[key=pattern]` for the entries of a list that match, and `[=pattern]` for texts in a list. A
+ * in a list, `*` for every value of a map, `[key=pattern]` for the entries of a list that match, and `[=pattern]` for strings in a list. A
  * key after a list applies to each entry.
  */
 export function pick(value: unknown, path: string): unknown {
@@ -21,10 +22,7 @@ export function pick(value: unknown, path: string): unknown {
   return at
 }
 
-/**
- * Whether a value, or an entry of a list, is a text, number or boolean that matches the pattern, or one of several. `*` stands for any
- * characters.
- */
+/** Whether a value, or any entry of a list, is a string, number or boolean that matches one of the patterns. Patterns may have `*` wildcards. */
 export function isLike(value: unknown, patterns: unknown): boolean {
   return [value as string | number | object | undefined].flat().some((each) => {
     if (typeof each === 'object' || each === undefined) return false
@@ -48,7 +46,7 @@ export function fill(
   return text.includes('\n') ? undefined : text
 }
 
-/** Filters a list. If it has entries but none is wanted, the path may be wrong, and the result is no empty list. */
+/** Filters a list. If it has entries but none matches, the path may be wrong, so the result is undefined and not an empty list. */
 function foundIn(
   list: unknown[],
   isWanted: (entry: unknown) => boolean = (entry) => entry !== undefined,

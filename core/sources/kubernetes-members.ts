@@ -1,16 +1,18 @@
+// Converts Kubernetes objects (EndpointSlices, Endpoints or Pods) to members. Each object is read on its own, so that a watch event re-reads
+// only one; {@link membersOf} then merges the entries that refer to the same pod or have the same node name.
 import type { Member } from '../model/member.ts'
 import { canonicalHost, isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { addressFor, type Family, familyOf } from './family.ts'
 import { describe, type Fields, fieldsOf, type KubernetesOptions, type KubernetesResource } from './kubernetes.ts'
 import type { ParsedResponse } from './outcome.ts'
 
-/** What the node names are made of, beside the objects of the API. */
+/** What is needed to build node names from API objects. */
 export interface Naming {
   readonly options: KubernetesOptions
   readonly basename: string
   /** The namespace that is queried. */
   readonly namespace: string
-  /** The IP family of the host in this node's own name; undefined if that host is not an address. */
+  /** The IP family of the host in the local node's name; undefined if that host is not an address. */
   readonly family: Family | undefined
 }
 
@@ -31,12 +33,12 @@ export interface ObjectReading {
 // More warnings about one object do not help a reader, and an attacker may have written them.
 const MAX_WARNINGS = 10
 
-/** Reads one object of the API. Never throws: an entry without a valid node name is left out, with a warning. */
+/** Reads one object of the API. Never throws: an entry without a valid node name is skipped, with a warning. */
 export function readObject(object: unknown, naming: Naming): ObjectReading {
   const { metadata } = fieldsOf(object)
   const { name } = fieldsOf(metadata)
   if (typeof name !== 'string' || name === '') {
-    return { name: '', candidates: [], warnings: [`[kubernetes] an object has no name but ${describe(name)}`] }
+    return { name: '', candidates: [], warnings: [`A Kubernetes object has no name (got ${describe(name)}).`] }
   }
   const warnings: string[] = []
   const candidates: Candidate[] = []
@@ -44,10 +46,9 @@ export function readObject(object: unknown, naming: Naming): ObjectReading {
     if (!found.ready && found.status === 'up' && naming.options.notReady === 'skip') continue
     const host = hostFor(found, naming)
     const node = nodeName(naming.basename, host.name ?? '')
-    const warning = host.warning ?? (isNodeName(node) ? undefined : `${describe(node)}, which is no node name`)
+    const warning = host.warning ?? (isNodeName(node) ? undefined : `the invalid node name ${describe(node)}`)
     if (warning !== undefined) {
-      if (warnings.length < MAX_WARNINGS)
-        warnings.push(`[kubernetes] ${describe(name)}: ${found.subject} has ${warning}`)
+      if (warnings.length < MAX_WARNINGS) warnings.push(`${describe(name)}: ${found.subject} has ${warning}.`)
       continue
     }
     const { status, id } = found
@@ -61,30 +62,30 @@ export function readObject(object: unknown, naming: Naming): ObjectReading {
 export function membersOf(readings: Iterable<ObjectReading>, naming: Naming): ParsedResponse {
   const { family = 4 } = naming
   const warnings = new Set<string>()
-  const lives = new Map<string, Candidate>()
+  const pods = new Map<string, Candidate>()
   for (const reading of readings) {
     for (const warning of reading.warnings) warnings.add(warning)
     for (const candidate of reading.candidates) {
       // While slices are rearranged, an endpoint may be in two of them. A dual-stack pod is listed once per family.
       const key = candidate.member.id ?? `@${candidate.member.node}`
-      const known = lives.get(key)
-      lives.set(key, known === undefined ? candidate : oneLife(known, candidate, { family, warnings }))
+      const known = pods.get(key)
+      pods.set(key, known === undefined ? candidate : mergePodEntries(known, candidate, { family, warnings }))
     }
   }
   const nodes = new Map<string, Candidate>()
-  for (const candidate of lives.values()) {
+  for (const candidate of pods.values()) {
     const { node } = candidate.member
     const known = nodes.get(node)
-    nodes.set(node, known === undefined ? candidate : oneName(known, candidate, warnings))
+    nodes.set(node, known === undefined ? candidate : choosePod(known, candidate, warnings))
   }
   return {
     members: [...nodes.values()].map(({ member }) => member),
     warnings: [...warnings],
-    nobody: [{ reason: nobodyMessage(naming) }],
+    nobody: [{ reason: emptyMessage(naming) }],
   }
 }
 
-function nobodyMessage({ options, namespace }: Naming): string {
+function emptyMessage({ options, namespace }: Naming): string {
   const { resource, service, selector, notReady } = options
   const what = [service !== undefined && `service ${service}`, selector !== undefined && `selector ${selector}`]
   const wanted = notReady === 'skip' ? `no ready ${resource}` : `no ${resource}`
@@ -136,7 +137,9 @@ function* readSlice({ metadata, endpoints }: Fields, _naming: Naming, warnings: 
 function* readEndpoints({ metadata, subsets }: Fields, _naming: Naming, warnings: string[]): Iterable<Found> {
   const { name, annotations } = fieldsOf(metadata)
   if (fieldsOf(annotations)['endpoints.kubernetes.io/over-capacity'] === 'truncated') {
-    warnings.push(`[kubernetes] ${describe(name)}: cut at 1,000 addresses: resource endpointslices has them all`)
+    warnings.push(
+      `Endpoints ${describe(name)} is truncated at 1,000 addresses. Set resource: endpointslices to list all.`,
+    )
   }
   for (const subset of listIn(subsets, `${describe(name)}: subsets`, warnings)) {
     for (const field of ['addresses', 'notReadyAddresses']) {
@@ -163,7 +166,7 @@ function* readPod({ metadata, spec, status }: Fields, { family }: Naming, warnin
   const { hostname, subdomain } = fieldsOf(spec)
   const readiness = listIn(conditions, `${describe(name)}: conditions`, warnings).map(fieldsOf)
   yield {
-    subject: 'it',
+    subject: 'the pod',
     address: addressFor(family, [primary, ...addresses]) ?? primary,
     hostname,
     service: subdomain,
@@ -184,19 +187,19 @@ function referenced(targetRef: unknown): Pick<Found, 'subject' | 'namespace' | '
 type Host = { readonly name: string; readonly warning?: never } | { readonly name?: never; readonly warning: string }
 
 /** Returns the host for a node name, or why there is none. */
-function hostFor({ address, hostname, service, namespace }: Found, { options, namespace: asked }: Naming): Host {
+function hostFor({ address, hostname, service, namespace }: Found, { options, namespace: queried }: Naming): Host {
   const { host, clusterDomain } = options
-  const space = typeof namespace === 'string' && namespace !== '' ? namespace : asked
+  const space = typeof namespace === 'string' && namespace !== '' ? namespace : queried
   if (host === 'hostname') {
     const subdomain = options.service ?? service
     if (typeof hostname !== 'string' || hostname === '')
-      return { warning: 'no hostname, as the pods of a StatefulSet have' }
+      return { warning: 'no hostname. Use host: hostname only for pods that have one, as in a StatefulSet' }
     if (typeof subdomain !== 'string' || subdomain === '')
-      return { warning: 'no service in its host name: set service' }
+      return { warning: 'no service for its host name. Set the service option' }
     return { name: `${hostname}.${subdomain}.${space}.svc.${clusterDomain}` }
   }
   if (parseIpv4(address) === undefined && parseIpv6(address) === undefined) {
-    return { warning: `${describe(address)}, which is no IP address` }
+    return { warning: `the invalid IP address ${describe(address)}` }
   }
   if (host === 'ip') return { name: address }
   // CoreDNS reads the dashes of an IPv6 address as colons.
@@ -204,7 +207,7 @@ function hostFor({ address, hostname, service, namespace }: Found, { options, na
 }
 
 /** Merges two entries of one pod. */
-function oneLife(
+function mergePodEntries(
   a: Candidate,
   b: Candidate,
   { family, warnings }: { family: Family; warnings: Set<string> },
@@ -213,7 +216,9 @@ function oneLife(
   if (a.member.node === b.member.node) return leaving
   const [first, second] = a.member.node < b.member.node ? [a, b] : [b, a]
   if (a.family === b.family)
-    warnings.add(`[kubernetes] ${first.member.node} and ${second.member.node} are one pod, listed once: set service`)
+    warnings.add(
+      `${first.member.node} and ${second.member.node} are the same pod, so only one is listed. Set the service option.`,
+    )
   const chosen = a.family !== b.family && second.family === family ? second : first
   return { ...chosen, member: { ...chosen.member, status: leaving.member.status } }
 }
@@ -222,19 +227,18 @@ function oneLife(
  * Chooses between two pods with one name: the ready one, because the other one has stopped or waits for its ports. If both are ready or
  * neither is, and one is leaving, the other one has taken over its name.
  */
-function oneName(a: Candidate, b: Candidate, warnings: Set<string>): Candidate {
+function choosePod(a: Candidate, b: Candidate, warnings: Set<string>): Candidate {
   if (a.ready !== b.ready) return a.ready ? a : b
   const [one, other] = [a.member, b.member]
   if (one.status !== other.status) return one.status === 'up' ? a : b
-  if (one.status === 'up') warnings.add(`[kubernetes] ${one.node} is the name of two pods`)
+  if (one.status === 'up') warnings.add(`Two pods have the node name ${one.node}.`)
   return (one.id ?? '') < (other.id ?? '') ? a : b
 }
 
 /** Reads a list that may be missing. Any other value gives a warning. */
 function listIn(value: unknown, where: string, warnings: string[]): readonly unknown[] {
   if (Array.isArray(value)) return value
-  if (value !== undefined && value !== null)
-    warnings.push(`[kubernetes] ${where}: expected a list, got ${describe(value)}`)
+  if (value !== undefined && value !== null) warnings.push(`${where}: expected a list, got ${describe(value)}.`)
   return []
 }
 

@@ -1,7 +1,10 @@
+// The options of the `kubernetes` source, and the parsers for the API server's list pages and watch events. kubernetes-members.ts converts the
+// objects to members.
 import * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { isLoopback } from '../model/node-name.ts'
+import { ruleError } from '../schema/errors.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 
@@ -35,18 +38,18 @@ export const kubernetesOptionsSchema = z
     watch: z._default(z.boolean(), true),
   })
   .check(
-    z.refine(({ resource, selector }) => resource !== 'pods' || selector !== undefined, {
-      path: ['selector'],
-      error: 'expected a label selector like app=web: pods are found by their labels only',
-    }),
-    z.refine(({ selector, service }) => selector !== undefined || service !== undefined, {
-      path: ['service'],
-      error: 'expected the name of a service here, or a label selector under selector',
-    }),
-    z.refine(({ server, tokenFile }) => tokenFile === undefined || server === undefined || isPrivate(server), {
-      path: ['tokenFile'],
-      error: 'expected an https:// server beside a token: http:// would show it to everybody on the way',
-    }),
+    z.refine(
+      ({ resource, selector }) => resource !== 'pods' || selector !== undefined,
+      ruleError('resource: pods needs a label selector. Add one, like selector: app=web.', 'selector'),
+    ),
+    z.refine(
+      ({ selector, service }) => selector !== undefined || service !== undefined,
+      ruleError('neither service nor selector is set. Add the name of a service, or a label selector.', 'service'),
+    ),
+    z.refine(
+      ({ server, tokenFile }) => tokenFile === undefined || server === undefined || isPrivate(server),
+      ruleError('an http:// server would expose the token on the network. Use an https:// server.', 'tokenFile'),
+    ),
     withTls('server'),
   )
 
@@ -81,7 +84,7 @@ export type WatchEvent =
   | { readonly type: 'bookmark'; readonly resourceVersion: string }
   | { readonly type: 'error'; readonly status: number; readonly message: string }
 
-/** Returns the selectors that limit the answer to the wanted objects, by query parameter. */
+/** Returns the selectors that limit the response to the wanted objects, by query parameter. */
 export function selectorsOf({ resource, selector, service }: KubernetesOptions): Record<string, string> {
   const bySlice = resource === 'endpointslices' && service !== undefined ? `kubernetes.io/service-name=${service}` : ''
   const labels = [selector, bySlice].filter(Boolean).join(',')
@@ -128,7 +131,7 @@ export function readEvent(document: unknown): WatchEvent {
 }
 
 /**
- * Whether one resourceVersion is lower than another: the server's data is then older than what it gave before. Versions that are no numbers
+ * Whether one resourceVersion is lower than another: the server's data is then older than what it gave before. Non-numeric versions
  * cannot be compared. https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions
  */
 export function isOlderVersion(version: string, held: string): boolean {
@@ -153,6 +156,9 @@ function isPrivate(server: string): boolean {
   return !server.startsWith('http://') || isLoopback(host)
 }
 
-function invalidResponse(expected: string): RollcallError {
-  return new RollcallError('bad_answer', `[kubernetes] expected ${expected}: is it a Kubernetes API server?`)
+function invalidResponse(comparison: string): RollcallError {
+  return new RollcallError(
+    'bad_answer',
+    `Invalid response from Kubernetes: expected ${comparison}. Check that the server is a Kubernetes API server.`,
+  )
 }

@@ -1,16 +1,16 @@
 import type { Member } from '../model/member.ts'
 
 /**
- * Leaves out the members of one answer that say that a node leaves while another start of it runs. A host may have two registrations: the
- * old one in maintenance mode, and the new one. An entry that leaves speaks for all entries with its id, because they are one start.
+ * Drops the `leaving` entries of a node if the same response lists another incarnation of it as up. A host may have two registrations: the old
+ * one in maintenance mode, and the new one. A `leaving` entry applies to all entries with its id, because they are one incarnation.
  */
 export function newestIncarnations(members: readonly Member[]): readonly Member[] {
-  const left = new Set(members.filter(({ status, id }) => status === 'leaving' && id !== undefined).map(startOf))
-  const isLeaving = (member: Member) => member.status === 'leaving' || left.has(startOf(member))
+  const left = new Set(members.filter(({ status, id }) => status === 'leaving' && id !== undefined).map(incarnationOf))
+  const isLeaving = (member: Member) => member.status === 'leaving' || left.has(incarnationOf(member))
   const running = new Set(members.filter((member) => !isLeaving(member)).map(({ node }) => node))
   return members.filter((member) => !isLeaving(member) || !running.has(member.node))
 }
 
-function startOf({ node, id }: Member): string {
+function incarnationOf({ node, id }: Member): string {
   return JSON.stringify([node, id])
 }

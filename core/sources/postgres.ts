@@ -1,13 +1,14 @@
+// The options of the `postgres` source, and the translation of a libpq URL and its `sslmode` into connection attempts for the `pg` client.
 import * as z from 'zod/mini'
 import { name } from '../schema/fields.ts'
 import { caFile, postgresUrl } from './base-url.ts'
 import { heartbeat } from './gossip.ts'
-import { parametersOf, readingsOf, urlOf } from './postgres-address.ts'
+import { parametersOf, interpretationsOf, urlOf } from './postgres-address.ts'
 
 /** Options of the `postgres` source after parsing; `heartbeat` in ms. */
 export type PostgresOptions = z.infer<typeof postgresOptionsSchema>
 
-const wrongChannel = { error: 'expected 1 to 63 letters, digits and _, without a digit at the beginning' }
+const wrongChannel = { error: 'expected 1 to 63 letters, digits and _, not starting with a digit' }
 
 /** The schema of the `postgres` source's options. */
 export const postgresOptionsSchema = z.strictObject({
@@ -20,16 +21,16 @@ export const postgresOptionsSchema = z.strictObject({
   heartbeat,
 })
 
-/** Says what is expected instead of an address that cannot be read, or in more than one way; undefined if it can be read. */
+/** Returns an `expected …` phrase if a URL is invalid or ambiguous, or else undefined. */
 export function findUrlMistake(url: string): string | undefined {
-  const { length } = readingsOf(url)
+  const { length } = interpretationsOf(url)
   if (length === 1) return undefined
   return length === 0
-    ? 'expected an address like postgres://user:password@host:5432/database'
-    : 'expected %40, %2F, %3F and %23 for each @, /, ? and # in the password, because it could end at more than one @'
+    ? 'expected a URL like postgres://user:password@host:5432/database'
+    : 'expected a URL with an unambiguous password (write @, /, ? and # as %40, %2F, %3F and %23)'
 }
 
-/** One server of a database, as it is written in its address. */
+/** One of the servers in a database URL. */
 export interface PostgresServer {
   /** `host:port`, or `host`. Empty if the address leaves it to PGHOST or names a Unix socket. */
   readonly host: string
@@ -66,7 +67,7 @@ export function serversOf(
   { url, caFile }: Pick<PostgresOptions, 'url' | 'caFile'>,
   defaultMode?: string,
 ): PostgresServer[] {
-  return readingsOf(url).flatMap((address) => {
+  return interpretationsOf(url).flatMap((address) => {
     const { hosts, rest } = address
     const parameters = parametersOf(address)
     const { sslmode, sslrootcert, sslcert, sslkey } = Object.fromEntries(parameters)
@@ -88,9 +89,9 @@ export function serversOf(
 /** The parameters to append for each attempt to connect. Empty if the client does the right thing with the address as it is. */
 function attemptsOf(parameters: readonly [string, string][], defaultMode: string | undefined): string[] {
   const { ssl, sslmode, sslrootcert, sslcert, sslkey, sslnegotiation, uselibpqcompat } = Object.fromEntries(parameters)
-  const isUnsaid = !(ssl || sslrootcert || sslcert || sslkey) && sslnegotiation !== 'direct'
-  const mode = sslmode || (isUnsaid ? defaultMode || 'prefer' : undefined)
-  // Whoever names a CA wants it checked, and an attempt without TLS would get around that.
+  const isUnspecified = !(ssl || sslrootcert || sslcert || sslkey) && sslnegotiation !== 'direct'
+  const mode = sslmode || (isUnspecified ? defaultMode || 'prefer' : undefined)
+  // A user who names a CA wants it verified, and an attempt without TLS would bypass that.
   if (mode === 'prefer' && !sslrootcert) return [ENCRYPTED, PLAIN]
   if (mode === 'allow' && !sslrootcert) return [PLAIN, ENCRYPTED]
   const isChanging = parameters.some(([name, value]) => name === 'sslmode' && CHANGING_MODES.has(value))

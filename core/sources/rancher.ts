@@ -1,12 +1,14 @@
+// The options of the `rancher` source, and the parser for the metadata service of Rancher 1.6.
 import * as z from 'zod/mini'
 import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
+import { ruleError } from '../schema/errors.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
-import { type ParsedResponse, collect, memberNamed } from './outcome.ts'
+import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `rancher` source after parsing; `timeout` in ms. */
 export type RancherOptions = z.infer<typeof rancherOptionsSchema>
@@ -24,15 +26,16 @@ export const rancherOptionsSchema = z
   })
   .check(
     withTls('url'),
-    z.refine(({ stack, service }) => stack === undefined || service !== undefined, {
-      error: 'expected service beside stack',
-    }),
+    z.refine(
+      ({ stack, service }) => stack === undefined || service !== undefined,
+      ruleError('stack is set without service. Add service, or remove stack.'),
+    ),
   )
 
 // Container states of Rancher 1.6. All states that are in neither set count as up: starting, running, restarting and new ones. health_state
 // does not count: an unhealthy node is still a member.
 const LEAVING = new Set(['stopping', 'removing'])
-const NOWHERE = new Set([
+const NOT_RUNNING = new Set([
   'requested',
   'creating',
   'stopped',
@@ -58,10 +61,10 @@ export function servicePath({ stack, service }: Pick<RancherOptions, 'stack' | '
  * `no_service` for an empty list, and `bad_answer` if this is not a service: neither means that there are no nodes.
  * https://rancher.com/docs/rancher/v1.6/en/rancher-services/metadata-service/
  */
-export function readService(answer: unknown, basename: string): ParsedResponse {
-  const services: readonly unknown[] = Array.isArray(answer) ? answer : [answer]
+export function readService(response: unknown, basename: string): ParsedResponse {
+  const services: readonly unknown[] = Array.isArray(response) ? response : [response]
   if (services.length === 0) {
-    throw new RollcallError('no_service', '[rancher] expected a service, got an empty list: check stack and service')
+    throw new RollcallError('no_service', 'Rancher returned no service. Check the stack and service options.')
   }
   return collect(services.flatMap(containersOf).map((container) => memberOf(container, basename)))
 }
@@ -72,18 +75,21 @@ function containersOf(service: unknown): readonly unknown[] {
   if (containers === null) return []
   if (Array.isArray(containers)) return containers
   const got = containers === undefined ? 'none' : `a ${typeof containers}`
-  throw new RollcallError('bad_answer', `[rancher] expected a service with a list of containers, got ${got}: check url`)
+  throw new RollcallError(
+    'bad_answer',
+    `Invalid response from Rancher: expected a service with a list of containers, got ${got}. Check the url option.`,
+  )
 }
 
 function memberOf(container: unknown, basename: string): Member | string | undefined {
   const { name: called, uuid, state, ips } = (container ?? {}) as Record<string, unknown>
   const label = typeof called === 'string' ? excerpt(called) : 'without a name'
-  if (typeof state === 'string' && NOWHERE.has(state)) return undefined
+  if (typeof state === 'string' && NOT_RUNNING.has(state)) return undefined
   const [ip] = Array.isArray(ips) ? (ips as unknown[]) : []
   if (typeof ip !== 'string' || (parseIpv4(ip) ?? parseIpv6(ip)) === undefined) {
-    return `[rancher] expected an IP address of the container ${label}, got none`
+    return `The Rancher container ${label} has no IP address.`
   }
-  const member = memberNamed(nodeName(basename, ip), 'rancher')
+  const member = parseMember(nodeName(basename, ip), 'Rancher')
   if (typeof member === 'string') return member
   const isLeaving = typeof state === 'string' && LEAVING.has(state)
   const id = typeof uuid === 'string' && uuid.length <= MAX_ID ? uuid : undefined

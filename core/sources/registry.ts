@@ -1,12 +1,13 @@
 import * as z from 'zod/mini'
 import { durationFrom } from '../schema/duration.ts'
+import { ruleError } from '../schema/errors.ts'
 import { name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, postgresUrl, withTls } from './base-url.ts'
 
 /** Options of the `registry` source after parsing; `ttl` in ms. */
 export type RegistryOptions = z.infer<typeof registryOptionsSchema>
 
-/** The schema of the `registry` source's options. With this source, the nodes register themselves at the function. */
+/** The schema of the `registry` source's options. With this source, the nodes register themselves with the discovery function. */
 export const registryOptionsSchema = z
   .strictObject({
     name,
@@ -21,19 +22,24 @@ export const registryOptionsSchema = z
   })
   .check(
     withTls('endpoint'),
-    z.refine(({ store, table }) => (store === 'dynamodb') === (table !== undefined), {
-      error: 'expected table beside store: dynamodb, and only there',
-    }),
-    z.refine(({ store, region, endpoint }) => store === 'dynamodb' || (region ?? endpoint) === undefined, {
-      error: 'expected region and endpoint only beside store: dynamodb',
-    }),
-    z.refine(({ store, url }) => (store === 'postgres') === (url !== undefined), {
-      error: 'expected url beside store: postgres, and only there',
-    }),
-    z.refine(({ store, caFile }) => store === 'dynamodb' || store === 'postgres' || caFile === undefined, {
-      error: 'expected caFile only beside store: dynamodb or postgres',
-    }),
-    z.refine(({ store = 'sqlite', file }) => store === 'sqlite' || file === undefined, {
-      error: 'expected file only beside store: sqlite',
-    }),
+    z.refine(
+      ({ store, table }) => (store === 'dynamodb') === (table !== undefined),
+      ruleError('table and store: dynamodb need each other. Set both, or neither.'),
+    ),
+    z.refine(
+      ({ store, region, endpoint }) => store === 'dynamodb' || (region ?? endpoint) === undefined,
+      ruleError('region and endpoint apply only to store: dynamodb'),
+    ),
+    z.refine(
+      ({ store, url }) => (store === 'postgres') === (url !== undefined),
+      ruleError('url and store: postgres need each other. Set both, or neither.'),
+    ),
+    z.refine(
+      ({ store, caFile }) => store === 'dynamodb' || store === 'postgres' || caFile === undefined,
+      ruleError('caFile applies only to store: dynamodb or postgres'),
+    ),
+    z.refine(
+      ({ store = 'sqlite', file }) => store === 'sqlite' || file === undefined,
+      ruleError('file applies only to store: sqlite'),
+    ),
   )

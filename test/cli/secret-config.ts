@@ -14,7 +14,7 @@ export const secretOptions = all.filter((path) => path[1] !== 'exec')
 /** The programs of `distribution.exec`. */
 export const programs = all.flatMap(([, part, name]) => (part === 'exec' ? [String(name)] : []))
 
-/** Requires that a text has no 8 characters of a secret in a row. */
+/** Requires that a string has no 8 characters of a secret in a row. */
 export function requireHidden(text: string, secrets: readonly string[], where: string): void {
   for (const each of secrets) {
     for (let at = 0; at + 8 <= each.length; at++) {
@@ -26,13 +26,13 @@ export function requireHidden(text: string, secrets: readonly string[], where: s
   }
 }
 
-/** Sets the value at a path, and makes the mappings and lists on the way. */
+/** Sets the value at a path, and makes the maps and lists on the way. */
 function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
   if (rest.length === 0) target[key] = value
   else put((target[key] ??= typeof rest[0] === 'number' ? [] : {}) as Mapping, rest, value)
 }
 
-/** Puts a secret into a config, in the form that it takes. It must refuse the other form without a part of it. */
+/** Puts a secret into a config, in the form that it takes. It must reject the other form without a part of it. */
 function putSecret(raw: Mapping, path: Path, { text, database }: { text: string; database: Database }): string {
   const user = path.join('-')
   for (const form of [text, encodeURIComponent(text)]) {
@@ -48,7 +48,7 @@ function putSecret(raw: Mapping, path: Path, { text, database }: { text: string;
   return assert.fail(`expected a config that takes a secret at ${path.join('.')}`)
 }
 
-/** Makes the configs of an agent and of a function. Each secret option has a secret of its own, in a source of its own. */
+/** Creates the configs of an agent and of a function. Each secret option has a secret of its own, in a source of its own. */
 export async function fill(texts: readonly string[], url: string, database: Database) {
   const [port = 0, epmdPort, gossipPort] = await freePorts(3)
   const bases: Readonly<Record<string, Mapping>> = {

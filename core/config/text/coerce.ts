@@ -3,9 +3,9 @@ import { expectation, valueAt, variableOf } from '../../schema/errors.ts'
 import { readList } from '../../model/parse-name.ts'
 
 /**
- * Validates `given`, which is `raw` with its variables replaced. A text that came from `${NAME}` gets the type that its option expects: a number,
- * true or false, or a list in a form of `readList`. So does a text without its invisible characters, because with them it could be nothing else.
- * A port may also be digits in quotes. Changes `given`.
+ * Validates `given`, which is `raw` with its variables replaced. A string that came from `${NAME}` is coerced to the type that its option
+ * expects: a number, a boolean, or a list in a form that `readList` accepts. So is a string from which invisible characters were removed,
+ * because YAML read it as a string only because of them. A port may also be digits in quotes. Mutates `given`.
  */
 export function parseTyped<Parsed>(
   schema: z.ZodMiniType<Parsed>,
@@ -14,23 +14,23 @@ export function parseTyped<Parsed>(
 ): z.core.util.SafeParseResult<Parsed> {
   for (;;) {
     const parsed = z.safeParse(schema, given, { error: expectation })
-    if (parsed.success || !adoptTypes(given, parsed.error.issues, raw)) return parsed
+    if (parsed.success || !coerceTypes(given, parsed.error.issues, raw)) return parsed
   }
 }
 
-/** Converts such texts where an issue asks for another type. Returns whether any was converted. */
-function adoptTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: unknown): boolean {
+/** Coerces those strings wherever an issue asks for another type. Returns whether any was changed. */
+function coerceTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: unknown): boolean {
   const changes = issues.map((issue): boolean => {
     const { code, path } = issue
     if (code === 'invalid_union') {
       const inside = issue.errors.flat().map((each) => ({ ...each, path: [...path, ...each.path] }))
-      return adoptTypes(given, inside, raw)
+      return coerceTypes(given, inside, raw)
     }
     if (code !== 'invalid_type') return false
     const key = path.at(-1) ?? ''
     const parent = valueAt(given, path.slice(0, -1)) as Record<PropertyKey, unknown>
     const written = valueAt(raw, path)
-    // A list is never made of a text with a variable inside: it may be a command with quotes.
+    // A string that merely contains a variable is never split into a list: it may be a command with quotes.
     const isTyped = key === 'port' || (issue.expected === 'array' ? variableOf(written) : parent[key] !== written)
     const typed = isTyped && typeof parent[key] === 'string' ? typedAs(issue.expected, parent[key]) : undefined
     if (typed !== undefined) parent[key] = typed

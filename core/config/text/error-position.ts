@@ -1,34 +1,36 @@
-import { type ConfigMistake, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
+// Adds the line, the column and a likely cause to a config error. The schema sees only values, so it cannot tell that the real problem is a
+// missing space, wrong indentation or an invisible character.
+import { type OptionErrorFields, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
 import { RollcallError } from '../../common/error.ts'
-import { hideCredentials, quoteName } from '../../common/excerpt.ts'
+import { hideCredentials, joinMessages, quoteName } from '../../common/excerpt.ts'
 import type { ConfigOrigin } from './interpolation.ts'
-import { describeSlip } from './invisible-characters.ts'
+import { describePasteError } from './invisible-characters.ts'
 import { ASSIGNMENT } from './other-syntax.ts'
 import { unfilledIn } from './placeholders.ts'
-import { fileAt, placeOf } from './positions.ts'
+import { fileAt, positionOf } from './positions.ts'
 
 /**
- * Adds to the error of an option where it is written, and what in its text looks right and is not: `there is a zero-width space before the 1`.
- * `raw` is the config as written. Any other error stays as it is.
+ * Adds the option's position to a config error, and a hint such as `There is a zero-width space before the 1.` `raw` is the config as written.
+ * Any other error is returned unchanged.
  */
 export function locatedError(error: unknown, raw: unknown, { file, env }: ConfigOrigin): unknown {
-  if (!isMistake(error)) return error
+  if (!isOptionError(error)) return error
   const { path, sentence, issue } = error
-  const place = placeOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
+  const position = positionOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
   const cause = likelyCause(raw, error, env)
-  const hint = cause === undefined ? '' : `${/[.?]$/.test(sentence) ? ' T' : ': t'}here is ${cause}`
-  error.message = hideCredentials(configMessage(fileAt(file, place), path, sentence + hint))
+  const withHint = cause === undefined ? sentence : joinMessages([sentence, `There is ${cause}.`])
+  error.message = hideCredentials(configMessage(fileAt(file, position), path, withHint))
   return error
 }
 
-/** Whether an error is about one place in a config. */
-export function isMistake(error: unknown): error is RollcallError & ConfigMistake {
+/** Whether an error is about one option of a config. */
+export function isOptionError(error: unknown): error is RollcallError & OptionErrorFields {
   return error instanceof RollcallError && 'sentence' in error
 }
 
-function likelyCause(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOrigin['env']): string | undefined {
+function likelyCause(raw: unknown, { path, issue }: OptionErrorFields, env: ConfigOrigin['env']): string | undefined {
   const { code, expected } = issue ?? {}
-  // A text of the wrong length may have any characters.
+  // If the length is wrong, the characters are not the cause.
   if (code === 'too_big' || code === 'too_small') return undefined
   const isKey = code === 'unrecognized_keys'
   const wrong = isKey ? path.at(-1) : valueAt(raw, path)
@@ -39,26 +41,28 @@ function likelyCause(raw: unknown, { path, issue }: ConfigMistake, env: ConfigOr
   const needsMap = isKey || expected === 'object' || expected === 'record'
   if (needsMap && /^[\w.-]+:(?![/:])[!-~]/.test(first)) return 'no space after the colon'
   if ((needsMap || expected === 'array') && ASSIGNMENT.test(first))
-    return 'an = where YAML has a colon: write key: value'
-  if (above !== undefined) return `too little space before it to be under ${quoteName(above)}`
+    return 'an = where YAML needs a colon, as in key: value'
+  if (above !== undefined) return `not enough indentation to put it under ${quoteName(above)}`
   if (first !== wrong) return undefined
   return (
-    unfilledIn(first) ?? describeSlip(first, isSecret(path) || isHidden(first, path)) ?? slipInVariables(first, env)
+    unfilledIn(first) ??
+    describePasteError(first, isSecret(path) || isHidden(first, path)) ??
+    pasteErrorInVariables(first, env)
   )
 }
 
-/** The key before another one in a mapping, if it has nothing under it. */
+/** The key that precedes `key` in a map, if its value is empty. */
 function emptyKeyBefore(key: unknown, mapping: unknown): string | undefined {
   const entries = Object.entries(mapping ?? {})
   const [above, value] = entries[entries.findIndex(([each]) => each === key) - 1] ?? []
   return /^(null|\{\})$/.test(JSON.stringify(value)) ? above : undefined
 }
 
-function slipInVariables(text: string, env: ConfigOrigin['env']): string | undefined {
+function pasteErrorInVariables(text: string, env: ConfigOrigin['env']): string | undefined {
   const variables = Array.from(text.matchAll(/\$\{(\w+)/g), ([, name = '']) => name)
-  const [slip] = variables.flatMap((name) => {
+  const [description] = variables.flatMap((name) => {
     const found = env[name]
-    return (typeof found === 'string' ? describeSlip(found, true, name) : undefined) ?? []
+    return (typeof found === 'string' ? describePasteError(found, true, name) : undefined) ?? []
   })
-  return slip
+  return description
 }

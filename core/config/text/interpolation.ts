@@ -1,3 +1,5 @@
+// Replaces `${NAME}` in config values, and normalizes the result. This directory deals with the config as text: YAML, positions in the file,
+// variables, and the damage that copy and paste does.
 import { type ConfigPath, configError, isSecret } from '../../schema/errors.ts'
 import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'
 import { unquoted, visible } from '../../model/parse-name.ts'
@@ -5,28 +7,28 @@ import { unquoted, visible } from '../../model/parse-name.ts'
 /** Where a config was read, and the values of its `${NAME}`. */
 export interface ConfigOrigin {
   readonly file: string
-  /** The environment variables. A value that is not text counts as not set: edge hosts keep other objects there too. */
+  /** The environment variables. A value that is not a string counts as unset: edge hosts keep their bindings there too. */
   readonly env: Readonly<Record<string, unknown>>
 }
 
-// It also matches without the closing brace. Else a text of many `${` would be searched to its end for each.
+// This also matches without the closing brace. Otherwise a string with many `${` would take quadratic time.
 const REFERENCE = /\$\{([^}]*)\}?/g
 // The default ends at the first brace, so it cannot contain another reference.
 const NAMED = /^([A-Za-z_]\w*)(?::-((?:(?!\$\{).)*))?$/s
 const QUOTE = /^:?["'`]/
-// Texts that somebody else reads: here each character counts.
+// Other programs use these values too, so they must be kept byte for byte.
 const EXACT = /\.(cookie|secret|meta|command|(dis)?connect|list)\b/
-// Erlang and libcluster do not even drop the line break of a secret.
+// Erlang and libcluster keep even a trailing line break in a secret.
 const SHARED_SECRET = /^(cookie|secret)$/
 
 /**
- * Replaces `${NAME}` and `${NAME:-default}` in every text of `value`, but not in keys, and reads each text as it looks. Throws `config` for a
- * variable that is not set and has no default, and for a secret that becomes empty.
+ * Replaces `${NAME}` and `${NAME:-default}` in every string of `value`, but not in keys, and normalizes each string. Throws `config` for an
+ * unset variable without a default, and for a secret that becomes empty.
  */
 export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPath = []): unknown {
   // A config can contain itself. No setting is nested this deep.
   if (path.length > 32)
-    throw configError(origin.file, path.slice(0, 3), 'more than 32 levels, or a value that holds itself')
+    throw configError(origin.file, path.slice(0, 3), 'more than 32 levels of nesting, or a value that contains itself')
   if (typeof value === 'string') return interpolateText(value, origin, path)
   if (Array.isArray(value)) return value.map((entry, index) => interpolate(entry, origin, [...path, index]))
   if (typeof value !== 'object' || value === null) return value
@@ -38,43 +40,43 @@ export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPa
 function interpolateText(text: string, origin: ConfigOrigin, path: ConfigPath): string {
   const own = ownKeys(path)
   const replaced = substitute(text, origin, path)
-  const result = isInPlugin(path) || EXACT.test(own.join('.')) ? replaced : asItLooks(replaced, text, path)
+  const result = isInPlugin(path) || EXACT.test(own.join('.')) ? replaced : normalize(replaced, text, path)
   if (result === '' && text !== '' && isSecret(own)) throw emptySecret(origin.file, path, text)
   return result
 }
 
-/** Makes the error for a secret that is empty once the variables in `written` are replaced. */
+/** Creates the error for a secret that is empty once the variables in `written` are replaced. */
 export function emptySecret(file: string, path: ConfigPath, written: string): Error {
-  return configError(file, path, `expected a value in ${written}, got nothing: it is empty`)
+  return configError(file, path, `the secret ${written} is empty. Give it a value.`)
 }
 
-/** Replaces the variables in one text, and changes nothing else. Throws as {@link interpolate}. */
+/** Replaces the variables in one string, and changes nothing else. Throws as {@link interpolate}. */
 export function substitute(text: string, { file, env }: ConfigOrigin, path: ConfigPath): string {
   return text.replaceAll(REFERENCE, (reference: string, inside: string) => {
     if (!reference.endsWith('}')) return reference
     const [, name, fallback] = NAMED.exec(inside) ?? []
     if (name === undefined) {
       // The text after the name may be a default, and that may be a secret: do not show it.
-      const got = /^\$\{\w*/.exec(reference)?.[0]
-      throw configError(file, path, `expected \${NAME} or \${NAME:-default}, got another form after ${got}`)
+      const start = /^\$\{\w*/.exec(reference)?.[0]
+      throw configError(file, path, `unsupported variable syntax after ${start}. Write \${NAME} or \${NAME:-default}.`)
     }
     const found = env[name]
     if (typeof found === 'string' && (found !== '' || fallback === undefined)) {
-      // `echo` writes a line break at the end, also into a Secret of Kubernetes.
+      // `echo` appends a line break, which also ends up in Kubernetes Secrets.
       return SHARED_SECRET.test(ownKeys(path).at(-1) as string) ? found : found.replace(/\r?\n$/, '')
     }
     if (fallback !== undefined) return fallback
-    throw configError(file, path, `expected the environment variable ${name}, got nothing: it is not set`)
+    throw configError(file, path, `the environment variable ${name} is not set`)
   })
 }
 
 /**
- * Removes what nobody sees or means: invisible characters, white space at the ends, and the quotes that an editor made typographic or that
- * `docker run --env-file` left in a variable. Other quotes in the config were written on purpose.
+ * Removes invisible characters, surrounding white space, and quotes that an editor made typographic or that `docker run --env-file` left in a
+ * variable. Other quotes in the config were written on purpose.
  */
-function asItLooks(replaced: string, written: string, path: ConfigPath): string {
+function normalize(replaced: string, written: string, path: ConfigPath): string {
   const plain = visible(replaced).trim()
   // A header or a parameter may need quotes around a variable, as in If-Match: '"${ETAG}"'.
-  const matchesMeshTarget = replaced === written ? QUOTE.test(plain) : isUserKey(path) && QUOTE.test(written)
-  return matchesMeshTarget ? plain : unquoted(plain)
+  const keepsQuotes = replaced === written ? QUOTE.test(plain) : isUserKey(path) && QUOTE.test(written)
+  return keepsQuotes ? plain : unquoted(plain)
 }

@@ -1,4 +1,6 @@
-// What looks right in an editor and is not. The first form that a character has names it.
+// Finds paste errors: characters that are invisible in an editor, or look like ASCII but are not. Errors name them, because the user cannot see
+// what is wrong with the value.
+// The first pattern that matches gives the name.
 const NAMES: readonly (readonly [RegExp, string])[] = [
   [/ /, 'a space'],
   [/[\n\r\u2028\u2029]/, 'a line break'],
@@ -8,39 +10,42 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
   [/\ufeff/, 'a byte order mark'],
   [/\u00ad/, 'a soft hyphen'],
   [/[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/, 'a direction mark'],
-  [/\ufffd/, 'a character that is no UTF-8'],
+  [/\ufffd/, 'an invalid UTF-8 character'],
   [/[\u2018-\u201f\u00ab\u00bb\u2039\u203a]/, 'a typographic quote'],
-  [/[\p{Pd}\u2212]/u, 'a dash that is no hyphen'],
-  [/\p{Zs}/u, 'a space that is no ordinary one'],
+  [/[\p{Pd}\u2212]/u, 'a non-ASCII dash'],
+  [/\p{Zs}/u, 'a non-ASCII space'],
   [/[\p{Cc}\p{Cf}\p{DI}]/u, 'an invisible character'],
 ]
-const ODD = /[^ -~]|^ | $/u
+const SUSPICIOUS = /[^ -~]|^ | $/u
 const QUOTED = /^"[^"]*"$|^'[^']*'$|^`[^`]*`$/
 
-/** A character that looks right and is not. */
-export interface Slip {
+/** A character that is invisible or looks like another one. */
+export interface PasteError {
   readonly index: number
-  /** `a zero-width space`. A letter beyond ASCII is named by its code alone, since it may be a part of a secret. */
+  /** `a zero-width space`. A non-ASCII letter is named only by its code point, since it may be part of a secret. */
   readonly what: string
 }
 
-/** Finds the first character that is not printable ASCII, or a space at an end. */
-export function findSlip(text: string): Slip | undefined {
-  const found = ODD.exec(text)
+/** Finds the first character that is not printable ASCII, or a leading or trailing space. */
+export function findPasteError(text: string): PasteError | undefined {
+  const found = SUSPICIOUS.exec(text)
   if (found === null) return undefined
-  const { 0: odd, index } = found
-  const code = odd.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')
-  const what = NAMES.find(([form]) => form.test(odd))?.[1] ?? `a character beyond ASCII (U+${code})`
+  const { 0: character, index } = found
+  const code = character.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')
+  const what = NAMES.find(([form]) => form.test(character))?.[1] ?? `a non-ASCII character (U+${code})`
   return { index, what }
 }
 
-/** Says what in a text looks right and is not: `a zero-width space before the 1`. Of a secret it repeats nothing. `variable` is where the text comes from. */
-export function describeSlip(text: string, isSecret = false, variable?: string): string | undefined {
+/**
+ * Describes the paste error in a string: `a zero-width space before the 1`. It quotes nothing from a secret. `variable` names the environment
+ * variable that the string came from.
+ */
+export function describePasteError(text: string, isSecret = false, variable?: string): string | undefined {
   const [inside, of] = variable === undefined ? ['inside', ''] : [`inside ${variable}`, ` of ${variable}`]
   if (QUOTED.test(text)) return `a quote at each end${of}`
-  const slip = findSlip(text)
-  if (slip === undefined) return undefined
-  const { index, what } = slip
+  const found = findPasteError(text)
+  if (found === undefined) return undefined
+  const { index, what } = found
   const [next] = /[!-~]/.exec(text.slice(index)) ?? []
   if (next === undefined) return `${what} at the end${of}`
   if (!isSecret) return `${what} before the ${next}`

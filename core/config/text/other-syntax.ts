@@ -1,4 +1,4 @@
-// Recognizes a config in another language. YAML's own message for it speaks of implicit keys, which does not lead to the cause.
+// Recognizes a config that is written in another language. The YAML parser would report "implicit keys", which does not point to the cause.
 
 /** An option that is written as in TOML, INI or an env file: `interval = 5s`. */
 export const ASSIGNMENT = /^[ \t-]*[\w.]+[ \t]*=/
@@ -12,8 +12,8 @@ const IS_TOML =
   'YAML has a colon between a key and its value, and no [sections]. Write interval: 5s, not interval = 5s, and indent to nest.'
 
 /**
- * Says where a text is Elixir, TOML or INI, and what to do. `suspect` is the offset of what YAML cannot read. No other line counts as TOML,
- * because a script in a valid config may have the same form. It quotes nothing.
+ * Finds Elixir, TOML or INI syntax, and says what to do. `suspect` is the offset at which the YAML parser failed. Only that line is checked for
+ * TOML, because a script in a valid config may look the same. The message quotes nothing.
  */
 export function otherSyntaxIn(
   text: string,

@@ -1,4 +1,4 @@
-// `$NAME` as a whole text, or as a whole part of an address. Elsewhere a `$` may belong to a password.
+// `$NAME` as the whole string, or as a whole component of a URL. Elsewhere a `$` may belong to a password.
 const VARIABLE = /(^|[/@.])\$[A-Za-z_]\w*($|[/:.])/
 const CREDENTIAL = /[/:]\$[A-Z_][A-Z\d_]*[:@]/
 const TEMPLATE = /\{\{[^{}]*\}\}|<%[^%]*%>/
@@ -15,9 +15,9 @@ export function isPlaceholder(value: unknown): boolean {
   return typeof value === 'string' && PLACEHOLDER.test(value)
 }
 
-/** Names what is not filled in: a variable without braces, or a template of Helm, Ansible or Elixir. Undefined if everything is. */
+/** Describes an unexpanded part of a string: a variable without braces, or a Helm, Ansible or EEx template. Undefined if there is none. */
 export function unfilledIn(text: string): string | undefined {
-  const place = text.slice(Math.max(0, text.lastIndexOf('@')))
-  if (VARIABLE.test(place) || CREDENTIAL.test(text)) return 'a variable without braces inside'
-  return TEMPLATE.test(text) ? 'a template inside' : undefined
+  const afterCredentials = text.slice(Math.max(0, text.lastIndexOf('@')))
+  if (VARIABLE.test(afterCredentials) || CREDENTIAL.test(text)) return 'a variable without braces'
+  return TEMPLATE.test(text) ? 'an unfilled template' : undefined
 }

@@ -1,34 +1,35 @@
+// Remembers the line and column of each value of a parsed YAML file. The positions are kept outside the values, so the config stays plain data.
 import type { ConfigPath } from '../../schema/errors.ts'
 
-/** A place in the text of a config. Both begin with 1. */
-export interface TextPlace {
+/** A position in a config file. Both numbers start at 1. */
+export interface TextPosition {
   readonly line: number
   readonly column: number
 }
 
-/** Finds where an entry of a mapping or a list is written: its value, or its key. */
-export type FindPlace = (key: PropertyKey, part: 'value' | 'key') => TextPlace | undefined
+/** Finds where an entry of a map or a list is written: its value, or its key. */
+export type FindPosition = (key: PropertyKey, part: 'value' | 'key') => TextPosition | undefined
 
-// A value has its places as long as it is in use. A config that a program made has none.
-const known = new WeakMap<object, FindPlace>()
+// Positions live as long as their value. A config that was built in code has none.
+const known = new WeakMap<object, FindPosition>()
 
-/** Keeps where the entries of a mapping or a list are written. */
-export function keepPlaces(parent: object, find: FindPlace): void {
+/** Records where the entries of a map or a list are written. */
+export function recordPositions(parent: object, find: FindPosition): void {
   known.set(parent, find)
 }
 
-/** Returns where the option at `path` is written. For a missing one it is the part that should have it. */
-export function placeOf(raw: unknown, path: ConfigPath, part: 'value' | 'key' = 'value'): TextPlace | undefined {
-  let [at, place]: [unknown, TextPlace | undefined] = [raw, undefined]
+/** Returns where the option at `path` is written. For a missing option, returns the position of its nearest parent. */
+export function positionOf(raw: unknown, path: ConfigPath, part: 'value' | 'key' = 'value'): TextPosition | undefined {
+  let [at, position]: [unknown, TextPosition | undefined] = [raw, undefined]
   for (const key of path) {
     if (typeof at !== 'object' || at === null) break
-    place = known.get(at)?.(key, part) ?? place
+    position = known.get(at)?.(key, part) ?? position
     at = (at as Record<PropertyKey, unknown>)[key]
   }
-  return place
+  return position
 }
 
-/** Names a file, with a place in it if that is known. */
-export function fileAt(file: string, place: TextPlace | undefined): string {
-  return place === undefined ? file : `${file}, line ${place.line}, column ${place.column}`
+/** Names a file, with the position if it is known. */
+export function fileAt(file: string, position: TextPosition | undefined): string {
+  return position === undefined ? file : `${file}, line ${position.line}, column ${position.column}`
 }

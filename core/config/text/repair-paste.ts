@@ -1,4 +1,5 @@
-import { describeSlip } from './invisible-characters.ts'
+// Repairs YAML that was pasted from a web page or a chat, which adds code fences and replaces spaces with no-break spaces.
+import { describePasteError } from './invisible-characters.ts'
 import { unfilledIn } from './placeholders.ts'
 import { visible } from '../../model/parse-name.ts'
 
@@ -12,21 +13,20 @@ const STRUCTURE = new RegExp(
 )
 const FENCE = /^(?:```|~~~).*$/gm
 
-// `interval:5s`, but no address with `://`.
+// Matches `interval:5s`, but not a URL with `://`.
 const NO_SPACE = /^[\s-]*[^\s:'"#{[-][^\s:'"#{[]*:[^\s/:]/
 
-/**
- * Makes YAML again of a text that was copied from a web page, a chat or a README: without the code fence, and with plain spaces between the
- * keys and their values. Each line keeps its number.
- */
+/** Removes a code fence and invisible characters around keys, and restores plain spaces between keys and values. Line numbers do not change. */
 export function repairPasted(text: string): string {
   const plain = text.replace(STRUCTURE, visible)
   return /^\s*(```|~~~)/.test(plain) ? plain.replace(FENCE, '') : plain
 }
 
-/** Says what may have led to a mistake at a place of the text: something in its line that looks right and is not. It quotes nothing. */
-export function slipNear(text: string, offset: number): string | undefined {
+/** Describes a paste error or typo on the line at `offset`, as the likely cause of a syntax error. It quotes nothing. */
+export function pasteErrorNear(text: string, offset: number): string | undefined {
   const [line = ''] = text.slice(text.lastIndexOf('\n', offset - 1) + 1).split('\n', 1)
   if (line.startsWith('```')) return 'a code fence'
-  return NO_SPACE.test(line) ? 'no space after the colon' : (unfilledIn(line.trim()) ?? describeSlip(line.trim(), true))
+  return NO_SPACE.test(line)
+    ? 'no space after the colon'
+    : (unfilledIn(line.trim()) ?? describePasteError(line.trim(), true))
 }

@@ -1,49 +1,49 @@
-// Parses YAML in bounded memory. The parser needs up to 1 kB for each character of a text like `[[[[…`, and as much for each mistake that it
+// Parses YAML in bounded memory. The parser needs up to 1 kB for each character of a string like `[[[[…`, and as much for each error that it
 // reports, so a limit on the size of the file is not enough.
 import { Composer, CST, type Document, Lexer, type LineCounter, Parser } from 'yaml'
 
-/** The most values in a text. 50,000 nodes with two entries of `meta` each are 250,000 values, and 950,000 tokens. */
+/** The maximum number of values in a file. 50,000 nodes with two `meta` entries each are 250,000 values and 950,000 tokens. */
 export const MAX_VALUES = 300_000
 const MAX_TOKENS = 1_000_000
 // Each of these begins a value, and so does each colon. They show that there are too many before the parser has built any.
 const ENTRY_MARKS = new Set(['[', '{', ',', '-', '?'])
-// A config has 10 levels, and a manifest of Kubernetes with a schema in it some 40.
+// A config has 10 levels, and a Kubernetes manifest that contains a schema has about 40.
 const MAX_DEPTH = 100
 // Callers read only the first.
-const MAX_MISTAKES = 10
+const MAX_ERRORS = 10
 
 /** The options of {@link documentsOf}. */
 export interface YamlOptions {
-  /** Throws the error for a limit that the text exceeds at an offset, or as a whole. `limit` reads `more than 100 levels`. */
+  /** Throws the error for an exceeded limit, at an offset or for the whole file. `limit` reads like `more than 100 levels`. */
   readonly exceed: (offset: number | undefined, limit: string) => never
   readonly lineCounter?: LineCounter
   /** `failsafe` reads each scalar as a string. @default the core schema of YAML 1.2 */
   readonly schema?: 'failsafe'
 }
 
-/** The private members of the composer that collect mistakes. The library has no option to stop after the first. */
-interface MistakeCollector {
+/** The private members of the composer that collect errors. The library has no option to stop after the first. */
+interface ErrorCollector {
   onError: (source: unknown, code: string, message: string, isWarning?: boolean) => void
   readonly errors: readonly unknown[]
   readonly warnings: readonly unknown[]
 }
 
-/** Parses the documents of a text one by one. An empty text has one. Each has its first syntax errors, and may have a key twice. */
+/** Parses the documents of a file one by one. An empty file has one. Each has only its first few syntax errors, and may have duplicate keys. */
 export function documentsOf(text: string, options: YamlOptions): Generator<Document.Parsed> {
   requireFewTokens(text, options)
   const { schema } = options
   // Warnings on stderr would quote keys.
   const composer = new Composer({ logLevel: 'error', uniqueKeys: false, ...(schema && { schema }) })
-  const collector = composer as unknown as MistakeCollector
+  const collector = composer as unknown as ErrorCollector
   const report = collector.onError
   collector.onError = (source, code, message, isWarning) => {
-    if ((isWarning ? collector.warnings : collector.errors).length < MAX_MISTAKES)
+    if ((isWarning ? collector.warnings : collector.errors).length < MAX_ERRORS)
       report(source, code, message, isWarning)
   }
   return composer.compose(syntaxOf(text, options), true, text.length)
 }
 
-/** Counts in a pass of its own, which keeps nothing in memory. */
+/** Counts tokens in a separate pass, which keeps nothing in memory. */
 function requireFewTokens(text: string, { exceed }: YamlOptions): void {
   let [tokens, entries, keys] = [0, 0, 0]
   for (const lexeme of new Lexer().lex(text)) {
@@ -59,11 +59,11 @@ function requireFewTokens(text: string, { exceed }: YamlOptions): void {
 function* syntaxOf(text: string, { exceed, lineCounter }: YamlOptions): Generator<CST.Token> {
   const parser = new Parser(lineCounter?.addNewLine)
   lineCounter?.addNewLine(0)
-  let mistakes = 0
+  let errors = 0
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) {
-      if (token.type === 'document') mistakes = 0
-      if (token.type !== 'error' || mistakes++ < MAX_MISTAKES) yield token
+      if (token.type === 'document') errors = 0
+      if (token.type !== 'error' || errors++ < MAX_ERRORS) yield token
     }
     if (parser.stack.length > MAX_DEPTH) exceed(parser.offset, `more than ${MAX_DEPTH} levels of nesting`)
   }

@@ -1,43 +1,45 @@
+// Converts a parsed YAML document to plain values. It replaces the library's own conversion in order to record positions and to bound the cost
+// of aliases.
 import { isAlias, isMap, isScalar, isSeq, type Node, type YAMLMap } from 'yaml'
-import { keepPlaces, type TextPlace } from './positions.ts'
+import { recordPositions, type TextPosition } from './positions.ts'
 import { MAX_VALUES, type YamlOptions } from './yaml-documents.ts'
 
-// A text of a few lines can mean more values than fit into the memory, if its aliases hold other aliases. So the values
-// are counted again here, and their characters too.
+// With nested aliases, a few lines can expand to more values than fit in memory ("billion laughs"). So the values and their characters are
+// counted again after expansion.
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
 /** The text of a document. */
 export interface YamlText extends Pick<YamlOptions, 'exceed'> {
-  readonly placeAt: (offset: number) => TextPlace
-  /** Throws the error for a mistake at a place of the text. */
+  readonly placeAt: (offset: number) => TextPosition
+  /** Throws the error for a problem at an offset in the text. */
   readonly fail: (offset: number, what: string) => never
 }
 
-/** How much a value holds, with its aliases replaced. */
+/** The size of a value, with its aliases expanded. */
 interface Size {
   readonly values: number
   readonly characters: number
 }
 
-/** The values in a mapping or a list, with the offsets of each value and its key in the text. */
-type WrittenEntries = Map<
+/** The values in a map or a list, with the offsets of each value and its key in the text. */
+type PositionedEntries = Map<
   string | number,
   { readonly value: unknown; readonly offset: number; readonly keyOffset?: number }
 >
 
 /**
- * Makes plain values of a parsed document, with merge keys (`<<`), and keeps where they are written. It reads each node once, but the parser
- * itself compares each key with all others, and searches all anchors for each alias.
+ * Converts a parsed document to plain values, applies merge keys (`<<`), and records positions. It reads each node once, whereas the library
+ * compares each key with all others and searches all anchors for each alias.
  */
 export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlText): unknown {
   // The last anchor with a name counts. It has no value while that is being read.
   const anchors = new Map<string, (Size & { readonly value: unknown }) | undefined>()
-  const known = new Map<unknown, WrittenEntries>()
+  const known = new Map<unknown, PositionedEntries>()
   const total = { values: 0, characters: 0 }
 
   function read(node: Node | null): unknown {
     if (isAlias(node)) {
-      const found = anchors.get(node.source) ?? fail(offsetOf(node), 'an alias (*) without its anchor (&) before it')
+      const found = anchors.get(node.source) ?? fail(offsetOf(node), 'an alias (*) has no anchor (&) before it')
       count(node, found)
       return found.value
     }
@@ -45,7 +47,7 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
     if (anchor !== undefined) anchors.set(anchor, undefined)
     const before = { ...total }
     const value = isMap(node)
-      ? readMapping(node)
+      ? readMap(node)
       : isSeq(node)
         ? readList(node.items as Node[])
         : isScalar(node)
@@ -71,7 +73,7 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
   }
 
   function readList(items: readonly Node[]): unknown {
-    const entries: WrittenEntries = new Map(
+    const entries: PositionedEntries = new Map(
       items.map((item, index) => [index, { value: read(item), offset: offsetOf(item) }]),
     )
     return keep(
@@ -80,12 +82,12 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
     )
   }
 
-  function readMapping({ items }: YAMLMap): unknown {
-    const entries: WrittenEntries = new Map()
-    const merged: WrittenEntries[] = []
+  function readMap({ items }: YAMLMap): unknown {
+    const entries: PositionedEntries = new Map()
+    const merged: PositionedEntries[] = []
     for (const { key, value: node } of items as { key: Node; value: Node | null }[]) {
       const offset = offsetOf(key)
-      const name = nameOf(read(key)) ?? fail(offset, 'a key that is no text: is a template ({{ … }}) not filled in?')
+      const name = nameOf(read(key)) ?? fail(offset, 'a key is not a string. Check for an unfilled template ({{ … }})')
       // A key is not a value of its own.
       total.values--
       const value = read(node)
@@ -94,22 +96,22 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
       else if (entries.has(name)) fail(offset, 'Map keys must be unique')
       else entries.set(name, { value, offset: isScalar(node) ? offsetOf(node) : offset, keyOffset: offset })
     }
-    // The keys of the mapping itself count, and then the first of the others.
+    // The map's own keys win, then those of the first merged map.
     for (const [key, entry] of merged.flatMap((each) => [...each])) if (!entries.has(key)) entries.set(key, entry)
     return keep(Object.fromEntries(Array.from(entries, ([key, { value }]) => [key, value])), entries)
   }
 
-  function mergedBy(value: unknown, offset: number): WrittenEntries[] {
+  function mergedBy(value: unknown, offset: number): PositionedEntries[] {
     return [value].flat().map((each) => {
-      const isMapping = typeof each === 'object' && each !== null && !Array.isArray(each)
-      const found = isMapping ? known.get(each) : undefined
-      return found ?? fail(offset, 'a merge key (<<) without a mapping, or a list of them, after it')
+      const isPlainMap = typeof each === 'object' && each !== null && !Array.isArray(each)
+      const found = isPlainMap ? known.get(each) : undefined
+      return found ?? fail(offset, 'a merge key (<<) needs a map or a list of maps')
     })
   }
 
-  function keep(value: object, entries: WrittenEntries): unknown {
+  function keep(value: object, entries: PositionedEntries): unknown {
     known.set(value, entries)
-    keepPlaces(value, (key, part) => {
+    recordPositions(value, (key, part) => {
       const { offset, keyOffset = offset } = entries.get(key as string | number) ?? {}
       const at = part === 'key' ? keyOffset : offset
       return at === undefined ? undefined : placeAt(at)
@@ -120,7 +122,7 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
   return read(document)
 }
 
-/** A key as JSON has it. Undefined for a mapping or a list. */
+/** Converts a key to a string, as in JSON. Undefined for a map or a list. */
 function nameOf(key: unknown): string | undefined {
   if (typeof key === 'string') return key
   if (key === null) return ''

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { readCookieFile } from '../../../agent/config/cookie-file.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 
-test('a cookie file is read as people save it, and one without a cookie is refused with the cause', async (t) => {
+test('a cookie file is read as people save it, and one without a cookie is rejected with the cause', async (t) => {
   const folder = await temporaryFolder()
   t.after(() => folder.remove())
   const file = join(folder.path, 'cookie')

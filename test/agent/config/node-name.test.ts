@@ -8,7 +8,7 @@ test('the name of this node may have the quotes that docker run --env-file keeps
   }
 })
 
-test('a variable with a port in the name of this node is refused for an Erlang node, and accepted for any other', () => {
+test('a variable with a port in the name of this node is rejected for an Erlang node, and accepted for any other', () => {
   const env = { RELEASE_NODE: 'app@10.0.0.1:4000' }
   assert.throws(() => findSelf({ distribution: { beam: { mode: 'sidecar', cookie: 'c' } } }, env), {
     code: 'config',

@@ -64,7 +64,7 @@ describe('a config file', () => {
     assert.equal(await cookieWith({ RELEASE_COOKIE: 'of-the-release' }), 'of-the-release')
   })
 
-  it('that is no YAML is refused with the position of the mistake, without the text around it', async () => {
+  it('that is no YAML is rejected with the position of the mistake, without the text around it', async () => {
     const wrong = 'expected YAML or JSON, got a mistake in '
     const cases = {
       'a: "hunter2': `${wrong}line 1, column 12: Missing closing "quote`,
@@ -101,7 +101,7 @@ describe('a config file', () => {
     for (const [text, expected] of Object.entries(cases)) assert.equal(await mistake(text), expected)
   })
 
-  it('with a space too little is refused with the place where it belongs', async () => {
+  it('with a space too little is rejected with the place where it belongs', async () => {
     const web = 'topologies:\n  web:\n    sources:'
     const cases = {
       [`${web}\n      -none`]: /line 4, .* got "-none": there is no space after the dash$/,
@@ -131,7 +131,7 @@ topologies:
     assert.deepEqual([jobs?.intervalMs, members.length, members[499]?.meta], [30_000, 500, { zone: 'eu-1' }])
   })
 
-  it('with a key twice, a merge key without a mapping, or aliases that mean too much is refused with the line', async () => {
+  it('with a key twice, a merge key without a map, or aliases that mean too much is rejected with the line', async () => {
     const more = Array.from({ length: 30 }, (_, index) => `a${index + 1}: &a${index + 1} [*a${index}, *a${index}]`)
     const cases = {
       'a: 1\n"a": 2': /line 2, column 1: Map keys must be unique$/,
@@ -184,7 +184,7 @@ topologies:
     for (const copy of copies) assert.deepEqual(await read(copy), expected, JSON.stringify(copy))
   })
 
-  it('with a port beyond 65535 in an address is refused, but not for a password that looks like one', async () => {
+  it('with a port beyond 65535 in an address is rejected, but not for a password that looks like one', async () => {
     const web = (source: string) => `topologies: { web: { sources: [${source}] } }`
     const sources = [
       'function: { url: "http://10.0.0.2:87888/api" }',
@@ -218,7 +218,7 @@ topologies:
     assert.deepEqual(await read(text), await read('topologies: { web: { sources: [] } }'))
   })
 
-  it('that is larger than 4 MiB is refused, also from a pipe', async () => {
+  it('that is larger than 4 MiB is rejected, also from a pipe', async () => {
     const expected =
       'expected a config of at most 4194304 bytes, got more: a source like http or exec can list more nodes'
     assert.equal(await mistake(Buffer.alloc(4 * 1024 * 1024 + 1, '#')), expected)

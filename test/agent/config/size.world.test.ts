@@ -23,7 +23,7 @@ const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>>
 }
 
 for (const [what, [text, reason]] of Object.entries(REFUSED)) {
-  test(`a config of ${what} is refused in a heap of 512 MB`, async (t) => {
+  test(`a config of ${what} is rejected in a heap of 512 MB`, async (t) => {
     const { code, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': text })
     assert.match(stderr, reason)
     assert.equal(code, 2)

@@ -11,7 +11,7 @@ function read(text: string) {
 }
 
 describe('a config in another language', () => {
-  it('is refused with the line and the YAML form of an assignment', () => {
+  it('is rejected with the line and the YAML form of an assignment', () => {
     const lines = {
       'topologies:\n  web:\n    interval = 5s\n    sources: []': 3,
       [`${WEB}    interval = 5s`]: 4,
@@ -32,7 +32,7 @@ describe('a config in another language', () => {
     )
   })
 
-  it('is refused with a pointer to init if it is the config of libcluster', () => {
+  it('is rejected with a pointer to init if it is the config of libcluster', () => {
     for (const text of [
       'config :libcluster,\n  topologies: [\n    a: [strategy: A]\n  ]',
       'config :libcluster, topologies: []',
@@ -48,12 +48,12 @@ describe('a config in another language', () => {
 })
 
 describe('a small text that means too much', () => {
-  it('is refused at the level that is too deep', () => {
+  it('is rejected at the level that is too deep', () => {
     for (const level of ['[', '{', '- ', '? '])
       assert.throws(() => read(level.repeat(200)), /line 1, .* more than 100 levels/)
   })
 
-  it('is refused at the alias that makes its texts too long', () => {
+  it('is rejected at the alias that makes its strings too long', () => {
     const text = `x-long: &long ${'a'.repeat(100_000)}\nx-all: [${'*long, '.repeat(400)}]`
     assert.throws(() => read(text), /line 2, .* more than 33554432 characters/)
   })

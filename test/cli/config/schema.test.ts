@@ -209,7 +209,7 @@ describe('the JSON Schema and the program accept the same configs', () => {
   })
 })
 
-describe('the JSON Schema and the program refuse the same configs', () => {
+describe('the JSON Schema and the program reject the same configs', () => {
   for (const [what, raw] of Object.entries(WRONG)) {
     it(what, () => assert.deepEqual([isValid(raw), accepts(raw)], [false, false]))
   }

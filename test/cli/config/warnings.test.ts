@@ -71,7 +71,7 @@ test('rollcall config --json warns about two sources with one name', async (t) =
   assert.match(lines.join(), /sources\[1\]\.static: /)
 })
 
-test('rollcall config --json refuses a topology whose sources are not a list', async (t) => {
+test('rollcall config --json rejects a topology whose sources are not a list', async (t) => {
   for (const web of [null, { sources: 5 }])
     await assert.rejects(printed(t, { topologies: { web } }, true), { code: 'config' })
 })

@@ -106,7 +106,7 @@ describe('a config', () => {
     assert.deepEqual(parse(raw).distribution, { beam: { mode: 'sidecar', cookie: 'c' } })
   })
 
-  it('accepts allow for a member, and refuses it for a sidecar', () => {
+  it('accepts allow for a member, and rejects it for a sidecar', () => {
     const topologies = { web: { sources: [] } }
     const beam = (mode: string) => ({ mode, cookie: 'c', allow: ['app@10.*'] })
     const config = parse({ topologies, distribution: { beam: beam('member') } })
@@ -198,7 +198,7 @@ describe('an address in a config', () => {
   }
 })
 
-describe('a DNS query that can be no name is refused with advice', () => {
+describe('a DNS query that can be no name is rejected with advice', () => {
   for (const query of [
     'web.internal:4369',
     'http://web.internal/',
@@ -487,7 +487,7 @@ describe('a variable in a config', () => {
     assert.equal(mistake(raw), `${path}expected the environment variable RELEASE_COOKIE, got nothing: it is not set`)
   })
 
-  it('that is empty is refused as a secret, with and without a default', () => {
+  it('that is empty is rejected as a secret, with and without a default', () => {
     const empty = (reference: string) => `expected a value in ${reference}, got nothing: it is empty`
     assert.equal(mistake(raw, { RELEASE_COOKIE: '' }), path + empty('${RELEASE_COOKIE}'))
     const secrets = {
@@ -666,7 +666,7 @@ describe('any value in a config', () => {
     (value) => ({ ...topology({}), auth: value }),
   ]
 
-  it('is accepted, or refused in one sentence that says what was expected', () => {
+  it('is accepted, or rejected in one sentence that says what was expected', () => {
     fc.assert(
       fc.property(fc.constantFrom(...places), value, (place, value) => {
         try {

@@ -25,7 +25,7 @@ test('a controller dials all nodes at once, and gives them a minute', () => {
   assert.deepEqual([policy?.dialsPerRound, policy?.dialTimeout], [Infinity, 60_000])
 })
 
-test('what only a node can do is refused for a controller, with what to write', () => {
+test('what only a node can do is rejected for a controller, with what to write', () => {
   const good = { static: { nodes: ['app@10.0.0.1'] } }
   for (const [given, message] of [
     [() => parse({ consul: { service: 'web', basename: 'app', register: true } }), /consul\.register: .*remove it/],
@@ -60,7 +60,7 @@ test('only a controller takes a pattern or a cookie file, and its sources all ha
   }
 })
 
-test('a config in which boot cannot work is refused, with what to write', () => {
+test('a config in which boot cannot work is rejected, with what to write', () => {
   const good = { static: { nodes: ['app@10.0.0.1'] } }
   const boot = 'boot@10.0.0.9'
   for (const [given, message] of [

@@ -70,7 +70,7 @@ describe('a duration without a unit', () => {
     assert.deepEqual(read({ interval: '5s', policy: { drain: 0, misses: 5 }, sources }).found, [])
   })
 
-  it('is refused in a variable, with the units to choose from', () => {
+  it('is rejected in a variable, with the units to choose from', () => {
     assert.throws(() => read({ policy: { grace: '${GRACE}' } }, { GRACE: '300' }), /\$\{GRACE\}s or \$\{GRACE\}ms/)
   })
 })
@@ -104,7 +104,7 @@ describe('a value that looks like a template', () => {
     assert.deepEqual(read({ sources }).found, [])
   })
 
-  it('is refused if it is a placeholder of rollcall init', () => {
+  it('is rejected if it is a placeholder of rollcall init', () => {
     assert.throws(
       () => readSource({ kubernetes: { selector: '<fill in: the labels>' } }),
       /rollcall init could not read/,

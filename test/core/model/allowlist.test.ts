@@ -54,7 +54,7 @@ test('allow narrows who is dialled by name, and this node itself always stays', 
   assert.ok(isDialable(SELF, { hosts: ['10.0.0.0/8'], allow: ['web@*'] }))
 })
 
-test('an entry of hosts that would match by accident is refused', () => {
+test('an entry of hosts that would match by accident is rejected', () => {
   for (const entry of ['10.0.0.0/8', '::/0', '::1', 'web', '*.internal', 'app-*.web'])
     assert.ok(isHostEntry(entry), entry)
   for (const entry of ['', '*', '10.*', '10.0.0.0/33', '10.0.0.0/', '10.0.0.0/8/8', 'web/8', 'web:1', 'a b', 'web.*']) {
@@ -80,7 +80,7 @@ test('a plan skips a node outside hosts with an event, once, and dials the other
   assert.ok(!second.events.some(({ type }) => type === 'members_skipped'))
 })
 
-test('a node that hosts refuses now is not dialled, even if an old state has it and every source fails', () => {
+test('a node that hosts rejects now is not dialled, even if an old state has it and every source fails', () => {
   const nodes = [SELF, 'b@10.0.0.2', 'c@10.0.0.3', 'evil@203.0.113.9'].map((node): Member => ({ node, status: 'up' }))
   // The name of this node is inside, and the address that would be dialled is not.
   nodes.push({ node: 'd@10.0.0.4', status: 'up', address: { host: '203.0.113.4', port: 9_100 } })

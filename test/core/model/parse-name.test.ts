@@ -24,7 +24,7 @@ test('an atom without quotes is a name, and an IPv6 host gets its usual form', (
   assert.equal(readName('"app@[FD00:0::1]"'), 'app@fd00::1')
 })
 
-test('a text that is no single name is not read', () => {
+test('a string that is no single name is not read', () => {
   for (const written of [
     '',
     '"',

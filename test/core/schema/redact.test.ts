@@ -4,7 +4,7 @@ import { excerpt } from '../../../core/common/excerpt.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import { cleanError, isSecretOption, secretsOf, withoutSecrets } from '../../../core/schema/redact.ts'
 
-test('a text keeps its words, and loses each part of a secret, encoded or in other letters', () => {
+test('a string keeps its words, and loses each part of a secret, encoded or in other letters', () => {
   const hide = (text: string) => withoutSecrets(text, ['zebrafish#7/Quagga', 'another-token', 'short'])
   assert.equal(hide('getaddrinfo ENOTFOUND zebrafish'), 'getaddrinfo ENOTFOUND ***')
   assert.equal(hide('no #7/quagga here, and no zebrafish%237%2FQuagga'), 'no *** here, and no ***')

@@ -46,7 +46,7 @@ describe('an instance of Cloud Map', () => {
   }
 })
 
-describe('an answer of Cloud Map', () => {
+describe('a response of Cloud Map', () => {
   it('is empty only if it has an empty list', () => {
     assert.deepEqual(readInstances({ Instances: [], InstancesRevision: 5 }, { basename: 'app' }), {
       members: [],

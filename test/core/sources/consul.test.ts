@@ -16,7 +16,7 @@ function read(answer: unknown, health: 'any' | 'passing' = 'any') {
 
 const check = (CheckID: string, Status: string) => ({ CheckID, Status })
 
-describe('the answer of the health endpoint', () => {
+describe('the response of the health endpoint', () => {
   for (const [what, entry, node] of [
     ['the address of the service', A, 'app@10.0.0.1'],
     [

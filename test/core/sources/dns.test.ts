@@ -27,7 +27,7 @@ const srv = (name: string, target: string, port = 4369): Answer => ({ type: 'SRV
 const soa: Answer = { type: 'SOA', name: 'test', data: { mname: 'ns.test', rname: 'admin.test' } }
 const ns: Answer = { type: 'NS', name: 'sub.test', data: 'ns.sub.test' }
 
-/** The answer of a server, as the codec decodes it. */
+/** The response of a server, as the codec decodes it. */
 function message(question: DnsQuestion, { flags = AA, ...rest }: Packet = {}) {
   return decode(encode({ type: 'response', id: 7, flags, questions: [question], ...rest }))
 }
@@ -47,7 +47,7 @@ function codeOf(act: () => unknown): string {
   throw new Error('expected an error')
 }
 
-describe('an answer', () => {
+describe('a response', () => {
   const name = 'web.test'
   const cases: [string, DnsQuestion, Packet, object][] = [
     [
@@ -172,7 +172,7 @@ describe('an answer', () => {
   }
 })
 
-describe('an answer holds', () => {
+describe('a response holds', () => {
   const holdsMs = (packet: Packet) => readResponse(WEB, message(WEB, packet), SERVER).holdsMs
   const alias = (ttl: number) => ({ ...cname('web.test', 'b.test'), ttl })
   const hosts = (...ttls: number[]) => ttls.map((ttl, index) => ({ ...a('b.test', `10.0.0.${index}`), ttl }))
@@ -304,7 +304,7 @@ describe('members', () => {
   })
 })
 
-describe('a full answer', () => {
+describe('a full response', () => {
   const records = (count: number) => Array.from({ length: count }, (_, index) => a(WEB.name, `10.0.0.${index}`))
 
   test('has exactly 8 records, also in an additional section', () => {
@@ -343,7 +343,7 @@ test('a name can be queried if its labels and its length are valid', () => {
   assert.deepEqual(odd.filter(isDnsName), [])
 })
 
-test('the options have their defaults, and an invalid name is refused', () => {
+test('the options have their defaults, and an invalid name is rejected', () => {
   const parsed = dnsOptionsSchema.parse({ query: 'web.test' })
   assert.deepEqual(parsed, { query: 'web.test', timeout: 5_000 })
   assert.equal(dnsOptionsSchema.safeParse({ query: 'a..b' }).success, false)

@@ -5,7 +5,7 @@ import { nodesAt, readHosts } from '../../../core/sources/epmd.ts'
 const FILE = '/home/app/.hosts.erlang'
 
 describe('a hosts file', () => {
-  // The expected results are those of file:path_consult/2 in OTP 25, except that this parser refuses a host that no node can have.
+  // The expected results are those of file:path_consult/2 in OTP 25, except that this parser rejects a host that no node can have.
   const right: [what: string, content: string, hosts: string[]][] = [
     [
       'quoted atoms',
@@ -46,13 +46,13 @@ describe('a hosts file', () => {
     ['something else', '<html>\n', /line 1: expected a host in quotes.*got "<html>\\n"/],
   ]
   for (const [what, content, message] of wrong) {
-    test(`with ${what} is refused, and the message has the line`, () => {
+    test(`with ${what} is rejected, and the message has the line`, () => {
       assert.throws(() => readHosts(content, FILE), { code: 'hosts_file_malformed', message })
       assert.throws(() => readHosts(content, FILE), { message: /^\[epmd\] \/home\/app\/\.hosts\.erlang/ })
     })
   }
 
-  test('with more hosts than can be queried at once is refused', () => {
+  test('with more hosts than can be queried at once is rejected', () => {
     assert.throws(() => readHosts("'a'.\n".repeat(513), FILE), { code: 'hosts_file_malformed', message: /at most 512/ })
   })
 

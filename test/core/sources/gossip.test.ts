@@ -49,7 +49,7 @@ describe('the options of gossip', () => {
     ['a ttl of 256', { ttl: 256 }, /gossip\.ttl: expected at most 255/],
   ]
   for (const [what, gossip, message] of mistakes) {
-    test(`refuse ${what}`, () => assert.throws(() => parse(gossip), { code: 'config', message }))
+    test(`reject ${what}`, () => assert.throws(() => parse(gossip), { code: 'config', message }))
   }
 })
 
@@ -81,13 +81,13 @@ describe('the body of a datagram', () => {
     'without a sequence': { sequence: undefined },
   }
   for (const [what, change] of Object.entries(broken)) {
-    test(`${what} is refused`, () => {
+    test(`${what} is rejected`, () => {
       const body = { node: 'app@10.0.0.1', cluster: '', status: 'up', at: NOW, sequence: 0, ...change }
       assert.equal(parseHeartbeat(JSON.stringify(body)), undefined)
     })
   }
 
-  test('that is no JSON, or no object, is refused', () => {
+  test('that is no JSON, or no object, is rejected', () => {
     for (const body of ['', '{', '[]', 'null', '7', '['.repeat(1_000)]) assert.equal(parseHeartbeat(body), undefined)
   })
 })

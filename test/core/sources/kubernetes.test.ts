@@ -264,7 +264,7 @@ describe('EndpointSlices', () => {
   }
 })
 
-test('resource versions are compared as numbers, and other texts not at all', () => {
+test('resource versions are compared as numbers, and other strings not at all', () => {
   const pairs = [
     ['999', '1000'],
     ['1000', '999'],

@@ -18,7 +18,7 @@ function read(answer: unknown) {
   return readService(answer, 'app')
 }
 
-describe('the answer of the metadata service', () => {
+describe('the response of the metadata service', () => {
   test('gives a node for each container, by its first address', () => {
     const answer = { name: 'web', containers: [A, { ...B, ips: ['10.42.0.2', '10.42.9.9'] }] }
     assert.deepEqual(read(answer), { members: [nodeA, nodeB], warnings: [] })

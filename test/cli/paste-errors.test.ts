@@ -14,7 +14,7 @@ const database = 'postgres://me:secret@db.test/app'
 const sha256 = 'a1'.repeat(32)
 const program = ['run', 'it']
 
-// A text that an option takes, by the end of its path.
+// A string that an option takes, by the end of its path.
 const TEXTS: readonly (readonly [RegExp, string])[] = [
   [/(postgres|registry)\.url$/, database],
   [/url$|endpoint$|server$|^cors/, url],
@@ -51,10 +51,10 @@ const BESIDE: readonly (readonly [RegExp, Mapping])[] = [
   [/nodes\.1\./, { nodes: ['a@h', { node: 'b@h' }] }],
   [/nodes\.1\.address/, { nodes: ['a@h', { node: 'b@h', address: { host: 'h', port: 1 } }] }],
 ]
-// Other programs or people read these texts, so each character counts.
+// Other programs or people read these strings, so each character counts.
 const EXACT = /cookie$|gossip\.secret$|\.meta\.|^distribution\.\w+\.(connect|disconnect|list)\.|exec\.command\./
 
-/** Sets the value at a path, and makes the mappings and lists on the way. A list gets a first entry too. */
+/** Sets the value at a path, and makes the maps and lists on the way. A list gets a first entry too. */
 function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
   if (key === 1) target[0] ??= typeof value === 'string' && rest.length === 0 ? 'first' : { ...(target[1] as Mapping) }
   if (rest.length === 0) target[key] = value
@@ -64,7 +64,7 @@ function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
   }
 }
 
-/** Makes a config with a text at a path of {@link textOptions}, and with all that belongs to it. */
+/** Creates a config with a string at a path of {@link textOptions}, and with all that belongs to it. */
 function configWith(path: Path, text: string): Mapping {
   const name = path.join('.')
   const [part, , list, , kind] = path
@@ -100,8 +100,8 @@ function read(raw: Mapping, env = {}): unknown {
   }
 }
 
-// What was written in place of a text, and how a message names it.
-const SLIPS: Readonly<Record<string, readonly [(text: string) => string, RegExp]>> = {
+// What was written in place of a string, and how a message names it.
+const PASTE_ERRORS: Readonly<Record<string, readonly [(text: string) => string, RegExp]>> = {
   'a zero-width space at the start': [(text) => `\u200b${text}`, /a zero-width space/],
   'a no-break space at the end': [(text) => `${text}\u00a0`, /a no-break space/],
   'a direction mark inside': [(text) => `${text.slice(0, 3)}\u200e${text.slice(3)}`, /a direction mark/],
@@ -111,7 +111,7 @@ const SLIPS: Readonly<Record<string, readonly [(text: string) => string, RegExp]
   'a template': [() => '{{ .Values.name }}', /a template/],
 }
 
-describe('a text that looks right and is not', () => {
+describe('a string that looks right and is not', () => {
   const options = textOptions().map((path) => {
     const name = path.join('.')
     const usual = TEXTS.find(([form]) => form.test(name))?.[1] ?? ''
@@ -133,7 +133,7 @@ describe('a text that looks right and is not', () => {
 
   /**
    * Lists the options where a slip is neither understood nor named. In those that match `exact` the text must stay as it is. `write` gives what is
-   * written in place of a text, and the value of `${NAME}`.
+   * written in place of a string, and the value of `${NAME}`.
    */
   function takenInSilence(
     write: (text: string) => { readonly written: string; readonly value?: string },
@@ -150,7 +150,7 @@ describe('a text that looks right and is not', () => {
     })
   }
 
-  for (const [what, [spoil, named]] of Object.entries(SLIPS)) {
+  for (const [what, [spoil, named]] of Object.entries(PASTE_ERRORS)) {
     it(`is understood or named in each option: ${what}`, () => {
       assert.deepEqual(
         takenInSilence((text) => ({ written: spoil(text) }), { named }),

@@ -1,26 +1,26 @@
-// The checks of single values that no schema can make, because they compare a value as it is written with the value as it is used. Only the text
-// of the file can be a template or a placeholder: a value from the environment is data, whatever it looks like.
-import { type ConfigPath, configError, isSecret, valueAt } from '../../schema/errors.ts'
-import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'
-import { isSecretOption } from '../../schema/redact.ts'
-import type { ConfigWarning, Warn } from '../warnings.ts'
-import { type ConfigOrigin, emptySecret, substitute } from './interpolation.ts'
-import { isPlaceholder, unfilledIn } from './placeholders.ts'
+// Checks of single values that a schema cannot make, because they compare the raw value with the interpolated one. Only text in the file can be
+// a template or a placeholder: a value from the environment is data, whatever it looks like.
+import { type ConfigPath, configError, isSecret, valueAt } from '../schema/errors.ts'
+import { isInPlugin, isUserKey, ownKeys } from '../schema/option-path.ts'
+import { isSecretOption } from '../schema/redact.ts'
+import type { ConfigWarning, Warn } from './warnings.ts'
+import { type ConfigOrigin, emptySecret, substitute } from './text/interpolation.ts'
+import { isPlaceholder, unfilledIn } from './text/placeholders.ts'
 
 const PORT = /^[^/?#]*:(\d+)/
 const URL_OPTIONS = new Set<unknown>(['url', 'server', 'endpoint'])
 // An empty secret must not turn off the authentication of a plugin.
 const PLUGIN_SECRET = /(cookie|token|secret|password|authorization|api.?key)$/i
 // Other programs have templates of their own, as in `docker ps --format {{.Names}}` and `sh -c $SCRIPT`.
-const FOR_OTHERS = new Set<unknown>(['meta', 'command', 'connect', 'disconnect', 'list'])
+const PASSED_THROUGH = new Set<unknown>(['meta', 'command', 'connect', 'disconnect', 'list'])
 
-/** A config as it is written, and with its variables replaced. */
+/** A config as written, and with its variables replaced. */
 export interface ConfigValues extends ConfigOrigin {
   readonly raw: unknown
   readonly given: unknown
 }
 
-/** Throws `config` for the first value that no option can use: a placeholder of `rollcall init`, an empty secret of a plugin, or a URL whose port does not exist. */
+/** Throws `config` for the first unusable value: a placeholder from `rollcall init`, a plugin's empty secret, or a URL with an invalid port. */
 export function requireUsable({ raw, given, file }: ConfigValues): void {
   for (const [path, written] of entriesOf(raw)) {
     if (typeof written !== 'string') continue
@@ -30,14 +30,14 @@ export function requireUsable({ raw, given, file }: ConfigValues): void {
       throw emptySecret(file, path, written)
     }
     if (URL_OPTIONS.has(path.at(-1)) && !isUserKey(path) && hasWrongPort(valueAt(given, path) as string)) {
-      throw configError(file, path, 'expected a port of at most 65535 in the address, got a larger one')
+      throw configError(file, path, 'the port in this URL is above 65535')
     }
   }
 }
 
 function hasWrongPort(url: string): boolean {
   const [, rest = ''] = url.split('://', 2)
-  // An @ may end a password or be a part of a path. So the port must be wrong in both readings.
+  // An @ may end a password or be part of a path, so the port must be invalid in both interpretations.
   return [rest, rest.slice(rest.lastIndexOf('@') + 1)].every((each) => Number(PORT.exec(each)?.[1]) > 65_535)
 }
 
@@ -62,9 +62,9 @@ function textWarnings(written: string, path: ConfigPath, values: ConfigValues, w
   const own = ownKeys(path)
   // A variable counts as a plain word, and its default as text of the file.
   const unfilled = unfilledIn(written.replaceAll(/\$\{\w+(?::-([^}]*))?\}?/g, (_all, fallback = 'x') => fallback))
-  if (unfilled !== undefined && !isInPlugin(path) && !own.some((key) => FOR_OTHERS.has(key))) {
+  if (unfilled !== undefined && !isInPlugin(path) && !own.some((key) => PASSED_THROUGH.has(key))) {
     const advice = 'Write a variable as ${NAME}. If the value is right, move it into an environment variable.'
-    return [warn('unfilled_template', path, `the value has ${unfilled}, and is used as it is written. ${advice}`)]
+    return [warn('unfilled_template', path, `the value contains ${unfilled} and is used literally. ${advice}`)]
   }
   // Quotes and spaces can be a part of a secret, a header or a tag. They are never a part of a host, a name or a duration.
   if (!isUserKey(path) && !isSecretOption(path)) return []
@@ -90,7 +90,7 @@ function textWarnings(written: string, path: ConfigPath, values: ConfigValues, w
   ]
 }
 
-/** Each value in a config with its path, a map before its entries. */
+/** Yields each value in a config with its path, a map before its entries. */
 function* entriesOf(value: unknown, path: ConfigPath = []): Generator<[ConfigPath, unknown]> {
   yield [path, value]
   if (typeof value !== 'object' || value === null) return
