@@ -44,8 +44,8 @@ topologies:
 
 - Values lose invisible characters, surrounding spaces and quotes, and a trailing line break. If that changes a secret, header, parameter or tag,
   you get a warning.
-- Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments are not trimmed, because other programs read them too.
-  \`rollcall doctor\` reports paste errors in the first two.
+- Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments are not trimmed, because other programs read them too. The first
+  two even keep a variable's trailing line break, and \`rollcall doctor\` reports paste errors in them.
 - A variable's value is never expanded again. In the file, \`$NAME\` without braces and \`{{ … }}\` are kept literally, with a warning.
 
 ## Warnings

@@ -26,7 +26,7 @@ const PARTS = ['policy', 'agent', 'log']
 // These compare the fields of a response, as in `up: { authorized: true }`. They have no credentials, whatever a field is called.
 const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
 
-type Mapping = Record<string, unknown>
+type PlainMap = Record<string, unknown>
 
 /**
  * Prints the effective config: variables replaced, defaults filled in and secrets hidden. With `json`, prints the value of ROLLCALL_CONFIG for a
@@ -65,17 +65,17 @@ export function resolveConfig(
   config = parseConfig(raw, origin),
 ): unknown {
   const node = findSelf(config, origin.env)
-  const given = interpolate(raw, origin) as Mapping
+  const given = interpolate(raw, origin) as PlainMap
   // Gives the values of variables their types.
   parseTyped(configSchema, given, raw)
   const { $schema: _editors, ...shown } = given
-  const whole = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as Mapping
+  const whole = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as PlainMap
   return hideSecrets(isController(config) ? forController(whole, config) : whole, [])
 }
 
 /** The config without the policy options that a controller ignores, and with its effective dial timeout. */
-function forController(whole: Mapping, config: Config): Mapping {
-  const topologies = Object.entries(whole['topologies'] as Record<string, { policy: Mapping }>).map(([name, each]) => {
+function forController(whole: PlainMap, config: Config): PlainMap {
+  const topologies = Object.entries(whole['topologies'] as Record<string, { policy: PlainMap }>).map(([name, each]) => {
     const { dialsPerRound: _all, readiness: _live, ...policy } = each.policy
     const ms = config.topologies[name]?.policy.dialTimeout ?? 0
     // With the default written out, the controller would no longer follow the TTL.
@@ -125,13 +125,13 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
  * The part of a config file that a discovery function reads, with each `${NAME}` as written. Throws `config` for a literal secret, because this
  * text goes into a cloud provider's settings, and for a source that a function cannot query.
  */
-export function configForFunction(raw: unknown, file: string): Mapping {
-  const { topologies, auth, cors, log } = (typeof raw === 'object' && raw !== null ? raw : {}) as Mapping
+export function configForFunction(raw: unknown, file: string): PlainMap {
+  const { topologies, auth, cors, log } = (typeof raw === 'object' && raw !== null ? raw : {}) as PlainMap
   if (typeof topologies !== 'object' || topologies === null) {
     throw configError(file, ['topologies'], 'missing, or not a map. Add a topology, like web: { sources: [none] }.')
   }
   for (const [topology, options] of Object.entries(topologies)) {
-    const { sources = [] } = (options ?? { sources: null }) as Mapping
+    const { sources = [] } = (options ?? { sources: null }) as PlainMap
     if (!Array.isArray(sources)) {
       throw configError(
         file,

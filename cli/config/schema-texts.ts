@@ -39,7 +39,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'Node names to accept and dial, with * wildcards. Default: any node with the cookie. Not authentication: peers choose their names. Member mode only.',
   'distribution.beam.tls': 'Certificates for distribution over TLS.',
   'distribution.beam.tls.cert': "This node's PEM certificate file. Required in member mode and with boot.",
-  'distribution.beam.tls.key': "The certificate's PEM key file.",
+  'distribution.beam.tls.key': "The certificate's PEM key file. Required in member mode and with boot.",
   'distribution.beam.tls.ca': "A PEM file with the peers' CA certificates.",
   'distribution.beam.connect':
     "The node's connect function: [module, function, ...arguments]. The peer is appended. Sidecar only.",
@@ -60,7 +60,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'A full mesh, or a partial one with { to } or { degree }. A partial mesh needs nodes started with -connect_all false. Default: full.',
   'topologies.mesh.to':
     'The nodes to connect to: a name pattern like api-*@*, meta values like { role: api }, or a list of these.',
-  'topologies.mesh.degree': 'The approximate number of peers per node: even, and at least 4.',
+  'topologies.mesh.degree':
+    'The approximate number of peers per node: even, and at least 4. Other nodes are reachable through them.',
   'topologies.policy': 'When nodes are connected and disconnected.',
   'topologies.policy.disconnect': 'absent: disconnect nodes that stay missing from the sources. never: only connect.',
   'topologies.policy.grace':
@@ -80,7 +81,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.dialTimeout':
     "The dial timeout. The default outlasts Erlang's 7 s net_setuptime. A duration of at least 100ms.",
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
-  'topologies.policy.maxWait': 'The maximum backoff between dials of one peer. A duration of at least 100ms.',
+  'topologies.policy.maxWait':
+    'The maximum backoff between dials of one peer, and so the longest delay after a network failure ends. A duration of at least 100ms.',
   'topologies.policy.reconnect': 'Redial lost connections. If false, wait until a source lists the node anew.',
   'topologies.policy.minPeers':
     'How many connected peers make the topology formed (ready). Default: 1 if a source lists another node, else 0.',
@@ -127,7 +129,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
   dns: 'The addresses behind DNS names. Replaces libcluster DNSPoll, Kubernetes.DNS and Kubernetes.DNSSRV, gen_cluster dns, nessie_cluster and dns_cluster.',
   'dns.query':
     "One or more DNS names; empty disables the source. Names without a final dot use resolv.conf's search list, unless server is set. The /etc/hosts file is not read.",
-  'dns.types': 'Record types. Default: A, or AAAA if this node has an IPv6 name; with a host name, A and then AAAA.',
+  'dns.types':
+    'Record types. Default: A; AAAA if this node is named by an IPv6 address; A with fallback to AAAA if it is named by a host.',
   'dns.host':
     'The host in node names: the address, or the reverse lookup or SRV target. Default: ip; hostname for SRV. SRV ports are ignored.',
   'dns.server':
@@ -158,9 +161,10 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'registry.ttl': 'The lease TTL. Nodes renew every third of it. A duration of at least 1s.',
   'registry.store':
     'The lease store. sqlite needs Node.js, and durable-object needs Workers. Default: sqlite in rollcall serve, or memory if its file is not writable.',
-  'registry.file': 'The SQLite file, relative to the config. Default: rollcall.db.',
-  'registry.table': 'The DynamoDB table: partition key topology, sort key node (both strings), TTL attribute expires.',
-  'registry.region': 'The DynamoDB region. Default: AWS_REGION.',
+  'registry.file': 'The file for store: sqlite, relative to the config. Default: rollcall.db.',
+  'registry.table':
+    'The table for store: dynamodb, with partition key topology, sort key node (both strings), TTL attribute expires.',
+  'registry.region': 'The region for store: dynamodb. Default: AWS_REGION.',
   'registry.url':
     'The database URL for store: postgres, with one or more comma-separated hosts. Write "${DATABASE_URL}". The table rollcall_leases is created if missing.',
 
@@ -182,7 +186,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'function.url': "The discovery function's URL, without credentials or query.",
   'function.topology': "The topology to request. Default: this topology's name.",
   'function.token': 'The bearer token. Write "${ROLLCALL_TOKEN}".',
-  'function.tokenFile': 'A token file, instead of token. It is reread for each request.',
+  'function.tokenFile':
+    'A token file, instead of token. It is reread for each request, so a new token needs no restart.',
   'function.register': "Register this node with the function's registry source.",
   'function.register.ttl':
     "The lease TTL, capped at the registry's. Default: the registry's ttl. A duration of at least 1s.",
@@ -202,7 +207,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'kubernetes.notReady': 'Whether to list unready pods. Include them if readiness depends on joining the cluster.',
   'kubernetes.clusterDomain': "The cluster's DNS domain.",
   'kubernetes.server': 'The API server URL, like http://127.0.0.1:8001 for kubectl proxy. Default: in-cluster.',
-  'kubernetes.tokenFile': "The token file, reread at each use. Default: the service account's.",
+  'kubernetes.tokenFile': "The token file, reread at each use because tokens rotate. Default: the service account's.",
   'kubernetes.caFile': "The API server's CA certificates. Default: the service account's.",
   'kubernetes.watch': 'Watch for changes instead of polling.',
 

@@ -113,13 +113,13 @@ export interface DnsResult {
 const NXDOMAIN = 3
 const RCODES: Readonly<Record<number, DnsRcodeName>> = { 1: 'FORMERR', 2: 'SERVFAIL', 4: 'NOTIMP', 5: 'REFUSED' }
 
-/** Creates the error for a question or its response: `[dns] expected <sentence>`. */
+/** Creates the error of a DNS transport: `Expected <sentence>`. */
 export function dnsError(
   code: ErrorCode,
   sentence: string,
   options?: { cause?: unknown; retryAfterMs?: number | undefined },
 ): RollcallError {
-  return new RollcallError(code, `[dns] expected ${sentence}`, options)
+  return new RollcallError(code, `Expected ${sentence}`, options)
 }
 
 /** Whether `text` can be queried: printable ASCII, in the sizes of RFC 1035. */

@@ -22,7 +22,7 @@ export function readEntries(entries: readonly unknown[]): Entries {
   const first = listed.indexOf(undefined)
   return {
     members,
-    warning: `${count} of ${entries.length} entries are invalid; the first is entry ${first + 1}, ${describeInvalid(entries[first])}`,
+    warning: `${count} of ${entries.length} entries are not valid members, starting with entry ${first + 1}, ${describeInvalid(entries[first])}`,
   }
 }
 

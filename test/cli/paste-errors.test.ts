@@ -6,7 +6,7 @@ import { parseConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { textOptions } from './text-options.ts'
 
-type Mapping = Record<string, unknown>
+type PlainMap = Record<string, unknown>
 type Path = readonly (string | number)[]
 
 const url = 'https://api.test'
@@ -33,7 +33,7 @@ const TEXTS: readonly (readonly [RegExp, string])[] = [
   [/./, 'web-of-the-shop-2'],
 ]
 // What an option needs beside it, by its path.
-const BESIDE: readonly (readonly [RegExp, Mapping])[] = [
+const BESIDE: readonly (readonly [RegExp, PlainMap])[] = [
   [/cloudmap/, { namespace: 'prod', service: 'web' }],
   [/consul/, { service: 'web', url }],
   [/dns/, { query: 'web.test', server: url }],
@@ -51,26 +51,26 @@ const BESIDE: readonly (readonly [RegExp, Mapping])[] = [
   [/nodes\.1\./, { nodes: ['a@h', { node: 'b@h' }] }],
   [/nodes\.1\.address/, { nodes: ['a@h', { node: 'b@h', address: { host: 'h', port: 1 } }] }],
 ]
-// Other programs or people read these strings, so each character counts.
+// Other programs use these values too, so they must be kept byte for byte.
 const EXACT = /cookie$|gossip\.secret$|\.meta\.|^distribution\.\w+\.(connect|disconnect|list)\.|exec\.command\./
 
 /** Sets the value at a path, and makes the maps and lists on the way. A list gets a first entry too. */
-function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
-  if (key === 1) target[0] ??= typeof value === 'string' && rest.length === 0 ? 'first' : { ...(target[1] as Mapping) }
+function put(target: PlainMap, [key = '', ...rest]: Path, value: unknown): void {
+  if (key === 1) target[0] ??= typeof value === 'string' && rest.length === 0 ? 'first' : { ...(target[1] as PlainMap) }
   if (rest.length === 0) target[key] = value
   else {
     if (typeof target[key] !== 'object') target[key] = typeof rest[0] === 'number' ? [] : {}
-    put(target[key] as Mapping, rest, value)
+    put(target[key] as PlainMap, rest, value)
   }
 }
 
 /** Creates a config with a string at a path of {@link textOptions}, and with all that belongs to it. */
-function configWith(path: Path, text: string): Mapping {
+function configWith(path: Path, text: string): PlainMap {
   const name = path.join('.')
   const [part, , list, , kind] = path
-  const beside = Object.assign({}, ...BESIDE.flatMap(([form, options]) => (form.test(name) ? options : []))) as Mapping
+  const beside = Object.assign({}, ...BESIDE.flatMap(([form, options]) => (form.test(name) ? options : []))) as PlainMap
   const sources = list === 'sources' ? ['none', { [kind ?? 'none']: structuredClone(beside) }] : []
-  const config: Mapping = { topologies: { any: { sources } }, cors: [url] }
+  const config: PlainMap = { topologies: { any: { sources } }, cors: [url] }
   if (name.startsWith('distribution.beam')) {
     const tls = name.includes('tls') && { tls: { ca: 'ca.pem' } }
     const mode = /listen|allow/.test(name) ? 'member' : name.endsWith('boot') ? 'controller' : 'sidecar'
@@ -90,7 +90,7 @@ function configWith(path: Path, text: string): Mapping {
 }
 
 /** Reads the config without its warnings, or gives the message of its mistake or of its warning about a template. */
-function read(raw: Mapping, env = {}): unknown {
+function read(raw: PlainMap, env = {}): unknown {
   try {
     const { warnings, ...config } = parseConfig(raw, { file: 'rollcall.yaml', env })
     return warnings?.find(({ code }) => code === 'unfilled_template')?.message ?? config
@@ -108,10 +108,10 @@ const PASTE_ERRORS: Readonly<Record<string, readonly [(text: string) => string, 
   'typographic quotes': [(text) => `“${text}”`, /a typographic quote/],
   'a line break at the end': [(text) => `${text}\n`, /a line break/],
   'a variable without braces': [() => '$NAME', /a variable without braces/],
-  'a template': [() => '{{ .Values.name }}', /a template/],
+  'a template': [() => '{{ .Values.name }}', /an unfilled template/],
 }
 
-describe('a string that looks right and is not', () => {
+describe('a value with a paste error', () => {
   const options = textOptions().map((path) => {
     const name = path.join('.')
     const usual = TEXTS.find(([form]) => form.test(name))?.[1] ?? ''
@@ -122,7 +122,7 @@ describe('a string that looks right and is not', () => {
     return { path, name, text: texts.find((text) => typeof read(configWith(path, text)) !== 'string') ?? usual }
   })
 
-  it('is compared with a right one for each option that takes text', () => {
+  it('has a valid counterpart for each string option', () => {
     const wrong = options.flatMap(({ path, name, text }) => {
       const found = read(configWith(path, text))
       return typeof found === 'string' ? `${name}: ${found}` : []
@@ -132,10 +132,10 @@ describe('a string that looks right and is not', () => {
   })
 
   /**
-   * Lists the options where a slip is neither understood nor named. In those that match `exact` the text must stay as it is. `write` gives what is
+   * Lists the options where a paste error is neither repaired nor reported. In those that match `exact` the text must stay as it is. `write` gives what is
    * written in place of a string, and the value of `${NAME}`.
    */
-  function takenInSilence(
+  function silentlyAccepted(
     write: (text: string) => { readonly written: string; readonly value?: string },
     { named, exact = EXACT }: { readonly named: RegExp; readonly exact?: RegExp },
   ): string[] {
@@ -150,22 +150,22 @@ describe('a string that looks right and is not', () => {
     })
   }
 
-  for (const [what, [spoil, named]] of Object.entries(PASTE_ERRORS)) {
-    it(`is understood or named in each option: ${what}`, () => {
+  for (const [what, [corrupt, named]] of Object.entries(PASTE_ERRORS)) {
+    it(`is repaired or reported in each option: ${what}`, () => {
       assert.deepEqual(
-        takenInSilence((text) => ({ written: spoil(text) }), { named }),
+        silentlyAccepted((text) => ({ written: corrupt(text) }), { named }),
         [],
       )
     })
   }
 
-  it('is understood in a variable with the quotes that docker run --env-file keeps', () => {
+  it('is repaired in a variable with the quotes that docker run --env-file keeps', () => {
     const write = (text: string) => ({ written: '${NAME}', value: `"${text}"` })
-    assert.deepEqual(takenInSilence(write, { named: /never/ }), [])
+    assert.deepEqual(silentlyAccepted(write, { named: /never/ }), [])
   })
 
-  it('is understood in a variable with the line break of echo, which stays only in a cookie and in the secret of gossip', () => {
+  it('is repaired in a variable with the line break of echo, which stays only in a cookie and in the secret of gossip', () => {
     const write = (text: string) => ({ written: '${NAME}', value: `${text}\n` })
-    assert.deepEqual(takenInSilence(write, { named: /never/, exact: /cookie$|gossip\.secret$/ }), [])
+    assert.deepEqual(silentlyAccepted(write, { named: /never/, exact: /cookie$|gossip\.secret$/ }), [])
   })
 })

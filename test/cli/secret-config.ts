@@ -5,7 +5,7 @@ import { freePorts } from '../support/free-ports.ts'
 import type { Database } from '../support/repeating-servers.ts'
 import { textOptions } from './text-options.ts'
 
-type Mapping = Record<string, unknown>
+type PlainMap = Record<string, unknown>
 type Path = readonly (string | number)[]
 
 const all = textOptions().filter((path) => isSecretOption(path))
@@ -27,13 +27,13 @@ export function requireHidden(text: string, secrets: readonly string[], where: s
 }
 
 /** Sets the value at a path, and makes the maps and lists on the way. */
-function put(target: Mapping, [key = '', ...rest]: Path, value: unknown): void {
+function put(target: PlainMap, [key = '', ...rest]: Path, value: unknown): void {
   if (rest.length === 0) target[key] = value
-  else put((target[key] ??= typeof rest[0] === 'number' ? [] : {}) as Mapping, rest, value)
+  else put((target[key] ??= typeof rest[0] === 'number' ? [] : {}) as PlainMap, rest, value)
 }
 
 /** Puts a secret into a config, in the form that it takes. It must reject the other form without a part of it. */
-function putSecret(raw: Mapping, path: Path, { text, database }: { text: string; database: Database }): string {
+function putSecret(raw: PlainMap, path: Path, { text, database }: { text: string; database: Database }): string {
   const user = path.join('-')
   for (const form of [text, encodeURIComponent(text)]) {
     put(raw, path, path.at(-1) === 'url' ? `postgres://${user}:${form}@127.0.0.1:${database.port}/app` : form)
@@ -51,7 +51,7 @@ function putSecret(raw: Mapping, path: Path, { text, database }: { text: string;
 /** Creates the configs of an agent and of a function. Each secret option has a secret of its own, in a source of its own. */
 export async function fill(texts: readonly string[], url: string, database: Database) {
   const [port = 0, epmdPort, gossipPort] = await freePorts(3)
-  const bases: Readonly<Record<string, Mapping>> = {
+  const bases: Readonly<Record<string, PlainMap>> = {
     consul: { url, service: 'web' },
     exec: { command: ['cat'] },
     function: { url },
@@ -60,13 +60,13 @@ export async function fill(texts: readonly string[], url: string, database: Data
     postgres: {},
     registry: { store: 'postgres' },
   }
-  const agent: Mapping = {
+  const agent: PlainMap = {
     node: 'secrets@127.0.0.1',
     distribution: { beam: { mode: 'member', cookie: 'none', epmd: { port: epmdPort } } },
-    topologies: { web: { interval: '100ms', sources: [] as Mapping[] } },
+    topologies: { web: { interval: '100ms', sources: [] as PlainMap[] } },
     agent: { listen: `127.0.0.1:${port}`, state: 'state.json' },
   }
-  const served: Mapping = { topologies: { web: { sources: [] as Mapping[] } } }
+  const served: PlainMap = { topologies: { web: { sources: [] as PlainMap[] } } }
   const secrets = secretOptions.map((path, index) => {
     const [part, , , , kind = '', ...option] = path
     const [text = ''] = texts.slice(index)
@@ -77,14 +77,14 @@ export async function fill(texts: readonly string[], url: string, database: Data
       ...(option[0] === 'token' && option[1] && { token: { url } }),
     }
     const config = kind === 'registry' ? served : agent
-    const { sources } = (config.topologies as { web: { sources: Mapping[] } }).web
+    const { sources } = (config.topologies as { web: { sources: PlainMap[] } }).web
     sources.push({ [kind]: structuredClone(base) })
     const form = putSecret(config, ['topologies', 'web', 'sources', sources.length - 1, kind, ...option], {
       text,
       database,
     })
     if (/^(http|postgres)$/.test(String(kind))) {
-      const other = (served.topologies as { web: { sources: Mapping[] } }).web.sources
+      const other = (served.topologies as { web: { sources: PlainMap[] } }).web.sources
       other.push(structuredClone(sources.at(-1) ?? {}))
     }
     return form

@@ -18,7 +18,7 @@ import { serveDatabase, serveEcho } from '../support/repeating-servers.ts'
 import { fill, programs, requireHidden, secretOptions } from './secret-config.ts'
 import { textOptions } from './text-options.ts'
 
-// A run takes seconds, so a failure is not made smaller.
+// A run takes seconds, so a failure is not shrunk.
 const RUNS = { numRuns: 3, seed: 20_261_224, endOnFailure: true }
 const COMMANDS = [['look', '--for', '100ms'], ['look', '--json', '--for', '100ms'], ['plan'], ['doctor'], ['status']]
 const REPORTS = ['', 'healthz', 'readyz', 'metrics', 'v1/plan', 'v1/mesh', 'v1/status']
@@ -54,15 +54,15 @@ test('whatever a secret is made of, nothing that rollcall prints, writes or serv
   await fc.assert(
     fc.asyncProperty(texts, async (given) => {
       const { agent: raw, served, secrets, port } = await fill(given, url, database)
-      const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw) })
+      const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw) })
       const seen: Record<string, string> = {}
       try {
-        const file = join(folder.path, 'rollcall.yaml')
+        const file = join(directory.path, 'rollcall.yaml')
         const at = { file, env: {} }
         let log = ''
         const note = createLog('debug', { write: (line) => (log += line) })
         const config = parseConfig(
-          { ...raw, agent: { ...(raw.agent as object), state: join(folder.path, 'state.json') } },
+          { ...raw, agent: { ...(raw.agent as object), state: join(directory.path, 'state.json') } },
           at,
         )
         const agent = createAgent(config, { log: note })
@@ -81,7 +81,7 @@ test('whatever a secret is made of, nothing that rollcall prints, writes or serv
         // The servers did repeat them.
         for (const hidden of [/wrong password \*\*\*/, /\(token\)/]) assert.match(log, hidden)
         seen['the log'] = log
-        seen['the state'] = await readFile(join(folder.path, 'state.json'), 'utf8')
+        seen['the state'] = await readFile(join(directory.path, 'state.json'), 'utf8')
         log = ''
         const server = await serve({ config: parseConfig({ ...served, auth: 'none' }, at), port: 0, log: note })
         for (const path of ['', 'v1/topologies', 'v1/topologies/web/members', 'readyz'])
@@ -89,7 +89,7 @@ test('whatever a secret is made of, nothing that rollcall prints, writes or serv
         await server.close()
         seen['the log of the function'] = log
       } finally {
-        await folder.remove()
+        await directory.remove()
       }
       seen['the commands'] = printed()
       for (const [where, text] of Object.entries(seen)) {
@@ -138,14 +138,14 @@ test('the programs that connect, disconnect and list show no part of their argum
   )
 })
 
-test('an option of text is a secret by its name, or one that may be shown', () => {
+test('every string option is either a secret by its name, or listed in SHOWN', () => {
   const free = textOptions().filter((path) => !isSecretOption(path))
   const keys = free.map((path) => String(path.findLast((key) => typeof key === 'string')))
   const differing = [...keys, ...SHOWN].filter((key) => keys.includes(key) !== SHOWN.includes(key))
   assert.deepEqual(differing, [], `expected SHOWN of cli/config/schema-texts.ts to agree about ${differing.join()}`)
 })
 
-test('no address in a config takes credentials or a query, and the error shows none of them', () => {
+test('no URL in a config takes credentials or a query, and the error shows none of them', () => {
   for (const address of [
     'https://me:canary@host',
     'https://canary@host',

@@ -6,11 +6,11 @@ import { readCookieFile } from '../../../agent/config/cookie-file.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 
 test('a cookie file is read as people save it, and one without a cookie is rejected with the cause', async (t) => {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
-  const file = join(folder.path, 'cookie')
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
+  const file = join(directory.path, 'cookie')
   assert.throws(() => readCookieFile(file), { code: 'config', message: /cannot be read \(ENOENT\)/ })
-  assert.throws(() => readCookieFile(folder.path), { code: 'config', message: /is not a regular file/ })
+  assert.throws(() => readCookieFile(directory.path), { code: 'config', message: /is not a regular file/ })
   for (const [saved, cookies] of [
     ['secret', ['secret']],
     ['secret\n', ['secret', 'secret\n']],

@@ -12,23 +12,23 @@ test('a variable with a port in the name of this node is rejected for an Erlang 
   const env = { RELEASE_NODE: 'app@10.0.0.1:4000' }
   assert.throws(() => findSelf({ distribution: { beam: { mode: 'sidecar', cookie: 'c' } } }, env), {
     code: 'config',
-    message: '[config] RELEASE_NODE: expected a host without a port, got "app@10.0.0.1:4000"',
+    message: 'RELEASE_NODE: expected a host without a port, got "app@10.0.0.1:4000"',
   })
   const exec = { connect: ['true'], disconnect: ['true'], list: ['true'] }
   assert.equal(findSelf({ distribution: { exec } }, env), env.RELEASE_NODE)
 })
 
-test('what looks right in such a variable and is not is named', () => {
-  const slips = {
-    'a template inside': '<%= @release.name %>@10.0.0.1',
-    'a dash that is no hyphen before the 1': 'app@web‑1',
-    'a character beyond ASCII (U+0430) before the p': 'аpp@box',
+test('a paste error in such a variable is named', () => {
+  const names = {
+    'an unfilled template': '<%= @release.name %>@10.0.0.1',
+    'a non-ASCII dash before the 1': 'app@web‑1',
+    'a non-ASCII character (U+0430) before the p': 'аpp@box',
   }
-  for (const [slip, name] of Object.entries(slips)) {
+  for (const [cause, name] of Object.entries(names)) {
     assert.throws(
       () => findSelf({}, { RELEASE_NODE: name }),
-      ({ message }: Error) => message.endsWith(`: there is ${slip}`),
-      slip,
+      ({ message }: Error) => message.endsWith(`. There is ${cause}.`),
+      cause,
     )
   }
 })

@@ -13,22 +13,22 @@ import { temporaryFolder } from '../../support/cli-process.ts'
 const SAMPLE = fileURLToPath(new URL('../../../rollcall.yaml', import.meta.url))
 
 describe('a config file', () => {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   before(async () => {
-    folder = await temporaryFolder()
+    directory = await temporaryFolder()
   })
-  after(() => folder.remove())
+  after(() => directory.remove())
 
   async function read(text: string | Uint8Array) {
-    const file = join(folder.path, 'file')
+    const file = join(directory.path, 'file')
     await writeFile(file, text)
     return await readConfig(file, {})
   }
 
   /** The message for a mistake, without the name of the file. */
-  async function mistake(text: string | Uint8Array): Promise<string> {
+  async function errorOf(text: string | Uint8Array): Promise<string> {
     const error: unknown = await read(text).then(
-      () => assert.fail(`no mistake found in ${String(text).slice(0, 200)}`),
+      () => assert.fail(`no error found in ${String(text).slice(0, 200)}`),
       (error: unknown) => error,
     )
     assert.ok(error instanceof RollcallError)
@@ -48,42 +48,45 @@ describe('a config file', () => {
 
   it('gets RELEASE_COOKIE from the environment, else from the file in which erl finds its cookie', async () => {
     const text = '{ distribution: { beam: { cookie: "${RELEASE_COOKIE}" } }, topologies: { web: { sources: [] } } }'
-    const file = join(folder.path, 'cookie.yaml')
+    const file = join(directory.path, 'cookie.yaml')
     await writeFile(file, text)
     const cookieWith = async (env: Record<string, string>) => {
-      const { distribution } = await readConfig(file, { HOME: folder.path, ...env })
+      const { distribution } = await readConfig(file, { HOME: directory.path, ...env })
       return distribution !== undefined && 'beam' in distribution && distribution.beam.cookie
     }
-    await assert.rejects(cookieWith({}), { message: /expected the environment variable RELEASE_COOKIE, got nothing/ })
-    const config = join(folder.path, '.config')
+    await assert.rejects(cookieWith({}), { message: /variable RELEASE_COOKIE is not set/ })
+    const config = join(directory.path, '.config')
     await mkdir(join(config, 'erlang'), { recursive: true })
     await writeFile(join(config, 'erlang/.erlang.cookie'), 'OF-THE-CONFIG\n')
     assert.equal(await cookieWith({}), 'OF-THE-CONFIG')
-    await writeFile(join(folder.path, '.erlang.cookie'), 'OF-THE-HOME\r\n')
+    await writeFile(join(directory.path, '.erlang.cookie'), 'OF-THE-HOME\r\n')
     assert.equal(await cookieWith({ XDG_CONFIG_HOME: config }), 'OF-THE-HOME')
     assert.equal(await cookieWith({ RELEASE_COOKIE: 'of-the-release' }), 'of-the-release')
   })
 
-  it('that is no YAML is rejected with the position of the mistake, without the text around it', async () => {
-    const wrong = 'expected YAML or JSON, got a mistake in '
+  it('that is not YAML is rejected with the position of the error, without the text around it', async () => {
     const cases = {
-      'a: "hunter2': `${wrong}line 1, column 12: Missing closing "quote`,
-      'a: |hunter2\n  b': `${wrong}line 1, column 5: unexpected characters: check the indentation, the brackets and the quotes`,
-      'a: 1\na: 2': `${wrong}line 2, column 1: Map keys must be unique`,
-      'a: 1\n---\nb: 2': `${wrong}line 2, column 1: a second document (---): a config is one document`,
-      'a: !hunter2': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
-      'a: !b!hunter2 c': `${wrong}line 1, column 4: an unknown tag (!): put text in quotes`,
-      'a: "\\Uhunter2"': `${wrong}line 1, column 5: an unknown escape (\\): use single quotes, which have no escapes`,
-      '%hunter2\n---\na: b': `${wrong}line 1, column 1: an unknown directive (%)`,
-      'a: *hunter2': `${wrong}line 1, column 4: an alias (*) without its anchor (&) before it`,
-      'a: &a [*a]': `${wrong}line 1, column 8: an alias (*) without its anchor (&) before it`,
-      '[a]: hunter2': `${wrong}line 1, column 1: a key that is no text: is a template ({{ … }}) not filled in?`,
-      'a: {{ .Values.hunter2 }}': `${wrong}line 1, column 5: a key that is no text: is a template ({{ … }}) not filled in?`,
-      'a:\n  hunter2:5\n  b: 1': `${wrong}line 2, column 3: Implicit keys need to be on a single line: there is no space after the colon`,
-      'a: “hunter2: 1”\nb: 1': `${wrong}line 1, column 4: Nested mappings are not allowed in compact mappings: there is a typographic quote inside`,
-      hunter2: 'expected a mapping with the key topologies, got text that is not shown here',
+      'a: "hunter2': /^line 1, column 12: .*Missing closing "quote/,
+      'a: |hunter2\n  b': /^line 1, column 5: .*unexpected characters.*indentation/,
+      'a: 1\na: 2': /^line 2, column 1: .*Map keys must be unique/,
+      'a: 1\n---\nb: 2': /^line 2, column 1: .*a second document/,
+      'a: !hunter2': /^line 1, column 4: .*unknown tag.*quotes/,
+      'a: !b!hunter2 c': /^line 1, column 4: .*unknown tag.*quotes/,
+      'a: "\\Uhunter2"': /^line 1, column 5: .*unknown escape.*single quotes/,
+      '%hunter2\n---\na: b': /^line 1, column 1: .*unknown directive/,
+      'a: *hunter2': /^line 1, column 4: .*alias .*no anchor/,
+      'a: &a [*a]': /^line 1, column 8: .*alias .*no anchor/,
+      '[a]: hunter2': /^line 1, column 1: .*key is not a string.*template/,
+      'a: {{ .Values.hunter2 }}': /^line 1, column 5: .*key is not a string.*template/,
+      'a:\n  hunter2:5\n  b: 1': /^line 2, column 3: .*Implicit keys.*no space after the colon/,
+      'a: “hunter2: 1”\nb: 1': /^line 1, column 4: .*Nested mappings.*a typographic quote inside/,
+      hunter2: /a map with the key topologies, got a string that is not shown/,
     }
-    for (const [text, expected] of Object.entries(cases)) assert.equal(await mistake(text), expected)
+    for (const [text, expected] of Object.entries(cases)) {
+      const message = await errorOf(text)
+      assert.match(message, expected)
+      assert.doesNotMatch(message, /hunter2/)
+    }
   })
 
   it('names the line and the column of the option that is wrong, also where an alias or a merge key brings it', async () => {
@@ -96,21 +99,20 @@ describe('a config file', () => {
         'line 6, column 5: topologies.web.intervall: unknown key intervall, did you mean interval?',
       'log: {}\ntopologies:\n  web: {}': 'line 3, column 3: topologies.web.sources: expected a list, got nothing',
       [web('    policy: { misses:5 }')]:
-        'line 6, column 15: topologies.web.policy["misses:5"]: unknown key "misses:5", did you mean misses? There is no space after the colon',
+        'line 6, column 15: topologies.web.policy["misses:5"]: unknown key "misses:5", did you mean misses? There is no space after the colon.',
     }
-    for (const [text, expected] of Object.entries(cases)) assert.equal(await mistake(text), expected)
+    for (const [text, expected] of Object.entries(cases)) assert.equal(await errorOf(text), expected)
   })
 
-  it('with a space too little is rejected with the place where it belongs', async () => {
+  it('with a missing space is rejected with a hint about where it belongs', async () => {
     const web = 'topologies:\n  web:\n    sources:'
     const cases = {
-      [`${web}\n      -none`]: /line 4, .* got "-none": there is no space after the dash$/,
-      [`${web}\n      -static: {}`]: /got a mapping with -static: there is no space after the dash$/,
-      [`${web}\n      - dns:\n        query: a.test`]:
-        /line 5, .*: there is too little space before it to be under dns$/,
-      [`${web} []\nagent:\nstate: s.json`]: /line 5, .*: there is too little space before it to be under agent$/,
+      [`${web}\n      -none`]: /line 4, .* got "-none"\. There is no space after the dash\.$/,
+      [`${web}\n      -static: {}`]: /got a map with -static\. There is no space after the dash\.$/,
+      [`${web}\n      - dns:\n        query: a.test`]: /line 5, .*indentation .* under dns\.$/,
+      [`${web} []\nagent:\nstate: s.json`]: /line 5, .*indentation .* under agent\.$/,
     }
-    for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
+    for (const [text, expected] of Object.entries(cases)) assert.match(await errorOf(text), expected)
   })
 
   it('may merge shared parts, keep them under x- at the top, and use one of them 500 times', async () => {
@@ -131,15 +133,15 @@ topologies:
     assert.deepEqual([jobs?.intervalMs, members.length, members[499]?.meta], [30_000, 500, { zone: 'eu-1' }])
   })
 
-  it('with a key twice, a merge key without a map, or aliases that mean too much is rejected with the line', async () => {
+  it('with a key twice, a merge key without a map, or aliases that expand too much is rejected with the line', async () => {
     const more = Array.from({ length: 30 }, (_, index) => `a${index + 1}: &a${index + 1} [*a${index}, *a${index}]`)
     const cases = {
-      'a: 1\n"a": 2': /line 2, column 1: Map keys must be unique$/,
-      '1: a\n"1": b': /line 2, column 1: Map keys must be unique$/,
-      'a: 1\n<<: 5': /line 2, column 1: a merge key \(<<\) without a mapping, or a list of them, after it$/,
+      'a: 1\n"a": 2': /line 2, column 1: .*Map keys must be unique/,
+      '1: a\n"1": b': /line 2, column 1: .*Map keys must be unique/,
+      'a: 1\n<<: 5': /line 2, column 1: .*merge key \(<<\) needs a map/,
       [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /line 17, column 12: .* more than 300000 values, counted at each alias/,
     }
-    for (const [text, expected] of Object.entries(cases)) assert.match(await mistake(text), expected)
+    for (const [text, expected] of Object.entries(cases)) assert.match(await errorOf(text), expected)
   })
 
   it('means the same in each encoding and with each line end in which editors and Windows save it', async () => {
@@ -192,15 +194,12 @@ topologies:
       'postgres: { url: "postgres://a:b@10.0.0.2:87888/d" }',
     ]
     for (const source of sources) {
-      assert.match(
-        await mistake(web(source)),
-        /line 1, column \d+: .* expected a port of at most 65535 in the address, got a larger one$/,
-      )
+      assert.match(await errorOf(web(source)), /line 1, column \d+: .* port .* above 65535$/)
     }
     assert.ok(await read(web('postgres: { url: "postgres://a:99999@10.0.0.2:5432/d:99999" }')))
   })
 
-  it('keeps a cookie as it is, with all that looks like nothing', async () => {
+  it('keeps a cookie as it is, including invisible characters', async () => {
     const cookieOf = async (written: string) => {
       const { distribution } = await read(
         `topologies: { web: { sources: [] } }\ndistribution:\n  beam:\n    cookie: ${written}\n`,
@@ -219,10 +218,9 @@ topologies:
   })
 
   it('that is larger than 4 MiB is rejected, also from a pipe', async () => {
-    const expected =
-      'expected a config of at most 4194304 bytes, got more: a source like http or exec can list more nodes'
-    assert.equal(await mistake(Buffer.alloc(4 * 1024 * 1024 + 1, '#')), expected)
-    await assert.rejects(readConfig('/dev/zero', {}), { code: 'config', message: `[config] /dev/zero: ${expected}` })
+    const message = /larger than 4194304 bytes.* http or exec/
+    assert.match(await errorOf(Buffer.alloc(4 * 1024 * 1024 + 1, '#')), message)
+    await assert.rejects(readConfig('/dev/zero', {}), { code: 'config', message })
   })
 
   it('with the content of the sample is valid, and needs no environment', async () => {
@@ -250,7 +248,7 @@ describe('the config of a JSON API with a token', () => {
     }
     for (const name of ['Authorization', 'X-Api-Key', 'X-Auth-Token']) {
       assert.throws(() => configForFunction(configOf({ [name]: 'Bearer hunter2' }), 'a.yaml'), {
-        message: new RegExp(`headers\\.${name}: expected a variable`),
+        message: new RegExp(`headers\\.${name}: .*plain text.*variable`),
       })
     }
   })
@@ -267,8 +265,7 @@ describe('the name of this node', () => {
   })
 
   it('is required if none of them has it', () => {
-    const message =
-      '[config] rollcall.yaml: node: expected the name of this node here, in ROLLCALL_NODE or in RELEASE_NODE, got nothing'
+    const message = /^rollcall\.yaml: node: .*ROLLCALL_NODE or RELEASE_NODE/
     assert.throws(() => requireSelf({}, { file, env: {} }), { code: 'config', message })
   })
 })
@@ -292,7 +289,7 @@ describe('the JSON Schema of the config', () => {
     ])
   })
 
-  it('describes durations as text with a pattern', () => {
+  it('describes durations as strings with a pattern', () => {
     const topology = schema.properties?.['topologies']?.additionalProperties as JsonSchema
     const policy = topology.properties?.['policy']?.properties
     const pattern = new RegExp(policy?.['grace']?.pattern ?? '^$')

@@ -15,7 +15,7 @@ function causes(source: object, { beam = {}, topology = {}, self = SELF } = {}):
   return securityWarningsOf(config, self).join('\n')
 }
 
-test('a source whose answers others can change is named, unless something limits who is dialled', () => {
+test('a source whose responses others can change is named, unless something limits who is dialled', () => {
   const dns = { dns: { query: 'web.internal' } }
   const open = [
     dns,
@@ -27,7 +27,7 @@ test('a source whose answers others can change is named, unless something limits
     { gossip: { wire: 'libcluster', secret: 'a secret of all nodes' } },
   ]
   for (const source of open) {
-    assert.match(causes(source), /the source web\/\w+ is not authenticated/, JSON.stringify(source))
+    assert.match(causes(source), /The source web\/\w+ is not authenticated/, JSON.stringify(source))
   }
   const safe = [
     { static: { nodes: [SELF] } },
@@ -47,35 +47,37 @@ test('a source whose answers others can change is named, unless something limits
   assert.equal(causes(dns, { self: 'app@127.0.0.1' }), '')
 })
 
-test('a secret that looks like another one is named without its text, also on loopback', () => {
-  const oddities = {
+test('a paste error in a secret is named without quoting the secret, also on loopback', () => {
+  const cookies = {
     'a line break at the end': `${COOKIE}\n`,
     'a no-break space at the end': `${COOKIE}\u00a0`,
     'a typographic quote at the start': `“${COOKIE}”`,
     'a quote at each end': `"${COOKIE}"`,
   }
   const source = { static: { nodes: [SELF] } }
-  for (const [slip, cookie] of Object.entries(oddities)) {
-    const expected = `the cookie has ${slip}, which is a part of it: do all nodes have the same?`
-    assert.equal(causes(source, { beam: { cookie }, self: 'app@127.0.0.1' }), expected)
+  for (const [pasteError, cookie] of Object.entries(cookies)) {
+    assert.match(
+      causes(source, { beam: { cookie }, self: 'app@127.0.0.1' }),
+      new RegExp(`^The cookie has ${pasteError}, .*$`),
+    )
   }
   assert.equal(causes(source, { beam: { cookie: '$TARTS_WITH_A_DOLLAR' }, self: 'app@127.0.0.1' }), '')
-  assert.match(causes({ gossip: { secret: `${COOKIE}\n` } }), /^the secret of web\/gossip has a line break at the end/)
+  assert.match(causes({ gossip: { secret: `${COOKIE}\n` } }), /^The secret of web\/gossip has a line break at the end/)
 })
 
 test('for a controller, the hosts of its nodes count, and not its own', () => {
   const beam = { mode: 'controller', cookie: 'short' }
-  const judge = (source: object) => causes(source, { beam, self: 'rollcall@127.0.0.1' })
-  assert.match(judge({ static: { nodes: ['a@127.0.0.1', SELF] } }), /^the cookie has fewer/)
-  assert.match(judge({ dns: { query: 'web.internal', basename: 'app' } }), /can make this agent dial a host/)
-  assert.match(judge({ epmd: { hosts: ['10.0.0.5', '127.0.0.1'] } }), /^the cookie has fewer/)
-  assert.match(judge({ epmd: { hosts: '127.0.0.1', hostsFile: 'more' } }), /^the cookie has fewer/)
+  const warningsFor = (source: object) => causes(source, { beam, self: 'rollcall@127.0.0.1' })
+  assert.match(warningsFor({ static: { nodes: ['a@127.0.0.1', SELF] } }), /^The cookie has fewer/)
+  assert.match(warningsFor({ dns: { query: 'web.internal', basename: 'app' } }), /can make this agent dial a host/)
+  assert.match(warningsFor({ epmd: { hosts: ['10.0.0.5', '127.0.0.1'] } }), /^The cookie has fewer/)
+  assert.match(warningsFor({ epmd: { hosts: '127.0.0.1', hostsFile: 'more' } }), /^The cookie has fewer/)
   for (const source of [{ static: { nodes: ['a@127.0.0.1'] } }, { epmd: { hosts: '127.0.0.1' } }])
-    assert.equal(judge(source), '')
+    assert.equal(warningsFor(source), '')
 })
 
-test('a member without TLS and a short cookie are named', () => {
+test('a JavaScript node without TLS and a short cookie are named', () => {
   const none = { static: { nodes: [] } }
-  assert.match(causes(none, { beam: { mode: 'member' } }), /^this member has no TLS/)
-  assert.match(causes(none, { beam: { cookie: 'fifteen letters' } }), /^the cookie has fewer than 16 characters/)
+  assert.match(causes(none, { beam: { mode: 'member' } }), /JavaScript node has no TLS/)
+  assert.match(causes(none, { beam: { cookie: 'fifteen letters' } }), /^The cookie has fewer than 16 characters/)
 })

@@ -5,9 +5,9 @@ import { runCli, temporaryFolder } from '../../support/cli-process.ts'
 const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
 async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>) {
-  const folder = await temporaryFolder(files)
-  t.after(() => folder.remove())
-  return await runCli(args, { cwd: folder.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
+  const directory = await temporaryFolder(files)
+  t.after(() => directory.remove())
+  return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
 }
 
 const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>> = {

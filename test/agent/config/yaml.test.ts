@@ -28,7 +28,7 @@ describe('a config in another language', () => {
   it('is named also where YAML reads the assignment as a value, without the secret in it', () => {
     assert.throws(
       () => read(`${WEB}distribution:\n  beam:\n    cookie = zebra`),
-      /not shown here: there is an = where YAML has a colon/,
+      /not shown here\. There is an = where YAML needs a colon/,
     )
   })
 
@@ -47,7 +47,7 @@ describe('a config in another language', () => {
   })
 })
 
-describe('a small text that means too much', () => {
+describe('a small file that expands too much', () => {
   it('is rejected at the level that is too deep', () => {
     for (const level of ['[', '{', '- ', '? '])
       assert.throws(() => read(level.repeat(200)), /line 1, .* more than 100 levels/)

@@ -9,7 +9,7 @@ const distribution = { beam: { cookie: '${COOKIE}', epmd: { port: '${PORT}' } } 
 const sources = [{ dns: { query: '${QUERY}', basename: 'app' } }, 'none']
 const env = { COOKIE: 'canary', PORT: '4370', QUERY: 'web.internal', RELEASE_NODE: 'app@10.0.0.5' }
 
-test('the understood config has every default and the values of variables, and no secret', () => {
+test('the effective config has every default and the values of variables, and no secret', () => {
   const raw = { $schema: './s.json', distribution, topologies: { 'token-shop': { sources } } }
   const shown = resolveConfig(raw, { file, env })
   const { policy, ...shop } =
@@ -30,7 +30,7 @@ test('the understood config has every default and the values of variables, and n
   assert.deepEqual(after, before)
 })
 
-test('the understood config of a controller has the rules that it uses', () => {
+test('the effective config of a controller has the rules that it uses', () => {
   const controller = { beam: { ...distribution.beam, mode: 'controller' } }
   const raw = { distribution: controller, topologies: { web: { sources } } }
   const shown = resolveConfig(raw, { file, env }) as { topologies: { web: { policy: Record<string, unknown> } } }
@@ -40,7 +40,7 @@ test('the understood config of a controller has the rules that it uses', () => {
   assert.deepEqual(after, before)
 })
 
-test('the understood config hides the secrets of a plugin, also those in a URL', () => {
+test('the effective config hides the secrets of a plugin, also those in a URL', () => {
   const options = { token: 'canary', url: 'https://me:canary@nomad.test/v1?key=canary', node: 'app@10.0.0.5' }
   const plugins = [{ '@acme/nomad': options }, { './nomad.mjs': options }, { 'rollcall-secret-store': null }]
   const shown = resolveConfig({ topologies: { web: { sources: plugins } } }, { file, env })
@@ -63,7 +63,7 @@ test('a function gets its part of the config, with each variable as written', ()
   )
 })
 
-test('a secret that is written out is no config for a function, and its key is named', () => {
+test('a plain-text secret is rejected in the config for a function, and its key is named', () => {
   const withMeta = (secret: string) => ({
     topologies: { web: { sources: [{ static: { nodes: [{ node: 'a@h', meta: { password: secret } }] } }] } },
   })
@@ -72,21 +72,20 @@ test('a secret that is written out is no config for a function, and its key is n
     assert.throws(
       () => configForFunction(withMeta(secret), file),
       ({ message }: Error) =>
-        /nodes\[0\]\.meta\.password: expected a variable/.test(message) && !/canary/.test(message),
+        /nodes\[0\]\.meta\.password: .*plain text.*variable/.test(message) && !/canary/.test(message),
     )
   }
 })
 
-test('a file without topologies is no config for a function', () => {
+test('a file without topologies is rejected as the config for a function', () => {
   for (const raw of [null, 'text', {}, { topologies: null }, { topologies: 5 }])
-    assert.throws(() => configForFunction(raw, file), { code: 'config', message: /topologies: expected a mapping/ })
+    assert.throws(() => configForFunction(raw, file), { code: 'config', message: /topologies: .*not a map/ })
 })
 
 test('a source that only an agent can query is an error, because the function would list fewer nodes without it', () => {
   const topologies = { web: { sources: ['none', { gossip: { secret: '${S}' } }] } }
   assert.throws(() => configForFunction({ topologies }, file), {
     code: 'config',
-    message:
-      /topologies\.web\.sources\[1\]: expected a source that a function can query .*, got gossip: give the function/,
+    message: /topologies\.web\.sources\[1\]: .*cannot query the gossip source .*own config file/,
   })
 })

@@ -37,7 +37,7 @@ const beam = (options: object) => ({ ...topology({}), distribution: { beam: { co
 const tls = { cert: 'a.pem', key: 'b.pem', ca: 'c.pem' }
 const sha256 = 'a1'.repeat(32)
 
-const RIGHT: Record<string, unknown> = {
+const VALID: Record<string, unknown> = {
   'a listed node with a port': source({ static: { nodes: ['app@10.0.0.2:9100'] } }),
   'a basename with a tilde': source({ dns: { query: 'a', basename: 'edge~1' } }),
   'no more than it needs': topology({}),
@@ -54,8 +54,11 @@ const RIGHT: Record<string, unknown> = {
   'a default': beam({ mode: '${MODE:-member}', listen: '${LISTEN:-0.0.0.0}', port: '${PORT:-9100}' }),
   'an empty query': source({ dns: { query: '${DNS_CLUSTER_QUERY:-}' } }),
   'an interval of never': topology({ interval: 'never' }),
-  'the least durations': topology({ interval: '100ms', policy: { maxWait: '0.1s', halfLife: '1000ms', grace: '0s' } }),
-  'a source of one’s own': source({ './my-source.ts': { url: 'x', list: [1] } }),
+  'the minimum durations': topology({
+    interval: '100ms',
+    policy: { maxWait: '0.1s', halfLife: '1000ms', grace: '0s' },
+  }),
+  'a plugin in a file': source({ './my-source.ts': { url: 'x', list: [1] } }),
   'a plugin in a scoped package': source({ '@acme/rollcall-nomad': { url: 'x' } }),
   'a plugin in a subpath of a package': source({ 'rollcall-plugins/nomad': null }),
   'none in each form': topology({ sources: ['none', { none: null }, { none: {} }] }),
@@ -85,8 +88,8 @@ const RIGHT: Record<string, unknown> = {
   'a registration': source({ function: { url: 'https://h', register: { ttl: '3m', meta: { zone: 'a' } } } }),
 }
 
-const WRONG: Record<string, unknown> = {
-  'no mapping': [],
+const INVALID: Record<string, unknown> = {
+  'not a map': [],
   'no topologies': {},
   'none of them': { topologies: {} },
   'a nameless one': { topologies: { '': { sources: [] } } },
@@ -101,33 +104,33 @@ const WRONG: Record<string, unknown> = {
   'no kind in an entry': source({}),
   'a source without options': source('dns'),
   'an interval without a unit': topology({ interval: 5 }),
-  'an interval as text without a unit': topology({ interval: '5' }),
+  'an interval as a string without a unit': topology({ interval: '5' }),
   'an interval of 0s': topology({ interval: '0s' }),
-  'an interval below the least': topology({ interval: '99ms' }),
+  'an interval below the minimum': topology({ interval: '99ms' }),
   'a grace of another form': policy({ grace: '5 sec' }),
-  'a longest wait below the least': policy({ maxWait: '50ms' }),
-  'a half-life below the least': policy({ halfLife: '0.5s' }),
+  'a longest wait below the minimum': policy({ maxWait: '50ms' }),
+  'a half-life below the minimum': policy({ halfLife: '0.5s' }),
   'a budget above 1': policy({ budget: 2 }),
   'half a miss': policy({ misses: 1.5 }),
   'a number in quotes': policy({ minPeers: '2' }),
   'another word': policy({ disconnect: 'always' }),
   'true in quotes': { ...topology({}), agent: { leaveOnExit: 'true' } },
-  'a form of shells that is none here': policy({ minPeers: '${MIN-2}' }),
-  'no time to answer in': source({ dns: { query: 'a', timeout: '0s' } }),
+  'unsupported shell syntax': policy({ minPeers: '${MIN-2}' }),
+  'a timeout of 0': source({ dns: { query: 'a', timeout: '0s' } }),
   'a node without a host': { ...topology({}), node: 'app' },
   'a listed node without a host': source({ static: { nodes: ['app'] } }),
   'a sidecar whose name has a port': beam({ name: 'side@10.0.0.2:9100' }),
   'a boot name that is code': beam({ mode: 'controller', boot: 'a#{1+1}@h' }),
   'a host with a port': source({ epmd: { hosts: '10.0.0.2:4369' } }),
   'a port that is a word': source({ gossip: { port: 'http' } }),
-  'a port beyond all': beam({ port: 70_000 }),
+  'a port above 65535': beam({ port: 70_000 }),
   'no cookie': { ...topology({}), distribution: { beam: {} } },
   'no transport': { ...topology({}), distribution: {} },
   'two transports': {
     ...topology({}),
     distribution: { beam: { cookie: 'c' }, exec: { connect: ['a'], disconnect: ['b'], list: ['c'] } },
   },
-  'whom a sidecar lets dial it': beam({ allow: ['a@*'] }),
+  'allow in a sidecar': beam({ allow: ['a@*'] }),
   'the address of a sidecar': beam({ mode: 'sidecar', listen: '0.0.0.0' }),
   'the calls of a member': beam({ mode: 'member', connect: ['m', 'f'] }),
   'a member with TLS and no certificate': beam({ mode: 'member', tls: { ca: 'c.pem' } }),
@@ -138,7 +141,7 @@ const WRONG: Record<string, unknown> = {
   'an empty name in a list': source({ dns: { query: ['a', ''] } }),
   'two hosts in one': source({ epmd: { hosts: 'a,b' } }),
   'credentials in an address': source({ function: { url: 'https://me:you@host' } }),
-  'a lease below the least': source({ function: { url: 'https://h', register: { ttl: '10ms' } } }),
+  'a lease below the minimum': source({ function: { url: 'https://h', register: { ttl: '10ms' } } }),
   'pods without a label': source({ kubernetes: { resource: 'pods', service: 'a' } }),
   'neither service nor label': source({ kubernetes: {} }),
   'a token in the clear': source({ kubernetes: { service: 'a', server: 'http://10.0.0.1', tokenFile: 'x' } }),
@@ -174,7 +177,7 @@ const WRONG: Record<string, unknown> = {
   'a region without DynamoDB': source({ registry: { region: 'eu-west-1' } }),
   'a stack without a service': source({ rancher: { stack: 'a' } }),
   'a region with a dot': source({ ec2: { region: 'eu.west' } }),
-  'a group that is none': source({ gossip: { group: '10.0.0.1' } }),
+  'a group that is not multicast': source({ gossip: { group: '10.0.0.1' } }),
   'an interface for a group': source({ gossip: { group: 'eth0' } }),
   'a multicast group for a broadcast': source({ gossip: { broadcast: true, group: '239.1.1.1' } }),
   'a cluster for libcluster': source({ gossip: { wire: 'libcluster', cluster: 'a' } }),
@@ -192,7 +195,7 @@ const WRONG: Record<string, unknown> = {
 }
 
 describe('the JSON Schema and the program accept the same configs', () => {
-  for (const [what, raw] of Object.entries(RIGHT)) {
+  for (const [what, raw] of Object.entries(VALID)) {
     it(what, () => assert.deepEqual([isValid(raw), accepts(raw)], [true, true], JSON.stringify(isValid.errors)))
   }
 
@@ -210,7 +213,7 @@ describe('the JSON Schema and the program accept the same configs', () => {
 })
 
 describe('the JSON Schema and the program reject the same configs', () => {
-  for (const [what, raw] of Object.entries(WRONG)) {
+  for (const [what, raw] of Object.entries(INVALID)) {
     it(what, () => assert.deepEqual([isValid(raw), accepts(raw)], [false, false]))
   }
 })

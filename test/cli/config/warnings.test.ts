@@ -18,9 +18,9 @@ const BARE = {
 const UNIT = /topologies\.web\.policy\.grace: 300 has no unit and is read as 300ms/
 
 async function fileWith(t: TestContext, raw: object): Promise<string> {
-  const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw, undefined, 1) })
-  t.after(() => folder.remove())
-  return join(folder.path, 'rollcall.yaml')
+  const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw, undefined, 1) })
+  t.after(() => directory.remove())
+  return join(directory.path, 'rollcall.yaml')
 }
 
 /** Runs `rollcall config` in this process. */

@@ -107,7 +107,7 @@ describe('A lease', () => {
 })
 
 describe('A node that leaves', () => {
-  test('is shown as leaving at once, for one lease longer than its lease, and cannot come back as the same start', () => {
+  test('is shown as leaving at once, for one lease longer than its lease, and cannot come back as the same incarnation', () => {
     const registry = store()
     keepAlive(registry, ['b@h'], 2 * TTL)
     registry.put('a@h', '1')
@@ -150,7 +150,7 @@ describe('A registry that was unavailable', () => {
   })
 
   for (const awayMs of [TTL / 2 + 1, TTL, 2 * TTL, 20 * TTL]) {
-    test(`for ${awayMs} ms never omits a node that renews again from a complete answer`, () => {
+    test(`for ${awayMs} ms never drops a node that renews again from a complete list`, () => {
       const registry = store()
       const nodes = ['a@h', 'b@h', 'c@h']
       keepAlive(registry, nodes, 2 * TTL)
@@ -272,7 +272,7 @@ test('a lease that has ended never comes back without its node, however long nob
   )
 })
 
-test('no complete answer omits a node that renewed within its lease, or lists one that was silent for three', () => {
+test('no complete list misses a node that renewed within its lease, or lists one that was silent for three', () => {
   const step = fc.record({
     node: fc.constantFrom('a@h', 'b@h', 'c@h'),
     passMs: fc.oneof(fc.nat(TTL / 2), fc.nat(4 * TTL)),

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { matches } from '../../../core/common/glob.ts'
 
 describe('a pattern', () => {
-  it('matches the whole text, and * stands for any characters', () => {
+  it('matches the whole string, with * as a wildcard', () => {
     const table: [string, string, boolean][] = [
       ['*', 'app@h', true],
       ['app@h', 'app@h', true],

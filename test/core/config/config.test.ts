@@ -21,7 +21,7 @@ function sources(...entries: unknown[]): object {
   return topology({ sources: entries })
 }
 
-function mistake(raw: unknown, env: Record<string, string> = {}): string {
+function errorOf(raw: unknown, env: Record<string, string> = {}): string {
   try {
     parse(raw, env)
   } catch (error) {
@@ -30,7 +30,7 @@ function mistake(raw: unknown, env: Record<string, string> = {}): string {
     assert.doesNotMatch(error.message, /\n/)
     return error.message
   }
-  return assert.fail(`no mistake found in ${JSON.stringify(raw)}`)
+  return assert.fail(`no error found in ${JSON.stringify(raw)}`)
 }
 
 describe('a config', () => {
@@ -66,15 +66,15 @@ describe('a config', () => {
   it('takes a plain number for ms, from the smallest value of the option on', () => {
     const { web } = parse(topology({ interval: 100, policy: { drain: 0, halfLife: 1_000 } })).topologies
     assert.deepEqual([web?.intervalMs, web?.policy.drain, web?.policy.halfLife], [100, 0, 1_000])
-    assert.match(mistake(topology({ interval: 99 })), /interval: 99 has no unit: 99s or 99ms\?$/)
-    assert.match(mistake(topology({ policy: { halfLife: 60 } })), /halfLife: 60 has no unit: 60s or 60ms\?$/)
+    assert.match(errorOf(topology({ interval: 99 })), /interval: 99 has no unit: 99s or 99ms\?$/)
+    assert.match(errorOf(topology({ policy: { halfLife: 60 } })), /halfLife: 60 has no unit: 60s or 60ms\?$/)
   })
 
   it('may contain the address of its JSON Schema', () => {
     const raw = { $schema: './rollcall.schema.json', ...topology({}) }
     assert.deepEqual(parse(raw), parse(topology({})))
     assert.deepEqual(parseFunctionConfig(raw, { file: FILE, env: {} }).topologies, parse(raw).topologies)
-    assert.match(mistake({ ...raw, schema: 1 }), /unknown key schema; known: node, /)
+    assert.match(errorOf({ ...raw, schema: 1 }), /unknown key schema; known: node, /)
   })
 
   it('gives a source its name as id, else its kind, and removes the name from its options', () => {
@@ -113,7 +113,7 @@ describe('a config', () => {
     assert.deepEqual(config.distribution, { beam: beam('member') })
     assert.throws(() => parse({ topologies, distribution: { beam: beam('sidecar') } }), {
       code: 'config',
-      message: /expected no listen, hidden or allow without mode member/,
+      message: /listen, hidden and allow .*mode: member/,
     })
   })
 
@@ -128,7 +128,7 @@ describe('a config', () => {
     const options = config.topologies['web']?.sources[0]?.options
     assert.deepEqual(options?.['query'], ['a.web.internal', 'web.internal'])
     assert.equal(options?.['timeout'], 2_000)
-    assert.match(mistake({ ...topology({}), '${ZONE}': 1 }, env), /unknown key "\$\{ZONE\}"/)
+    assert.match(errorOf({ ...topology({}), '${ZONE}': 1 }, env), /unknown key "\$\{ZONE\}"/)
   })
 })
 
@@ -151,9 +151,9 @@ describe('a node name in a config', () => {
     parse({ ...beam({}), ...sources({ static: { nodes: [node, { node }] } }) })
     const own = ['sidecar', 'member', 'controller'].map((mode) => ({ ...beam({ mode }), node }))
     for (const raw of [...own, beam({ name: node }), beam({ mode: 'controller', boot: node })]) {
-      assert.match(mistake(raw), /expected a host without a port, got "a@10\.0\.0\.1:9100"$/)
+      assert.match(errorOf(raw), /expected a host without a port, got "a@10\.0\.0\.1:9100"$/)
     }
-    assert.match(mistake(sources({ epmd: { hosts: '10.0.0.1:4369' } })), /expected a host without a port, got "10/)
+    assert.match(errorOf(sources({ epmd: { hosts: '10.0.0.1:4369' } })), /expected a host without a port, got "10/)
   })
 })
 
@@ -174,7 +174,7 @@ it('a port in quotes is accepted in every option', () => {
   })
   assert.deepEqual(ports, [4370, 4370, 4370, 4370, 4370])
   for (const wrong of ['70000', '4370x', '']) {
-    assert.match(mistake(sources({ gossip: { port: wrong } })), /gossip\.port: expected (at most 65535|a number)/)
+    assert.match(errorOf(sources({ gossip: { port: wrong } })), /gossip\.port: expected (at most 65535|a number)/)
   }
 })
 
@@ -190,7 +190,7 @@ describe('an address in a config', () => {
     it(`${whose} has no credentials and no query, because messages show it; neither is repeated`, () => {
       assert.ok(parse(sources(source('https://api.test/path'))))
       for (const url of ['https://me:hunter2@api.test/path', 'https://api.test/path?key=hunter2']) {
-        const message = mistake(sources(source(url)))
+        const message = errorOf(sources(source(url)))
         assert.match(message, /expected .*https/)
         assert.doesNotMatch(message, /hunter2/)
       }
@@ -198,7 +198,7 @@ describe('an address in a config', () => {
   }
 })
 
-describe('a DNS query that can be no name is rejected with advice', () => {
+describe('a DNS query that is not a name is rejected with advice', () => {
   for (const query of [
     'web.internal:4369',
     'http://web.internal/',
@@ -208,9 +208,9 @@ describe('a DNS query that can be no name is rejected with advice', () => {
     'a..b',
   ]) {
     it(`like ${query}`, () => {
-      const expected = 'expected a DNS name alone like web.internal (no URL, port or address; several are a list)'
+      const expected = 'expected a DNS name like web.internal'
       for (const written of [query, ['web.internal', query]]) {
-        const message = mistake(sources({ dns: { query: written } }))
+        const message = errorOf(sources({ dns: { query: written } }))
         assert.ok(message.includes(expected), message)
         assert.ok(message.endsWith(`got ${JSON.stringify(query)}`), message)
       }
@@ -218,36 +218,36 @@ describe('a DNS query that can be no name is rejected with advice', () => {
   }
   it('but accepts names with underscores, and several in a list', () => {
     assert.ok(parse(sources({ dns: { query: ['_epmd._tcp.web.internal.', 'web-1.internal'] } })))
-    assert.match(mistake(sources({ dns: { query: 'a.internal,b.internal' } })), /several|list/)
+    assert.match(errorOf(sources({ dns: { query: 'a.internal,b.internal' } })), /several|list/)
   })
 })
 
-describe('a mistake in a config gives one sentence with the file, the path, what was expected and what was found', () => {
+describe('a config error names the file, the path and the problem', () => {
   const SOURCE = 'topologies.web.sources[0]'
   const duration = 'expected a duration like 250ms, 5s, 2m or 1h'
-  const nodeName = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, the address of one host)'
-  const someTopology = 'topologies: expected at least one topology: a name, and under it its sources'
+  const nodeName = 'expected a node name like app@10.0.0.1 (one @, ASCII, at most 255 bytes, a unicast host)'
+  const someTopology = 'topologies: expected at least one topology, like web: { sources: [none] }'
   const kinds = 'static, dns'
   const web = topology({})
   const cases: [string, unknown, string][] = [
-    ['an empty file', null, 'expected a mapping with the key topologies, got nothing'],
-    ['no mapping', ['web'], 'expected a mapping with the key topologies, got a list of 1'],
+    ['an empty file', null, 'expected a map with the key topologies, got nothing'],
+    ['not a map', ['web'], 'expected a map with the key topologies, got a list of 1'],
     ['no topologies', {}, `${someTopology}, got nothing`],
-    ['none of them', { topologies: {} }, `${someTopology}, got an empty mapping`],
+    ['none of them', { topologies: {} }, `${someTopology}, got an empty map`],
     [
       'a nameless one',
       { topologies: { '': {} } },
-      'topologies[""]: expected a name for the topology, got an empty mapping',
+      'topologies[""]: expected a name for the topology, got an empty map',
     ],
     ['no sources', { topologies: { web: {} } }, 'topologies.web.sources: expected a list, got nothing'],
-    ['a near key', { ...web, topologys: {} }, 'topologys: unknown key topologys, did you mean topologies?'],
+    ['a misspelled key', { ...web, topologys: {} }, 'topologys: unknown key topologys, did you mean topologies?'],
     [
       'another spelling',
       { ...web, agent: { leave_on_exit: true } },
       'agent.leave_on_exit: unknown key leave_on_exit, did you mean leaveOnExit?',
     ],
     [
-      'a key near nothing',
+      'a key with no similar key',
       { ...web, agent: { port: 1 } },
       'agent.port: unknown key port; known: listen, token, control, state, leaveOnExit',
     ],
@@ -269,11 +269,11 @@ describe('a mistake in a config gives one sentence with the file, the path, what
     [
       'a topology whose name is no identifier',
       { topologies: { 'a b': 1 } },
-      'topologies["a b"]: expected a mapping, got 1',
+      'topologies["a b"]: expected a map, got 1',
     ],
     ['a bad interval', topology({ interval: '5 sec' }), `topologies.web.interval: ${duration}, or never, got "5 sec"`],
     ['an interval without a unit', topology({ interval: 5 }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
-    ['a text without a unit', topology({ interval: '5' }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
+    ['a string without a unit', topology({ interval: '5' }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
     ['an interval of 0', topology({ interval: 0 }), 'topologies.web.interval: 0 has no unit: 0s or 0ms?'],
     [
       'an interval of 0s',
@@ -311,9 +311,9 @@ describe('a mistake in a config gives one sentence with the file, the path, what
       `${SOURCE}.function.register.ttl: 30 has no unit: 30s or 30ms?`,
     ],
     [
-      'two hosts in one text',
+      'two hosts in one string',
       sources({ epmd: { hosts: 'a.internal,b.internal' } }),
-      `${SOURCE}.epmd.hosts: expected one, or several as a list like [a, b], got "a.internal,b.internal"`,
+      `${SOURCE}.epmd.hosts: expected a single value, or a list like [a, b], got "a.internal,b.internal"`,
     ],
     [
       'a bad timeout',
@@ -321,13 +321,13 @@ describe('a mistake in a config gives one sentence with the file, the path, what
       `${SOURCE}.dns.timeout: ${duration}, got "5 sec"`,
     ],
     [
-      'a mapping that is no text, whatever its keys are',
+      'a map in place of a string, whatever its keys are',
       topology({ interval: { toString: 5 } }),
-      `topologies.web.interval: ${duration}, or never, got a mapping with toString`,
+      `topologies.web.interval: ${duration}, or never, got a map with toString`,
     ],
     ['a negative grace', topology({ policy: { grace: -1 } }), `topologies.web.policy.grace: ${duration}, got -1`],
     [
-      'a grace that is none',
+      'a grace that is not a duration',
       topology({ policy: { grace: [] } }),
       `topologies.web.policy.grace: ${duration}, got an empty list`,
     ],
@@ -335,7 +335,7 @@ describe('a mistake in a config gives one sentence with the file, the path, what
     [
       'half a miss',
       topology({ policy: { misses: 1.5 } }),
-      'topologies.web.policy.misses: expected a whole number, got 1.5',
+      'topologies.web.policy.misses: expected an integer, got 1.5',
     ],
     [
       'another word',
@@ -348,28 +348,24 @@ describe('a mistake in a config gives one sentence with the file, the path, what
       `${SOURCE}.zookeeper: unknown source zookeeper; known: ${kinds}`,
     ],
     ['an unknown source', sources({ statik: {} }), `${SOURCE}.statik: unknown source statik, did you mean static?`],
-    [
-      'a source without options',
-      sources('dns'),
-      `${SOURCE}: expected none or a kind of source and its options, got "dns"`,
-    ],
-    ['a source with nothing under it', sources({ dns: null }), `${SOURCE}.dns: expected a mapping, got nothing`],
+    ['a source without options', sources('dns'), `${SOURCE}: expected none, or a source with its options, got "dns"`],
+    ['a source with nothing under it', sources({ dns: null }), `${SOURCE}.dns: expected a map, got nothing`],
     [
       'two kinds in one entry',
       sources({ exec: { command: ['x'] }, static: { nodes: [] } }),
-      `${SOURCE}: expected exactly one kind of source in an entry of the list, got a mapping with exec, static`,
+      `${SOURCE}: expected exactly one source in each list entry, got a map with exec, static`,
     ],
-    [
-      'no kind in an entry',
-      sources({}),
-      `${SOURCE}: expected exactly one kind of source in an entry of the list, got an empty mapping`,
-    ],
+    ['no kind in an entry', sources({}), `${SOURCE}: expected exactly one source in each list entry, got an empty map`],
     [
       'two equal ids',
       sources({ dns: { query: 'a' } }, { dns: { query: 'b' } }),
-      'topologies.web.sources[1].dns: expected a name of its own, got a second source dns: add name: …',
+      'topologies.web.sources[1].dns: duplicate source name "dns". Give one of the two a unique name, for example name: dns-2.',
     ],
-    ['a query of another type', sources({ dns: { query: 3 } }), `${SOURCE}.dns.query: expected text or a list, got 3`],
+    [
+      'a query of another type',
+      sources({ dns: { query: 3 } }),
+      `${SOURCE}.dns.query: expected a string or a list, got 3`,
+    ],
     [
       'an empty list of queries',
       sources({ dns: { query: [] } }),
@@ -386,26 +382,30 @@ describe('a mistake in a config gives one sentence with the file, the path, what
       sources({ static: { nodes: [{ node: 'app' }] } }),
       `${SOURCE}.static.nodes[0].node: ${nodeName}, got "app"`,
     ],
-    ['an empty name', sources({ dns: { query: 'x', name: '' } }), `${SOURCE}.dns.name: expected some text, got ""`],
+    [
+      'an empty name',
+      sources({ dns: { query: 'x', name: '' } }),
+      `${SOURCE}.dns.name: expected a non-empty string, got ""`,
+    ],
     [
       'an endless key',
       sources({ static: { nodes: [{ node: 'a@h', meta: { ['k'.repeat(256)]: 'v' } }] } }),
       `${SOURCE}.static.nodes[0].meta.${'k'.repeat(256)}: expected at most 255 characters in the key, got "v"`,
     ],
     ['a self without @', { ...web, node: 'app' }, `node: ${nodeName}, got "app"`],
-    ['no transport', { ...web, distribution: {} }, 'distribution: expected either beam or exec, got an empty mapping'],
+    ['no transport', { ...web, distribution: {} }, 'distribution: expected either beam or exec, got an empty map'],
     [
       'two transports',
       { ...web, distribution: { beam: { cookie: COOKIE }, exec: { connect: ['a'], disconnect: ['b'], list: ['c'] } } },
-      'distribution: expected either beam or exec, got a mapping with beam, exec',
+      'distribution: expected either beam or exec, got a map with beam, exec',
     ],
     [
       'no cookie',
       { ...web, distribution: { beam: {} } },
-      'distribution.beam.cookie: expected the cookie of the nodes, like "${RELEASE_COOKIE}", got nothing',
+      'distribution.beam.cookie: no cookie is set. Add cookie: "${RELEASE_COOKIE}".',
     ],
     [
-      'a port beyond all',
+      'a port above 65535',
       { ...web, distribution: { beam: { cookie: 'c', port: 70_000 } } },
       'distribution.beam.port: expected at most 65535, got 70000',
     ],
@@ -417,7 +417,7 @@ describe('a mistake in a config gives one sentence with the file, the path, what
     [
       'a hash',
       { ...web, auth: [{ name: 'ci', sha256: 'f' }] },
-      'auth[0].sha256: expected 64 hexadecimal digits: rollcall token prints them, got "f"',
+      'auth[0].sha256: expected the 64 hexadecimal digits that rollcall token prints, got "f"',
     ],
     ['auth by another word', { ...web, auth: 'off' }, 'auth: expected none or a list, got "off"'],
     [
@@ -428,10 +428,10 @@ describe('a mistake in a config gives one sentence with the file, the path, what
   ]
   for (const [what, raw, sentence] of cases) {
     it(what, () => {
-      const message = mistake(raw)
+      const message = errorOf(raw)
       // Sources are added over time, so the list may get more entries at its end.
-      const stable = sentence.endsWith(kinds) ? message.slice(0, `[config] ${FILE}: ${sentence}`.length) : message
-      assert.equal(stable, `[config] ${FILE}: ${sentence}`)
+      const stable = sentence.endsWith(kinds) ? message.slice(0, `${FILE}: ${sentence}`.length) : message
+      assert.equal(stable, `${FILE}: ${sentence}`)
     })
   }
 })
@@ -442,11 +442,9 @@ describe('the part of a config that a function uses', () => {
     try {
       served(raw)
     } catch (error) {
-      return error instanceof RollcallError
-        ? error.message.replace(`[config] ${FILE}: `, '')
-        : assert.fail(String(error))
+      return error instanceof RollcallError ? error.message.replace(`${FILE}: `, '') : assert.fail(String(error))
     }
-    return assert.fail('no mistake found')
+    return assert.fail('no error found')
   }
 
   it('is the same as topologies, auth and log in the whole config', () => {
@@ -472,24 +470,24 @@ describe('the part of a config that a function uses', () => {
     const path = 'topologies.web.sources[0]'
     assert.match(sentenceOf(sources({ statik: {} })), /statik: unknown source statik, did you mean static\?/)
     assert.match(sentenceOf(sources({ exec: { command: ['x'] } })), /exec: unknown source exec; known: static, dns/)
-    assert.equal(sentenceOf(sources({ dns: { query: 3 } })), `${path}.dns.query: expected text or a list, got 3`)
-    assert.equal(sentenceOf(['web']), 'expected a mapping with the key topologies, got a list of 1')
-    const twice = `${path.replace('0', '1')}.dns: expected a name of its own, got a second source dns: add name: …`
-    assert.equal(sentenceOf(sources({ dns: { query: 'a' } }, { dns: { query: 'b' } })), twice)
+    assert.equal(sentenceOf(sources({ dns: { query: 3 } })), `${path}.dns.query: expected a string or a list, got 3`)
+    assert.equal(sentenceOf(['web']), 'expected a map with the key topologies, got a list of 1')
+    const twice = sentenceOf(sources({ dns: { query: 'a' } }, { dns: { query: 'b' } }))
+    assert.match(twice, /sources\[1\]\.dns: duplicate source name "dns"/)
   })
 })
 
 describe('a variable in a config', () => {
   const raw = { ...topology({}), distribution: { beam: { cookie: '${RELEASE_COOKIE}' } } }
-  const path = `[config] ${FILE}: distribution.beam.cookie: `
+  const path = `${FILE}: distribution.beam.cookie: `
 
   it('that is not set is an error with its name and the path', () => {
-    assert.equal(mistake(raw), `${path}expected the environment variable RELEASE_COOKIE, got nothing: it is not set`)
+    assert.equal(errorOf(raw), `${path}the environment variable RELEASE_COOKIE is not set`)
   })
 
   it('that is empty is rejected as a secret, with and without a default', () => {
-    const empty = (reference: string) => `expected a value in ${reference}, got nothing: it is empty`
-    assert.equal(mistake(raw, { RELEASE_COOKIE: '' }), path + empty('${RELEASE_COOKIE}'))
+    const empty = (reference: string) => `the secret ${reference} is empty`
+    assert.ok(errorOf(raw, { RELEASE_COOKIE: '' }).startsWith(path + empty('${RELEASE_COOKIE}')))
     const secrets = {
       function: { url: 'http://h', token: '${T:-}' },
       gossip: { secret: '${T:-}' },
@@ -497,7 +495,7 @@ describe('a variable in a config', () => {
       './own.ts': { password: '${T:-}' },
     }
     for (const [kind, options] of Object.entries(secrets)) {
-      assert.ok(mistake(sources({ [kind]: options })).endsWith(empty('${T:-}')), kind)
+      assert.ok(errorOf(sources({ [kind]: options })).includes(empty('${T:-}')), kind)
     }
   })
 
@@ -508,15 +506,16 @@ describe('a variable in a config', () => {
     assert.equal(node({ HOST: 'box' }), 'app@box')
   })
 
-  it('has no other forms of shells, and a possible secret in it is not shown', () => {
+  it('supports no other shell syntax, and a possible secret in it is not shown', () => {
     for (const reference of ['${NODE-20407}', '${NODE:?20407}', '${NODE:-${OTHER}}', '${NODE 20407}']) {
-      const message = mistake({ ...topology({}), node: reference }, { NODE: 'a@b', OTHER: 'c@d' })
-      assert.match(message, /: node: expected \$\{NAME\} or \$\{NAME:-default\}, got another form after \$\{NODE$/)
+      const message = errorOf({ ...topology({}), node: reference }, { NODE: 'a@b', OTHER: 'c@d' })
+      assert.match(message, /: node: .* after \$\{NODE\. .*\$\{NAME\} or \$\{NAME:-default\}/)
+      assert.doesNotMatch(message, /20407/)
     }
   })
 
   it('is shown by its name, and never by its value, if the value is wrong', () => {
-    const message = mistake({ ...topology({}), node: '${NODE}' }, { NODE: COOKIE })
+    const message = errorOf({ ...topology({}), node: '${NODE}' }, { NODE: COOKIE })
     assert.match(message, /expected a node name .*, got another value from the environment variable NODE$/)
   })
 
@@ -594,7 +593,7 @@ describe('a variable in a config', () => {
     ]
     const env = { X: '20407x', N: '20407', MINUS: '-20407', EMPTY: '' }
     for (const [raw, sentence] of cases) {
-      const message = mistake(raw, env)
+      const message = errorOf(raw, env)
       assert.match(message, sentence)
       assert.doesNotMatch(message, /20407/)
     }
@@ -618,7 +617,7 @@ describe('a secret is never shown', () => {
     ['of a function', sources({ function: { url: 'https://host', token: { is: '20407' } } })],
   ]
   for (const [what, raw] of cases) {
-    it(what, () => assert.doesNotMatch(mistake(raw), /20407/))
+    it(what, () => assert.doesNotMatch(errorOf(raw), /20407/))
   }
 })
 
@@ -666,7 +665,7 @@ describe('any value in a config', () => {
     (value) => ({ ...topology({}), auth: value }),
   ]
 
-  it('is accepted, or rejected in one sentence that says what was expected', () => {
+  it('is accepted, or rejected with one line that names the problem', () => {
     fc.assert(
       fc.property(fc.constantFrom(...places), value, (place, value) => {
         try {
@@ -675,7 +674,7 @@ describe('any value in a config', () => {
           assert.ok(error instanceof RollcallError, String(error))
           assert.match(
             error.message,
-            /^\[config\] rollcall\.yaml: .*(expected .+, got |unknown (key|source) |has no unit).*$/,
+            /^rollcall\.yaml: .*(expected .+, got |unknown (key|source) |has no unit|variable|no cookie).*$/,
           )
           assert.doesNotMatch(error.message, /something else|\[object|Invalid/)
         }

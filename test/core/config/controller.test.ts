@@ -28,14 +28,17 @@ test('a controller dials all nodes at once, and gives them a minute', () => {
 test('what only a node can do is rejected for a controller, with what to write', () => {
   const good = { static: { nodes: ['app@10.0.0.1'] } }
   for (const [given, message] of [
-    [() => parse({ consul: { service: 'web', basename: 'app', register: true } }), /consul\.register: .*remove it/],
-    [() => parse({ function: { url: 'https://host', register: true } }), /function\.register: .*remove it/],
+    [
+      () => parse({ consul: { service: 'web', basename: 'app', register: true } }),
+      /consul\.register: .*not a node.*Remove/,
+    ],
+    [() => parse({ function: { url: 'https://host', register: true } }), /function\.register: .*not a node.*Remove/],
     [() => parse({ epmd: {} }), /epmd\.hosts: .*write hosts: \[127\.0\.0\.1\]/],
     [() => parse({ epmd: { hosts: ['10.0.0.1', 'localhost'] } }), /epmd\.hosts: /],
-    [() => parse(good, { mesh: { degree: 8 } }), /topologies\.web\.mesh: expected full/],
-    [() => parse(good, {}, { epmd: { host: '10.0.0.1' } }), /distribution\.beam\.epmd\.host: expected none/],
-    [() => parseMeshes(), /topologies\.blog: expected one topology .*run a controller for each mesh/],
-    [() => parse(good, {}, { allow: ['app@*'] }), /expected no listen, hidden or allow/],
+    [() => parse(good, { mesh: { degree: 8 } }), /topologies\.web\.mesh: .*only a full mesh/],
+    [() => parse(good, {}, { epmd: { host: '10.0.0.1' } }), /distribution\.beam\.epmd\.host: .*Remove/],
+    [() => parseMeshes(), /topologies\.blog: .*only one topology.*one controller for each cluster/],
+    [() => parse(good, {}, { allow: ['app@*'] }), /listen, hidden and allow .*mode: member/],
   ] as const) {
     assert.throws(given, { code: 'config', message })
   }
@@ -48,7 +51,7 @@ test('only a controller takes a pattern or a cookie file, and its sources all ha
   assert.ok(parse(dns()))
   assert.ok(parse(dns(), { sources: [dns('shop-*'), dns('blog')] }, { cookie: undefined, cookieFile: 'cookie' }))
   for (const [given, message] of [
-    [() => parse(dns('shop-*'), {}, { mode: 'sidecar' }), /dns\.basename: only a controller asks/],
+    [() => parse(dns('shop-*'), {}, { mode: 'sidecar' }), /dns\.basename: only a controller .*wildcards/],
     [() => parse(dns(), { sources: [dns(), dns('shop-*')] }), /sources\[1\]\.dns\.basename: .*all sources, or on none/],
     [() => parse(dns(), {}, { cookieFile: 'cookie' }), /cookieFile: cookie is set too/],
     [
@@ -64,10 +67,10 @@ test('a config in which boot cannot work is rejected, with what to write', () =>
   const good = { static: { nodes: ['app@10.0.0.1'] } }
   const boot = 'boot@10.0.0.9'
   for (const [given, message] of [
-    [() => parse(good, {}, { boot, mode: 'sidecar' }), /beam\.boot: only a controller answers boot calls/],
+    [() => parse(good, {}, { boot, mode: 'sidecar' }), /beam\.boot: only a controller .*boot calls/],
     [() => parse(good, {}, { boot: 'rollcall.internal' }), /beam\.boot: expected a node name/],
-    [() => parse(good, {}, { boot, tls: { ca: 'ca.pem' } }), /beam\.tls: .*add cert and key/],
-    [() => parse(good, {}, { epmd: { serve: true } }), /epmd\.serve: .*set boot, or remove serve/],
+    [() => parse(good, {}, { boot, tls: { ca: 'ca.pem' } }), /beam\.tls: .*Add cert and key/],
+    [() => parse(good, {}, { epmd: { serve: true } }), /epmd\.serve: .*Set boot, or remove serve/],
     [() => parse({ epmd: { hosts: ['10.0.0.9'] } }, {}, { boot }), /epmd\.match: .*write match: app/],
   ] as const) {
     assert.throws(given, { code: 'config', message })

@@ -81,7 +81,10 @@ describe('the position and the hint of an error', () => {
 
   it('follow the kind of the mistake, whatever its sentence says', () => {
     for (const sentence of ['wrong', 'x: unknown key, expected at most a list, not shown here']) {
-      assert.match(locate(sentence, 'custom'), /line 2, column 10: log\.level: …: there is a dash .* before the f$/)
+      assert.match(
+        locate(sentence, 'custom'),
+        /line 2, column 10: log\.level: …\. There is a non-ASCII dash before the f\.$/,
+      )
       assert.match(locate(sentence, 'too_big'), /line 2, column 10: log\.level: …$/)
       assert.match(locate(sentence, 'unrecognized_keys'), /line 2, column 3: log\.level: …$/)
     }

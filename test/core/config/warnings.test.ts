@@ -29,7 +29,7 @@ describe('a duration without a unit', () => {
         code: 'duration_without_unit',
         path: ['topologies', 'web', 'policy', 'grace'],
         message:
-          '[config] rollcall.yaml, line 4, column 22: topologies.web.policy.grace: 300 has no unit and is read as 300ms. Write 300s for seconds, or 300ms to keep it.',
+          'rollcall.yaml, line 4, column 22: topologies.web.policy.grace: 300 has no unit and is read as 300ms. Write 300s for seconds, or 300ms to keep it.',
       },
     ])
   })

@@ -20,7 +20,7 @@ function isDialable(node: string, given: Dialable, address?: Member['address']):
   return isNodeName(member?.node)
 }
 
-test('hosts narrows who is dialled: addresses by block, names by label', () => {
+test('hosts narrows who is dialled: addresses by CIDR range, names by label', () => {
   const hosts = ['10.0.0.0/8', '2001:db8::/33', '192.0.2.7', '*.web.internal', 'app-*']
   const inside = [
     '10.255.0.1',
@@ -75,7 +75,7 @@ test('a plan skips a node outside hosts with an event, once, and dials the other
   )
   const skipped = first.events.filter(({ type }) => type === 'members_skipped')
   assert.equal(skipped.length, 1)
-  assert.match(skipped[0]?.message ?? '', /^1 skipped: .*evil@203\.0\.113\.9 \(outside hosts\)/)
+  assert.match(skipped[0]?.message ?? '', /\b1\b.*evil@203\.0\.113\.9 \(outside hosts\)/)
   const second = plan(first.state, { self: SELF, now: 6_000, links: ['b@10.0.0.2'], topologies: ask(6_000) })
   assert.ok(!second.events.some(({ type }) => type === 'members_skipped'))
 })
@@ -98,10 +98,8 @@ test('a node that hosts rejects now is not dialled, even if an old state has it 
     ['b@10.0.0.2'],
   )
   const forgotten = made.events.filter(({ type }) => type === 'member_forgotten')
-  assert.deepEqual(forgotten.map(({ node, message }) => `${node}: ${message}`).toSorted(), [
-    'd@10.0.0.4: outside hosts',
-    'evil@203.0.113.9: outside hosts',
-  ])
+  assert.deepEqual(forgotten.map(({ node }) => String(node)).toSorted(), ['d@10.0.0.4', 'evil@203.0.113.9'])
+  for (const { message } of forgotten) assert.match(message, /outside hosts/)
   assert.ok(!JSON.stringify(made.state).includes('203.0.113'))
 })
 

@@ -115,7 +115,7 @@ for (const text of [
   '10.0.0.1',
   'h',
 ]) {
-  test(`${text} is no IPv6 address, and stays unchanged`, () => assert.equal(canonicalHost(text), text))
+  test(`${text} is not an IPv6 address, and stays unchanged`, () => assert.equal(canonicalHost(text), text))
 }
 
 test('an IPv4 address has four numbers up to 255 without leading zeros, which some read as octal', () => {

@@ -27,7 +27,7 @@ test('the secrets of a source are its secret options and the passwords in its ad
   assert.deepEqual(secrets, [...passwords, 'third', '--key=argument-1', 'argument-2', 'echo a script'])
 })
 
-test('an option is a secret by the nearest key, and the program of a command is none', () => {
+test('an option is a secret by the nearest key, and the program of a command is not one', () => {
   const of = (path: string) => isSecretOption(path.split('.').map((key) => (/^\d+$/.test(key) ? Number(key) : key)))
   for (const path of [
     'a.password',

@@ -36,7 +36,7 @@ describe('an instance of Cloud Map', () => {
     ['has no attributes', at(undefined), '1 warning'],
     ['has attributes of a wrong type', at('10.0.0.1'), '1 warning'],
     ['has an address of a wrong type', at({ AWS_INSTANCE_IPV4: 7 }), '1 warning'],
-    ['has an address that is none', at({ AWS_INSTANCE_IPV4: '10.0.0.1/24' }), '1 warning'],
+    ['has an invalid address', at({ AWS_INSTANCE_IPV4: '10.0.0.1/24' }), '1 warning'],
     ['has no id', { ...INSTANCE, InstanceId: undefined }, '1 warning'],
     ['is null', null, '1 warning'],
     ['is a list', [], '1 warning'],
@@ -53,8 +53,8 @@ describe('a response of Cloud Map', () => {
       warnings: [],
       revision: 5,
     })
-    for (const answer of [undefined, null, {}, [], 5, { Instances: null }, { Instances: {} }, { Instances: 'x' }]) {
-      assert.throws(() => readInstances(answer, { basename: 'app' }), { code: 'bad_answer' })
+    for (const response of [undefined, null, {}, [], 5, { Instances: null }, { Instances: {} }, { Instances: 'x' }]) {
+      assert.throws(() => readInstances(response, { basename: 'app' }), { code: 'bad_answer' })
     }
   })
 
@@ -71,7 +71,7 @@ describe('a response of Cloud Map', () => {
     assert.equal(readInstances({ Instances: many(MAX_INSTANCES - 1) }, { basename: 'app' }).warnings.length, 0)
     const { members, warnings } = readInstances({ Instances: many(MAX_INSTANCES) }, { basename: 'app' })
     assert.equal(members.length, MAX_INSTANCES)
-    assert.match(warnings.join(), /fewer than 1000 instances/)
+    assert.match(warnings.join(), /1000 instances.*truncated.*attributes/)
   })
 
   it('has a number as its revision', () => {

@@ -10,8 +10,8 @@ const A = {
   Checks: [],
 }
 
-function read(answer: unknown, health: 'any' | 'passing' = 'any') {
-  return readHealth(answer, { basename: 'app', health })
+function read(response: unknown, health: 'any' | 'passing' = 'any') {
+  return readHealth(response, { basename: 'app', health })
 }
 
 const check = (CheckID: string, Status: string) => ({ CheckID, Status })
@@ -109,11 +109,11 @@ describe('the response of the health endpoint', () => {
     })
   }
 
-  for (const answer of [{}, null, 'web', 42, { Error: 'no' }]) {
-    test(`like ${JSON.stringify(answer)} is no list`, () => {
-      assert.throws(() => read(answer), {
+  for (const response of [{}, null, 'web', 42, { Error: 'no' }]) {
+    test(`like ${JSON.stringify(response)} is not a list`, () => {
+      assert.throws(() => read(response), {
         code: 'bad_answer',
-        message: /^\[consul\] expected a list of instances, got /,
+        message: /Consul: expected a list of instances, got /,
       })
     })
   }
@@ -143,8 +143,7 @@ describe('the query to the health endpoint', () => {
     assert.deepEqual(optionsOf({ passing: false }), optionsOf({ health: 'any' }))
     assert.throws(() => optionsOf({ passing: true, health: 'any' }), {
       code: 'config',
-      message:
-        '[config] rollcall.yaml: topologies.web.sources[0].consul.passing: unknown key passing: write health: passing to leave out instances with a failing check',
+      message: /consul\.passing: unknown key passing.*health: passing/,
     })
   })
 

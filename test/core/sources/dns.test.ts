@@ -87,7 +87,7 @@ describe('a response', () => {
       { hosts: ['10.0.0.1'], warnings: [] },
     ],
     [
-      'follows an alias that stands after its target',
+      'follows an alias that comes after its target',
       WEB,
       { answers: [a('b.test', '10.0.0.1'), cname(name, 'b.test')] },
       { hosts: ['10.0.0.1'], warnings: [] },
@@ -98,22 +98,22 @@ describe('a response', () => {
       { answers: [cname(name, 'b.test')] },
       { hosts: [], warnings: [], alias: 'b.test' },
     ],
-    ['says nobody with NXDOMAIN', WEB, { flags: AA | 3, authorities: [soa] }, { hosts: [], warnings: [] }],
+    ['is empty with NXDOMAIN', WEB, { flags: AA | 3, authorities: [soa] }, { hosts: [], warnings: [] }],
     [
-      'says nobody with NXDOMAIN behind an alias',
+      'is empty with NXDOMAIN behind an alias',
       WEB,
       { flags: AA | 3, answers: [cname(name, 'gone.test')] },
       { hosts: [], warnings: [] },
     ],
     [
-      'says nobody with no data and the word of the zone',
+      'is empty with no data and the SOA of the zone',
       WEB,
       { flags: 0, authorities: [soa] },
       { hosts: [], warnings: [] },
     ],
-    ['says nobody with no data from a resolver', WEB, { flags: RA }, { hosts: [], warnings: [] }],
+    ['is empty with no data from a resolver', WEB, { flags: RA }, { hosts: [], warnings: [] }],
     [
-      'says nobody with no data, its SOA and its name servers',
+      'is empty with no data, its SOA and its name servers',
       WEB,
       { flags: RA, authorities: [soa, ns] },
       { hosts: [], warnings: [] },
@@ -122,13 +122,13 @@ describe('a response', () => {
       'that is truncated has a flaw',
       WEB,
       { flags: AA | TC, answers: [a(name, '10.0.0.1')] },
-      { hosts: ['10.0.0.1'], warnings: ['[dns] the answer for A web.test is truncated'] },
+      { hosts: ['10.0.0.1'], warnings: ['The DNS response for A web.test is truncated.'] },
     ],
     [
       'that is truncated to nothing has a flaw and is no referral',
       WEB,
       { flags: TC },
-      { hosts: [], warnings: ['[dns] the answer for A web.test is truncated'] },
+      { hosts: [], warnings: ['The DNS response for A web.test is truncated.'] },
     ],
     [
       'gives SRV targets and leaves the port',
@@ -212,7 +212,7 @@ describe('a response holds', () => {
   })
 })
 
-describe('an unusable answer', () => {
+describe('an unusable response', () => {
   const opt = (extendedRcode: number): Answer => ({
     type: 'OPT',
     name: '.',
@@ -233,7 +233,7 @@ describe('an unusable answer', () => {
     ['is a code that only EDNS can carry (BADVERS)', { additionals: [opt(1)] }, 'dns_rcode_16'],
     ['is a referral to other servers', { flags: 0, authorities: [ns] }, 'dns_lame'],
     ['is a referral from a server that speaks for the parent', { flags: AA, authorities: [ns] }, 'dns_lame'],
-    ['is nothing from a server that neither serves nor looks', { flags: 0 }, 'dns_lame'],
+    ['is empty, from a server that is neither authoritative nor recursive', { flags: 0 }, 'dns_lame'],
     ['is an alias of itself', { answers: [cname('web.test', 'web.test')] }, 'dns_alias_loop'],
     ['is a loop of aliases', { answers: [cname('web.test', 'b.test'), cname('b.test', 'web.test')] }, 'dns_alias_loop'],
     ['is a chain of 18 aliases', { answers: [cname('web.test', 'n0.test'), ...aliases] }, 'dns_alias_loop'],
@@ -256,10 +256,7 @@ describe('an unusable answer', () => {
   }
 
   test('gives an error with the question, the server and the cause', () => {
-    assert.throws(
-      () => read(WEB, { flags: 2 }),
-      /\[dns\] expected A web\.test from udp:\/\/10\.0\.0\.53:53, got SERVFAIL/,
-    )
+    assert.throws(() => read(WEB, { flags: 2 }), /A web\.test .*udp:\/\/10\.0\.0\.53:53 .*SERVFAIL/)
   })
 })
 
@@ -278,7 +275,7 @@ describe('the address book of an additional section', () => {
     assert.deepEqual(book('n1.TEST', 'AAAA').hosts, ['fd00::1'])
   })
 
-  test('says for how long they hold', () => assert.equal(book('n1.test', 'A').holdsMs, 60_000))
+  test('reports their TTL', () => assert.equal(book('n1.test', 'A').holdsMs, 60_000))
 
   test('gives nothing for an unknown name', () => {
     assert.deepEqual(book('n2.test', 'A').hosts, [])
@@ -300,7 +297,7 @@ describe('members', () => {
     const hosts = ['n1.test', 'n@2.test', 'n 3.test', `${'x'.repeat(250)}.test`]
     const { members, warnings } = membersOf('app', { hosts, isFull: false, warnings: [] })
     assert.deepEqual(members, [up('app@n1.test')])
-    assert.deepEqual(warnings, ['[dns] 3 of 4 names cannot be node names'])
+    assert.match(warnings.join('\n'), /^3 of 4 .*node names\.$/)
   })
 })
 

@@ -37,7 +37,7 @@ function page(...instances: unknown[]) {
 function entryOf(instance: unknown, address: Ec2Options['address'] = 'private'): string {
   const [entry] = readReservations(page(instance), { basename: 'app', address })
   if (entry === undefined) return 'nothing'
-  return typeof entry === 'string' ? 'flaw' : `${entry.node} ${entry.status} ${entry.id}`
+  return typeof entry === 'string' ? 'warning' : `${entry.node} ${entry.status} ${entry.id}`
 }
 
 const inState = (Name: string, rest: object = {}) => ({ ...INSTANCE, State: { Name }, ...rest })
@@ -53,39 +53,39 @@ describe('an instance of EC2', () => {
     ['is stopping', inState('stopping'), 'private', 'app@10.0.0.1 leaving i-0abc'],
     ['is stopped, and keeps its address', inState('stopped'), 'private', 'nothing'],
     ['is terminated', inState('terminated', nowhere), 'private', 'nothing'],
-    ['is in a state of later days', inState('napping'), 'private', 'flaw'],
-    ['is in no state', { ...INSTANCE, State: undefined }, 'private', 'flaw'],
-    ['runs without an address', inState('running', nowhere), 'private', 'flaw'],
+    ['is in a state of later days', inState('napping'), 'private', 'warning'],
+    ['is in no state', { ...INSTANCE, State: undefined }, 'private', 'warning'],
+    ['runs without an address', inState('running', nowhere), 'private', 'warning'],
     ['has a public address', INSTANCE, 'public', 'app@198.51.100.7 up i-0abc'],
-    ['has no public address', { ...INSTANCE, PublicIpAddress: '' }, 'public', 'flaw'],
+    ['has no public address', { ...INSTANCE, PublicIpAddress: '' }, 'public', 'warning'],
     ['has two IPv6 addresses, and one is the primary', INSTANCE, 'ipv6', 'app@2001:db8::1 up i-0abc'],
-    ['says its IPv6 address', { ...INSTANCE, Ipv6Address: '2001:DB8::9' }, 'ipv6', 'app@2001:db8::9 up i-0abc'],
-    ['has no IPv6 address', { ...INSTANCE, NetworkInterfaces: [] }, 'ipv6', 'flaw'],
-    ['has network interfaces that are none', { ...INSTANCE, NetworkInterfaces: [null, 5, {}] }, 'ipv6', 'flaw'],
+    ['reports its IPv6 address', { ...INSTANCE, Ipv6Address: '2001:DB8::9' }, 'ipv6', 'app@2001:db8::9 up i-0abc'],
+    ['has no IPv6 address', { ...INSTANCE, NetworkInterfaces: [] }, 'ipv6', 'warning'],
+    ['has invalid network interfaces', { ...INSTANCE, NetworkInterfaces: [null, 5, {}] }, 'ipv6', 'warning'],
     ['has a name', INSTANCE, 'dns', 'app@ip-10-0-0-1.eu-west-1.compute.internal up i-0abc'],
-    ['has an empty name, as before it has an address', { ...INSTANCE, PrivateDnsName: '' }, 'dns', 'flaw'],
-    ['has a name that no node can have', { ...INSTANCE, PrivateDnsName: 'a b@c' }, 'dns', 'flaw'],
-    ['has an address of a wrong type', { ...INSTANCE, PrivateIpAddress: 167_772_161 }, 'private', 'flaw'],
+    ['has an empty name, as before it has an address', { ...INSTANCE, PrivateDnsName: '' }, 'dns', 'warning'],
+    ['has a name that no node can have', { ...INSTANCE, PrivateDnsName: 'a b@c' }, 'dns', 'warning'],
+    ['has an address of a wrong type', { ...INSTANCE, PrivateIpAddress: 167_772_161 }, 'private', 'warning'],
     [
       'has an IPv6 address where an IPv4 address is wanted',
       { ...INSTANCE, PrivateIpAddress: '::1' },
       'private',
-      'flaw',
+      'warning',
     ],
-    ['has no id', { ...INSTANCE, InstanceId: undefined }, 'private', 'flaw'],
-    ['has an id without end', { ...INSTANCE, InstanceId: 'i'.repeat(256) }, 'private', 'flaw'],
-    ['is null', null, 'private', 'flaw'],
-    ['is a text', 'i-0abc', 'private', 'flaw'],
+    ['has no id', { ...INSTANCE, InstanceId: undefined }, 'private', 'warning'],
+    ['has an id without end', { ...INSTANCE, InstanceId: 'i'.repeat(256) }, 'private', 'warning'],
+    ['is null', null, 'private', 'warning'],
+    ['is a string', 'i-0abc', 'private', 'warning'],
   ]
   for (const [name, instance, address, expected] of cases) {
     it(`${name}: ${expected}`, () => assert.equal(entryOf(instance, address), expected))
   }
 
   it('is one of several reservations', () => {
-    const answer = {
+    const response = {
       Reservations: [...page(INSTANCE).Reservations, ...page({ ...INSTANCE, InstanceId: 'i-2' }).Reservations],
     }
-    assert.equal(readReservations(answer, { basename: 'app', address: 'private' }).length, 2)
+    assert.equal(readReservations(response, { basename: 'app', address: 'private' }).length, 2)
   })
 
   it('is missing if a reservation has none, which gives a warning', () => {
@@ -99,7 +99,7 @@ describe('an instance of EC2', () => {
 describe('a page of EC2', () => {
   it('is empty only if it has an empty list', () => {
     assert.deepEqual(readReservations({ Reservations: [] }, { basename: 'app', address: 'private' }), [])
-    for (const answer of [
+    for (const response of [
       undefined,
       null,
       {},
@@ -110,8 +110,8 @@ describe('a page of EC2', () => {
       { Reservations: 'x' },
     ]) {
       assert.throws(
-        () => readReservations(answer, { basename: 'app', address: 'private' }),
-        (error: RollcallError) => error.code === 'bad_answer' && error.message.startsWith('[ec2] expected '),
+        () => readReservations(response, { basename: 'app', address: 'private' }),
+        (error: RollcallError) => error.code === 'bad_answer' && error.message.includes('EC2: expected '),
       )
     }
   })
@@ -132,8 +132,8 @@ describe('a page of EC2', () => {
     assert.equal(readTag(page(INSTANCE), 'name'), undefined)
     assert.equal(readTag(page({ ...INSTANCE, Tags: undefined }), 'Name'), undefined)
     assert.equal(readTag(page({ ...INSTANCE, Tags: [null, 5] }), 'Name'), undefined)
-    for (const answer of [{ Reservations: [] }, page('i-1'), page({ ...INSTANCE, Tags: 5 }), {}]) {
-      assert.throws(() => readTag(answer, 'Name'), { code: 'bad_answer' })
+    for (const response of [{ Reservations: [] }, page('i-1'), page({ ...INSTANCE, Tags: 5 }), {}]) {
+      assert.throws(() => readTag(response, 'Name'), { code: 'bad_answer' })
     }
   })
 })

@@ -30,25 +30,25 @@ describe('a hosts file', () => {
   }
 
   const wrong: [what: string, content: string, message: RegExp][] = [
-    ['an unquoted name with dots', 'a.b.\n', /line 1: expected a dot after the host \(.*quotes.*got "\.b\.\\n"/],
+    ['an unquoted name with dots', 'a.b.\n', /line 1: expected a dot after the host, got "\.b\.\\n".*quotes/],
     ['a host without its dot', "'a'.\n'b'\n'c'.\n", /line 3: expected a dot after the host/],
     ['no dot at the end', "'a'", /line 1: expected a dot .*, got the end of the file/],
-    ['two dots in a row', "'a'.\n\n.\n", /line 3: expected a host in quotes/],
-    ['a quote without end', "'a.\n", /line 1: expected a host in quotes/],
-    ['an upper-case word', 'Gandalf.\n', /line 1: expected a host in quotes/],
-    ['a tuple', '{a, b}.\n', /line 1: expected a host in quotes/],
-    ['an empty host', "''.\n", /line 1: expected a host that can stand in a node name.*got "''/],
-    ['a host with an @', "'app@box'.\n", /line 1: expected a host that can stand/],
-    ['a host with a blank', '"a b".\n', /line 1: expected a host that can stand/],
-    ['a host with a NUL byte', '"a\0b".\n', /line 1: expected a host that can stand/],
-    ['an escape', "'a\\x{41}b'.\n", /line 1: expected a host in quotes/],
+    ['two dots in a row', "'a'.\n\n.\n", /line 3: expected a host, got/],
+    ['a quote without end', "'a.\n", /line 1: expected a host, got/],
+    ['an upper-case word', 'Gandalf.\n', /line 1: expected a host, got/],
+    ['a tuple', '{a, b}.\n', /line 1: expected a host, got/],
+    ['an empty host', "''.\n", /line 1: expected a host that is valid in a node name.*got "''/],
+    ['a host with an @', "'app@box'.\n", /line 1: expected a host that is valid/],
+    ['a host with a blank', '"a b".\n', /line 1: expected a host that is valid/],
+    ['a host with a NUL byte', '"a\0b".\n', /line 1: expected a host that is valid/],
+    ['an escape', "'a\\x{41}b'.\n", /line 1: expected a host, got/],
     ['strings one after the other', '"a" "b".\n', /line 1: expected a dot/],
-    ['something else', '<html>\n', /line 1: expected a host in quotes.*got "<html>\\n"/],
+    ['something else', '<html>\n', /line 1: expected a host, got "<html>\\n"/],
   ]
   for (const [what, content, message] of wrong) {
     test(`with ${what} is rejected, and the message has the line`, () => {
       assert.throws(() => readHosts(content, FILE), { code: 'hosts_file_malformed', message })
-      assert.throws(() => readHosts(content, FILE), { message: /^\[epmd\] \/home\/app\/\.hosts\.erlang/ })
+      assert.throws(() => readHosts(content, FILE), { message: /^\/home\/app\/\.hosts\.erlang/ })
     })
   }
 
@@ -101,7 +101,7 @@ describe('the names that are registered in an epmd', () => {
     })
   }
 
-  test('are no members if they belong to the commands of an Elixir release', () => {
+  test('are not members if they belong to the commands of an Elixir release', () => {
     const { members } = nodesAt('h', ['rpc-c3ae-app', 'rem-0a1b-app', 'rpc-c3ae-db', 'app'], '*')
     assert.deepEqual(
       members.map(({ node }) => node),
@@ -113,7 +113,7 @@ describe('the names that are registered in an epmd', () => {
     const { members, warnings } = nodesAt('h', ['app', 'a@b', 'x'.repeat(300)], '*')
     assert.deepEqual(members, [{ node: 'app@h', status: 'up' }])
     assert.equal(warnings.length, 2)
-    assert.match(warnings[0] ?? '', /^\[epmd\] expected a node name, got "a@b@h"$/)
+    assert.match(warnings[0] ?? '', /invalid node name "a@b@h"/)
     assert.throws(() => nodesAt('h', ['a@b'], '*'), { code: 'bad_answer' })
   })
 })

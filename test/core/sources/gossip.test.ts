@@ -32,23 +32,27 @@ describe('the options of gossip', () => {
     })
   })
 
-  const mistakes: [string, unknown, RegExp][] = [
-    ['an empty secret', { secret: '' }, /gossip\.secret: expected some text, got text that is not shown here/],
-    ['a secret that is nothing', { secret: null }, /gossip\.secret: expected text, got nothing/],
-    ['a group that is no address', { group: 'all' }, /gossip\.group: expected an IPv4 address, got "all"/],
-    ['a group that is no multicast address', { group: '10.0.0.255' }, /gossip\.group: expected a multicast group/],
+  const invalid: [string, unknown, RegExp][] = [
+    [
+      'an empty secret',
+      { secret: '' },
+      /gossip\.secret: expected a non-empty string, got a string that is not shown here/,
+    ],
+    ['a secret that is null', { secret: null }, /gossip\.secret: expected a string, got nothing/],
+    ['a group that is not an address', { group: 'all' }, /gossip\.group: expected an IPv4 address, got "all"/],
+    ['a group that is not a multicast address', { group: '10.0.0.255' }, /gossip\.group: expected a multicast group/],
     [
       'a multicast group to broadcast to',
       { group: '233.252.1.32', broadcast: true },
       /gossip\.group: expected a broad/,
     ],
-    ['a cluster that the wire cannot carry', { cluster: 'a', wire: 'libcluster' }, /gossip\.cluster: expected no clu/],
+    ['a cluster that the wire cannot carry', { cluster: 'a', wire: 'libcluster' }, /gossip\.cluster: libcluster/],
     ['a cluster of 65 characters', { cluster: 'a'.repeat(65) }, /gossip\.cluster: expected 1 to 64 printable/],
     ['a heartbeat of 1 ms', { heartbeat: '1ms' }, /gossip\.heartbeat: expected a duration of 100ms to 30s, got "1ms"/],
     ['a heartbeat of a minute', { heartbeat: '1m' }, /gossip\.heartbeat: expected a duration of 100ms to 30s/],
     ['a ttl of 256', { ttl: 256 }, /gossip\.ttl: expected at most 255/],
   ]
-  for (const [what, gossip, message] of mistakes) {
+  for (const [what, gossip, message] of invalid) {
     test(`reject ${what}`, () => assert.throws(() => parse(gossip), { code: 'config', message }))
   }
 })
@@ -87,7 +91,7 @@ describe('the body of a datagram', () => {
     })
   }
 
-  test('that is no JSON, or no object, is rejected', () => {
+  test('that is not JSON, or not an object, is rejected', () => {
     for (const body of ['', '{', '[]', 'null', '7', '['.repeat(1_000)]) assert.equal(parseHeartbeat(body), undefined)
   })
 })
@@ -121,7 +125,7 @@ describe('the list of heard nodes', () => {
   const names = (nodes: ReturnType<typeof createHeartbeatTable>, now: number) =>
     nodes.members(now).map(({ node, status }) => (status === 'up' ? node : `${node} ${status}`))
 
-  test('has the nodes in the order in which they were heard, and says which heartbeats are news', () => {
+  test('has the nodes in the order in which they were heard, and reports which heartbeats change the list', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
     assert.equal(nodes.note(heartbeat('b@h', NOW), NOW), 'news')
     assert.equal(nodes.note(heartbeat('a@h', NOW), NOW), 'news')

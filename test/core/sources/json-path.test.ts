@@ -67,7 +67,7 @@ describe('a template', () => {
     assert.equal(fill('{id}.{labels.on}', server), '7.true')
   })
 
-  it('gives nothing if a value is missing, empty or no text', () => {
+  it('gives nothing if a value is missing, empty or not a scalar', () => {
     for (const template of ['{name}@{nope}', '{labels}', '{none}', '{nets.2.ip}', '{x}']) {
       assert.equal(fill(template, { ...server, x: '' }), undefined, template)
     }

@@ -12,6 +12,7 @@ import {
 } from '../../../core/sources/kubernetes.ts'
 import { familyOf } from '../../../core/sources/family.ts'
 import { membersOf, type Naming, readObject } from '../../../core/sources/kubernetes-members.ts'
+import { factOf } from '../../../core/common/excerpt.ts'
 import { outcomeOf } from '../../../core/sources/outcome.ts'
 
 function naming(options: Record<string, unknown>, family?: Naming['family']): Naming {
@@ -30,7 +31,7 @@ function outline(objects: readonly unknown[], options: Record<string, unknown> =
   const lines = members.map(({ node, status, id }) =>
     [node, status === 'up' ? '' : status, id].filter(Boolean).join(' '),
   )
-  return [...lines, ...finding.warnings.map((warning) => `! ${warning.replace('[kubernetes] ', '')}`)]
+  return [...lines, ...finding.warnings.map((warning) => `! ${factOf(warning)}`)]
 }
 
 function pod(name: string, uid = `uid-${name}`) {
@@ -126,7 +127,7 @@ describe('EndpointSlices', () => {
       ['app@10.0.0.1 leaving uid-app-0'],
     ],
     [
-      'let leaving stand when one of two entries of a pod says so',
+      'list a pod as leaving if one of two entries of a pod says so',
       [slice([A]), slice([{ ...A, ...terminating }], { name: 'b' })],
       {},
       ['app@10.0.0.1 leaving uid-app-0'],
@@ -138,10 +139,10 @@ describe('EndpointSlices', () => {
       ['app@10.0.0.1 uid-app-9'],
     ],
     [
-      'name two pods under one address once, and say so',
+      'name two pods under one address once, with a warning',
       [slice([A, endpoint('10.0.0.1', pod('app-9'))])],
       {},
-      ['app@10.0.0.1 uid-app-0', '! app@10.0.0.1 is the name of two pods'],
+      ['app@10.0.0.1 uid-app-0', '! Two pods have the node name app@10.0.0.1'],
     ],
     [
       'let the ready one of two pods under one address count, in either order and also if it is leaving',
@@ -186,13 +187,10 @@ describe('EndpointSlices', () => {
       ['app@10-0-0-1.web.pod.corp.example uid-app-0'],
     ],
     [
-      'leave out a pod without a host name, and say so',
+      'skip a pod without a host name, with a warning',
       [slice([endpoint('10.0.0.9', pod('job')), B])],
       { host: 'hostname' },
-      [
-        'app@app-1.app.web.svc.cluster.local uid-app-1',
-        '! "app-x7k2p": pod "job" has no hostname, as the pods of a StatefulSet have',
-      ],
+      ['app@app-1.app.web.svc.cluster.local uid-app-1', '! "app-x7k2p": pod "job" has no hostname'],
     ],
     [
       'write IPv6 in RFC 5952 form',
@@ -207,35 +205,35 @@ describe('EndpointSlices', () => {
       ['app@fd00--5.web.pod.cluster.local uid-p'],
     ],
     [
-      'leave out an address that is none',
+      'skip an invalid address',
       [slice([endpoint('10.0.0.1\u0000', pod('p')), endpoint('db.example', pod('q')), B], { addressType: 'FQDN' })],
       {},
       [
         'app@10.0.0.2 uid-app-1',
-        '! "app-x7k2p": pod "p" has "10.0.0.1\\u0000", which is no IP address',
-        '! "app-x7k2p": pod "q" has "db.example", which is no IP address',
+        '! "app-x7k2p": pod "p" has the invalid IP address "10.0.0.1\\u0000"',
+        '! "app-x7k2p": pod "q" has the invalid IP address "db.example"',
       ],
     ],
     [
-      'leave out an endpoint without addresses',
+      'skip an endpoint without addresses',
       [slice([{ addresses: [] }, { addresses: null }, {}, B])],
       {},
-      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has "", which is no IP address'],
+      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has the invalid IP address ""'],
     ],
     [
-      'leave out what is no endpoint',
+      'skip an entry that is not an endpoint',
       [slice([null, 5, 'x', [], B])],
       {},
-      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has "", which is no IP address'],
+      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has the invalid IP address ""'],
     ],
     [
-      'leave out a host name that makes no node name',
+      'skip a host name that gives an invalid node name',
       [slice([endpoint('10.0.0.1', pod('p'), { hostname: 'a@b' })])],
       { host: 'hostname' },
-      ['! "app-x7k2p": pod "p" has "app@a@b.app.web.svc.cluster.local", which is no node name'],
+      ['! "app-x7k2p": pod "p" has the invalid node name "app@a@b.app.web.svc.cluster.local"'],
     ],
     [
-      'say so when their endpoints are no list',
+      'warn if their endpoints are not a list',
       [slice({ a: 1 })],
       {},
       ['! "app-x7k2p": endpoints: expected a list, got a value of type object'],
@@ -244,7 +242,10 @@ describe('EndpointSlices', () => {
       'say so when they are no objects',
       [null, 5, [], { metadata: { name: 7 } }],
       {},
-      ['! an object has no name but nothing', '! an object has no name but a value of type number'],
+      [
+        '! A Kubernetes object has no name (got nothing)',
+        '! A Kubernetes object has no name (got a value of type number)',
+      ],
     ],
     [
       'have ids of at most 255 characters',
@@ -256,7 +257,7 @@ describe('EndpointSlices', () => {
       'make no more than ten complaints each',
       [slice(Array.from({ length: 40 }, (_, index) => endpoint(`x${index}`, undefined)))],
       {},
-      Array.from({ length: 10 }, (_, index) => `! "app-x7k2p": an address has "x${index}", which is no IP address`),
+      Array.from({ length: 10 }, (_, index) => `! "app-x7k2p": an address has the invalid IP address "x${index}"`),
     ],
   ]
   for (const [behaviour, objects, options, expected] of cases) {
@@ -284,8 +285,8 @@ describe('a dual-stack service', () => {
   const four = slice([endpoint('10.0.0.1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-4' })
   const six = slice([endpoint('fd00::1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-6', addressType: 'IPv6' })
   const cases: [string, Record<string, unknown>, Naming['family'], string[]][] = [
-    ['names a pod once, by IPv4 where the own node tells no family', {}, undefined, ['app@10.0.0.1 uid-app-0']],
-    ['names a pod by IPv6 where the own node has it', {}, 6, ['app@fd00::1 uid-app-0']],
+    ['names a pod once, by IPv4 if the local node has no family', {}, undefined, ['app@10.0.0.1 uid-app-0']],
+    ['names a pod by IPv6 where the local node has it', {}, 6, ['app@fd00::1 uid-app-0']],
     ['names a pod once in DNS', { host: 'dns' }, 6, ['app@fd00--1.web.pod.cluster.local uid-app-0']],
     ['names a pod once by its host name', { host: 'hostname' }, 6, ['app@app-0.app.web.svc.cluster.local uid-app-0']],
   ]
@@ -348,20 +349,16 @@ describe('Endpoints', () => {
       ['app@app-0.app.web.svc.cluster.local uid-app-0'],
     ],
     [
-      'that were cut at 1,000 addresses say so',
+      'that are truncated at 1,000 addresses give a warning',
       [endpoints(both, { 'endpoints.kubernetes.io/over-capacity': 'truncated' })],
       {},
-      [
-        'app@10.0.0.1 uid-app-0',
-        'app@10.0.0.2 uid-app-1',
-        '! "app": cut at 1,000 addresses: resource endpointslices has them all',
-      ],
+      ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1', '! Endpoints "app" is truncated at 1,000 addresses'],
     ],
     [
-      'leave out what is no address',
+      'skip an entry that is not an address',
       [endpoints([{ addresses: [{ ip: 5 }, null] }, 7])],
       {},
-      ['! "app": an address has "", which is no IP address'],
+      ['! "app": an address has the invalid IP address ""'],
     ],
   ]
   for (const [behaviour, objects, options, expected] of cases) {
@@ -413,7 +410,7 @@ describe('Pods', () => {
       [],
     ],
     ['have the first of their addresses', [dual], {}, ['app@10.0.0.1 uid-a']],
-    ['have the address of the family of the own node', [dual], {}, ['app@fd00::1 uid-a'], 6],
+    ['have the address of the family of the local node', [dual], {}, ['app@fd00::1 uid-a'], 6],
     ['have their first address when they have none of that family', [podOf('a', {})], {}, ['app@10.0.0.1 uid-a'], 6],
     [
       'have a host name by the given service, as libcluster has it',
@@ -431,9 +428,14 @@ describe('Pods', () => {
       'without a subdomain have no host name',
       [podOf('a', {}, { spec: { hostname: 'x' } })],
       { host: 'hostname', service: undefined },
-      ['! "a": it has no service in its host name: set service'],
+      ['! "a": the pod has no service for its host name'],
     ],
-    ['with an odd address are left out', [podOf('a', { podIP: 5 })], {}, ['! "a": it has "", which is no IP address']],
+    [
+      'with an invalid address are skipped',
+      [podOf('a', { podIP: 5 })],
+      {},
+      ['! "a": the pod has the invalid IP address ""'],
+    ],
     [
       'are named in DNS',
       [podOf('a', { podIP: 'fd00::a:5', podIPs: [] })],
@@ -451,7 +453,7 @@ describe('Pods', () => {
 // Found by fuzzing in 2026: passed as arguments, the groups exhausted the stack.
 test('an address with very many groups is invalid', () => {
   const { warnings } = readObject(slice([{ addresses: [`::${'1:'.repeat(300_000)}1`], conditions: {} }]), naming({}))
-  assert.match(warnings.join(), /which is no IP address/)
+  assert.match(warnings.join(), /invalid IP address/)
 })
 
 test('the family of a host is that of its address, or of the address in its first label', () => {
@@ -532,7 +534,7 @@ describe('a page of a list', () => {
     'one with an empty version': { ...page, metadata: { resourceVersion: '' } },
     'one with an odd token': { ...page, metadata: { resourceVersion: '7', continue: 5 } },
   })) {
-    test(`${what} is a bad answer, not an empty list`, () =>
+    test(`${what} is an invalid response, not an empty list`, () =>
       assert.equal(
         codeOf(() => read(document)),
         'bad_answer',
@@ -566,7 +568,7 @@ describe('an event of a watch', () => {
       { type: 'error', status: 500, message: '' },
     ],
     [
-      'that is an odd error is one of the server',
+      'that is a malformed error counts as a server error',
       { type: 'ERROR', object: null },
       { type: 'error', status: 500, message: '' },
     ],
@@ -583,7 +585,7 @@ describe('an event of a watch', () => {
     'one without a version': { type: 'ADDED', object: { metadata: { name: 'a' } } },
     'a bookmark without a version': { type: 'BOOKMARK', object: { metadata: { resourceVersion: '' } } },
   })) {
-    test(`${what} is a bad answer`, () =>
+    test(`${what} is an invalid response`, () =>
       assert.equal(
         codeOf(() => readEvent(document)),
         'bad_answer',
@@ -610,14 +612,14 @@ describe('the options', () => {
   })
 
   const cases: [object, RegExp][] = [
-    [{}, /^service: expected the name of a service here, or a label selector/],
-    [{ resource: 'pods' }, /^selector: expected a label selector like app=web/],
+    [{}, /^service: neither service nor selector/],
+    [{ resource: 'pods' }, /^selector: .*pods needs a label selector.*app=web/],
     [{ resource: 'pods', service: 'app' }, /^selector: /],
     [{ service: 'App' }, /^service: expected a name of lower case/],
     [{ service: 'app', namespace: '../kube-system' }, /^namespace: /],
     [{ service: 'app', server: 'ftp://a' }, /^server: expected an http/],
     [{ service: 'app', server: 'https://user:pw@a' }, /^server: /],
-    [{ service: 'app', server: 'http://10.0.0.1:8001', tokenFile: '/t' }, /^tokenFile: expected an https/],
+    [{ service: 'app', server: 'http://10.0.0.1:8001', tokenFile: '/t' }, /^tokenFile: .*expose the token.*https/],
     [{ service: 'app', server: 'http://127.0.0.1:8001', caFile: '/c' }, /^server: expected an https/],
     [{ service: 'app', server: 'http://127.0.0.1:8001', tokenFile: '/t' }, /^none$/],
     [{ service: 'app', server: 'http://[::1]:8001/', tokenFile: '/t' }, /^none$/],

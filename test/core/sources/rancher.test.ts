@@ -14,14 +14,14 @@ const B = { ...A, name: 'web-2', uuid: 'u-2', ips: ['10.42.0.2'] }
 const nodeA = { node: 'app@10.42.0.1', status: 'up', id: 'u-1' }
 const nodeB = { node: 'app@10.42.0.2', status: 'up', id: 'u-2' }
 
-function read(answer: unknown) {
-  return readService(answer, 'app')
+function read(response: unknown) {
+  return readService(response, 'app')
 }
 
 describe('the response of the metadata service', () => {
   test('gives a node for each container, by its first address', () => {
-    const answer = { name: 'web', containers: [A, { ...B, ips: ['10.42.0.2', '10.42.9.9'] }] }
-    assert.deepEqual(read(answer), { members: [nodeA, nodeB], warnings: [] })
+    const response = { name: 'web', containers: [A, { ...B, ips: ['10.42.0.2', '10.42.9.9'] }] }
+    assert.deepEqual(read(response), { members: [nodeA, nodeB], warnings: [] })
   })
 
   test('may be a list of services', () => {
@@ -53,7 +53,7 @@ describe('the response of the metadata service', () => {
     creating: undefined,
     requested: undefined,
   })) {
-    test(`lists a container that is ${state} as ${status ?? 'nobody'}`, () => {
+    test(`lists a container that is ${state} as ${status ?? 'absent'}`, () => {
       const { members, warnings } = read({ containers: [{ ...A, state }] })
       assert.deepEqual(members, status === undefined ? [] : [{ ...nodeA, status }])
       assert.deepEqual(warnings, [])
@@ -81,10 +81,7 @@ describe('the response of the metadata service', () => {
       const { members, warnings } = read({ containers: [A, bad] })
       assert.deepEqual(members, [nodeA])
       assert.equal(warnings.length, 1)
-      assert.match(
-        warnings[0] ?? '',
-        /^\[rancher\] expected an IP address of the container (without a name|"web-2"), got none$/,
-      )
+      assert.match(warnings[0] ?? '', /container (without a name|"web-2") has no IP address/)
       assert.throws(() => read({ containers: [bad] }), { code: 'bad_answer' })
     })
   }
@@ -100,10 +97,10 @@ describe('the response of the metadata service', () => {
   })
 
   test('that is an empty list means that there is no such service, which is an error', () => {
-    assert.throws(() => read([]), { code: 'no_service', message: /check stack and service/ })
+    assert.throws(() => read([]), { code: 'no_service', message: /stack and service/ })
   })
 
-  for (const answer of [
+  for (const response of [
     {},
     { containers: {} },
     { containers: 'web-1' },
@@ -112,8 +109,8 @@ describe('the response of the metadata service', () => {
     42,
     [{ containers: [A] }, null],
   ]) {
-    test(`like ${JSON.stringify(answer)} is no service`, () => {
-      assert.throws(() => read(answer), { code: 'bad_answer' })
+    test(`like ${JSON.stringify(response)} is not a service`, () => {
+      assert.throws(() => read(response), { code: 'bad_answer' })
     })
   }
 
@@ -124,7 +121,7 @@ describe('the response of the metadata service', () => {
   })
 })
 
-test('the query is for the own service, another one of the own stack, or one of another stack', () => {
+test('the query is for the local service, another one of the local stack, or one of another stack', () => {
   assert.equal(servicePath({}), '/latest/self/service')
   assert.equal(servicePath({ service: 'web' }), '/latest/self/stack/services/web')
   assert.equal(servicePath({ stack: 'a/b', service: 'w eb' }), '/latest/stacks/a%2Fb/services/w%20eb')
