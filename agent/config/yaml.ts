@@ -59,7 +59,7 @@ export function parseYaml(raw: string, file: string): unknown {
   }
   const exceed = (offset: number | undefined, limit: string): never => {
     const where = fileAt(file, offset === undefined ? undefined : placeAt(offset))
-    throw configError(where, [], `The config has ${limit}. See docs/reference/configuration.md#size.`)
+    throw configError(where, [], `the config has ${limit}. See docs/reference/configuration.md#size.`)
   }
   const [document, second] = documentsOf(text, { lineCounter, exceed })
   const { errors = [], warnings = [], contents = null } = document ?? {}

@@ -123,11 +123,11 @@ export function isDatabaseUrl(path: ConfigPath): boolean {
 /** Creates the error for the most likely cause. An unknown key comes first, since it is often a misspelled required key. */
 export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
   const inner = issues.flatMap(innermost)
-  const mistake = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
-  const { path = [], message = '', code = 'custom', expected, params } = (mistake ?? {}) as AnyIssue
+  const chosen = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
+  const { path = [], message = '', code = 'custom', expected, params } = (chosen ?? {}) as AnyIssue
   const issue = { code, expected }
-  if (mistake?.code === 'unrecognized_keys')
-    return configError(file, [...path, ...mistake.keys.slice(0, 1)], message, issue)
+  if (chosen?.code === 'unrecognized_keys')
+    return configError(file, [...path, ...chosen.keys.slice(0, 1)], message, issue)
   return configError(
     file,
     path,

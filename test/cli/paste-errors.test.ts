@@ -89,7 +89,7 @@ function configWith(path: Path, text: string): PlainMap {
   return config
 }
 
-/** Reads the config without its warnings, or gives the message of its mistake or of its warning about a template. */
+/** Reads the config without its warnings, or gives the message of its error or of its warning about a template. */
 function read(raw: PlainMap, env = {}): unknown {
   try {
     const { warnings, ...config } = parseConfig(raw, { file: 'rollcall.yaml', env })

@@ -25,7 +25,7 @@ describe('a config file', () => {
     return await readConfig(file, {})
   }
 
-  /** The message for a mistake, without the name of the file. */
+  /** The error message, without the name of the file. */
   async function errorOf(text: string | Uint8Array): Promise<string> {
     const error: unknown = await read(text).then(
       () => assert.fail(`no error found in ${String(text).slice(0, 200)}`),

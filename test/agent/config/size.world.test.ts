@@ -14,7 +14,7 @@ const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>>
   'open brackets': ['['.repeat(4_000_000), /more than 300000 values/],
   'a list of letters': [`${NODES} [${'a,'.repeat(2_000_000)}]`, /more than 300000 values/],
   'closing brackets': [']'.repeat(4_000_000), /more than 1000000 keys, values/],
-  'a mistake in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /an unknown escape/],
+  'a syntax error in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /unknown escape/],
   'merge keys': [
     `x-a: &a {${Array.from({ length: 20_000 }, (_, index) => `k${index}`).join()}}\nx-b: [${'{<<: *a},'.repeat(20_000)}]`,
     /more than 300000 values/,

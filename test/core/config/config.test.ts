@@ -462,7 +462,7 @@ describe('the part of a config that a function uses', () => {
     assert.deepEqual(Object.keys(served(raw)), ['topologies', 'auth', 'log'])
   })
 
-  it('has a message for every mistake, with the known keys for an unknown one', () => {
+  it('has a message for every error, with the known keys for an unknown one', () => {
     const known = 'known: topologies, auth, cors, log, node, distribution, agent'
     const near = 'topologys: unknown key topologys, did you mean topologies?'
     assert.equal(sentenceOf({ ...topology({}), topologys: {} }), near)

@@ -79,7 +79,7 @@ describe('the position and the hint of an error', () => {
     return (error as Error).message.replace(sentence, '…')
   }
 
-  it('follow the kind of the mistake, whatever its sentence says', () => {
+  it('follow the kind of the error, whatever its sentence says', () => {
     for (const sentence of ['wrong', 'x: unknown key, expected at most a list, not shown here']) {
       assert.match(
         locate(sentence, 'custom'),
