@@ -5,16 +5,16 @@ import { runCli, temporaryFolder } from '../../support/cli-process.ts'
 const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
 async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>) {
-  const folder = await temporaryFolder(files)
-  t.after(() => folder.remove())
-  return await runCli(args, { cwd: folder.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
+  const directory = await temporaryFolder(files)
+  t.after(() => directory.remove())
+  return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
 }
 
 const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>> = {
   'open brackets': ['['.repeat(4_000_000), /more than 300000 values/],
   'a list of letters': [`${NODES} [${'a,'.repeat(2_000_000)}]`, /more than 300000 values/],
   'closing brackets': [']'.repeat(4_000_000), /more than 1000000 keys, values/],
-  'a mistake in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /an unknown escape/],
+  'a syntax error in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /unknown escape/],
   'merge keys': [
     `x-a: &a {${Array.from({ length: 20_000 }, (_, index) => `k${index}`).join()}}\nx-b: [${'{<<: *a},'.repeat(20_000)}]`,
     /more than 300000 values/,
@@ -23,7 +23,7 @@ const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>>
 }
 
 for (const [what, [text, reason]] of Object.entries(REFUSED)) {
-  test(`a config of ${what} is refused in a heap of 512 MB`, async (t) => {
+  test(`a config of ${what} is rejected in a heap of 512 MB`, async (t) => {
     const { code, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': text })
     assert.match(stderr, reason)
     assert.equal(code, 2)
