@@ -1,21 +1,21 @@
+// Builds a single executable from the rollcall command and the Node.js that runs this script, for machines of the same architecture without
+// Node.js. See https://nodejs.org/api/single-executable-applications.html
 import { execFile } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { build, type Plugin } from 'esbuild'
-import { COMMAND_BUNDLE, refuseWhatFailsLater } from './bundling.ts'
+import { COMMAND_BUNDLE, assertRunnableBundle } from './bundling.ts'
 
-// Makes one executable of the command line and the Node that runs this script, for machines of the same kind without Node.
-// See https://nodejs.org/api/single-executable-applications.html
 const root = join(import.meta.dirname, '..')
 const [file = join(root, 'dist/rollcall')] = process.argv.slice(2)
 const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
-// Node's own tool for the last step. It is no devDependency, because everybody who installs from the git address would download it.
+// Node's own tool for the last step. It is not a devDependency, because everyone who installs from the git URL would download it.
 const POSTJECT = 'postject@1.0.0-alpha.6'
 const run = promisify(execFile)
 
 if (process.platform !== 'linux') {
-  throw new Error(`expected Linux, got ${process.platform}: install the package there, which runs wherever Node does`)
+  throw new Error(`Cannot build the executable on ${process.platform}, only on Linux. Install the npm package instead.`)
 }
 
 // Such an executable runs a script, not a module. A script has no top-level await, so wrap the entry in an async function.
@@ -31,14 +31,14 @@ const script: Plugin = {
 
 const { plugins } = COMMAND_BUNDLE
 await mkdir(dirname(file), { recursive: true })
-const folder = await mkdtemp(join(dirname(file), 'binary-'))
+const directory = await mkdtemp(join(dirname(file), 'binary-'))
 try {
-  const [main, output, made] = ['cli.cjs', 'blob', 'rollcall'].map((name) => join(folder, name)) as [
+  const [main, output, made] = ['cli.cjs', 'blob', 'rollcall'].map((name) => join(directory, name)) as [
     string,
     string,
     string,
   ]
-  // The executable has no package around it. `init` sees that from the missing file name.
+  // The executable has no package around it. `init` detects that by the missing file name.
   const define = { 'import.meta.filename': 'undefined' }
   const { metafile } = await build({
     ...COMMAND_BUNDLE,
@@ -47,14 +47,14 @@ try {
     define,
     plugins: [script, ...plugins],
   })
-  refuseWhatFailsLater(metafile)
+  assertRunnableBundle(metafile)
   // Without the code cache, Node compiles the whole bundle at each start, which takes twice as long.
   const settings = { main, output, useCodeCache: true, disableExperimentalSEAWarning: true }
-  await writeFile(join(folder, 'sea.json'), JSON.stringify(settings))
-  await run(process.execPath, ['--experimental-sea-config', join(folder, 'sea.json')])
+  await writeFile(join(directory, 'sea.json'), JSON.stringify(settings))
+  await run(process.execPath, ['--experimental-sea-config', join(directory, 'sea.json')])
   await copyFile(process.execPath, made)
   await run('npx', ['--yes', POSTJECT, made, 'NODE_SEA_BLOB', output, '--sentinel-fuse', FUSE])
   await rename(made, file)
 } finally {
-  await rm(folder, { recursive: true, force: true })
+  await rm(directory, { recursive: true, force: true })
 }

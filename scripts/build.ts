@@ -1,14 +1,13 @@
+// node scripts/build.ts [NEW_DIRECTORY]
+// Builds the package into dist/, or into another directory. tsc compiles the library. The rollcall command is bundled, because its 240 module
+// files would cost each agent 15 MB of memory. Modules that a command imports lazily remain separate chunks.
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
-import { COMMAND_BUNDLE, refuseWhatFailsLater } from './bundling.ts'
+import { COMMAND_BUNDLE, assertRunnableBundle } from './bundling.ts'
 
-// node scripts/build.ts [NEW_DIRECTORY]
-// Builds the package into dist/, or into another directory. tsc compiles the library. The command line is a bundle, because its 240 module
-// files would cost each agent 15 MB of memory.
-// Modules that a command imports lazily stay chunks of their own.
 const root = join(import.meta.dirname, '..')
 const [given] = process.argv.slice(2)
 const dist = resolve(given ?? join(root, 'dist'))
@@ -16,7 +15,7 @@ const [ENTRY] = COMMAND_BUNDLE.entryPoints
 const AGENT = 'cli/commands/agent.ts'
 
 /** The lazily loaded modules of this package, except those that the entry itself loads: they also run without an agent. */
-function partsOf({ inputs, outputs }: Metafile): Set<string> {
+function lazyModulesOf({ inputs, outputs }: Metafile): Set<string> {
   const started = new Set<string>()
   function start(path: string): void {
     if (started.has(path)) return
@@ -32,12 +31,12 @@ function partsOf({ inputs, outputs }: Metafile): Set<string> {
 
 /**
  * Adds an unused import of the agent to each of these modules. esbuild otherwise makes a chunk for each set of lazy modules that share
- * code: dozens of chunks with a few lines, which each start loads one by one. That took a fifth of the start and 8 MB of memory, because
+ * code: dozens of chunks with a few lines, which each start loads one by one. That cost a fifth of the startup time and 8 MB of memory, because
  * Node's loader ran so often that V8 compiled it.
  */
-function besideAgent(parts: ReadonlySet<string>): Plugin {
+function shareAgentChunk(parts: ReadonlySet<string>): Plugin {
   return {
-    name: 'beside-agent',
+    name: 'share-agent-chunk',
     setup(bundler) {
       bundler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         if (!parts.has(path)) return undefined
@@ -48,7 +47,7 @@ function besideAgent(parts: ReadonlySet<string>): Plugin {
   }
 }
 
-// The folder of the package that a file belongs to. A stand-in for a module of Node has a colon in its path and does not match.
+// The directory of the package that a file belongs to. A stub for a built-in module has a colon in its path and does not match.
 const PACKAGE = /^([^:]*node_modules\/(?:@[^/]+\/)?[^/]+)\//
 const LICENCE = /^(licen[cs]e|copying|notice)/i
 
@@ -63,15 +62,15 @@ async function bundledPackages({ outputs }: Metafile): Promise<readonly Bundled[
   const used = Object.values(outputs).flatMap(({ inputs }) =>
     Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? file : [])),
   )
-  const folders = new Set(used.flatMap((file) => PACKAGE.exec(file)?.[1] ?? []))
+  const directories = new Set(used.flatMap((file) => PACKAGE.exec(file)?.[1] ?? []))
   const packages = await Promise.all(
-    [...folders].map(async (path) => {
-      const folder = join(root, path)
-      const { name, version } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'))
-      const files = (await readdir(folder)).filter((file) => LICENCE.test(file)).toSorted()
-      const texts = await Promise.all(files.map((file) => readFile(join(folder, file), 'utf8')))
-      if (files.length === 0 && existsSync(join(folder, 'README.md'))) {
-        const readme = await readFile(join(folder, 'README.md'), 'utf8')
+    [...directories].map(async (path) => {
+      const directory = join(root, path)
+      const { name, version } = JSON.parse(await readFile(join(directory, 'package.json'), 'utf8'))
+      const files = (await readdir(directory)).filter((file) => LICENCE.test(file)).toSorted()
+      const texts = await Promise.all(files.map((file) => readFile(join(directory, file), 'utf8')))
+      if (files.length === 0 && existsSync(join(directory, 'README.md'))) {
+        const readme = await readFile(join(directory, 'README.md'), 'utf8')
         texts.push(/^## licen[cs]e\n(.*)/ims.exec(readme)?.[1] ?? '')
       }
       return { name, version, text: texts.map((text) => text.trim()).join('\n\n') }
@@ -83,7 +82,7 @@ async function bundledPackages({ outputs }: Metafile): Promise<readonly Bundled[
   return packages.map(({ name, version, text }) => {
     const found = text === '' && name.startsWith('@') ? textOfScope(name) : text
     if (found) return { name, version, text: found }
-    throw new Error(`expected a licence in ${name} ${version}, which is bundled, got no such file`)
+    throw new Error(`The bundled package ${name} ${version} has no licence file.`)
   })
 }
 
@@ -97,7 +96,7 @@ function noticesOf(packages: readonly Bundled[]): string {
   return [head, ...groups.toSorted()].join(`\n${'-'.repeat(80)}\n\n`)
 }
 
-// Files of an older build would be published too.
+// Otherwise files left over from an older build would be packed too.
 if (given === undefined) await rm(dist, { recursive: true, force: true })
 await import('./public.ts')
 const tsc = [join(root, 'node_modules/typescript/bin/tsc'), '-p', join(root, 'tsconfig.build.json'), '--outDir', dist]
@@ -113,12 +112,12 @@ const options = {
   format: 'esm',
   logOverride: { 'ignored-bare-import': 'silent' },
 } satisfies BuildOptions
-const parts = partsOf((await build({ ...options, write: false })).metafile)
-const { metafile } = await build({ ...options, plugins: [...options.plugins, besideAgent(parts)] })
-refuseWhatFailsLater(metafile)
+const parts = lazyModulesOf((await build({ ...options, write: false })).metafile)
+const { metafile } = await build({ ...options, plugins: [...options.plugins, shareAgentChunk(parts)] })
+assertRunnableBundle(metafile)
 await writeFile(join(dist, 'agent/THIRD-PARTY-NOTICES'), noticesOf(await bundledPackages(metafile)))
 
-// A Worker serves this folder. tsc copies only the file in it that the code imports.
+// A Worker serves this directory. tsc copies only the file in it that the code imports.
 await cp(join(root, 'functions/public'), join(dist, 'functions/public'), { recursive: true })
 
 // The bundle.ts in every directory that `init lambda` has written looks for these modules here.

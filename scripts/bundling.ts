@@ -1,3 +1,4 @@
+// The esbuild options for the rollcall command, shared by build.ts (the package) and binary.ts (the single executable).
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
@@ -6,13 +7,13 @@ import { MANIFESTS } from '../cli/init/manifests.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
 
-export { refuseWhatFailsLater } from '../infra/aws/node-modules.ts'
+export { assertRunnableBundle } from '../infra/aws/node-modules.ts'
 
 const root = join(import.meta.dirname, '..')
 
 /**
- * Replaces the modules that read the files of `rollcall init` by their texts: neither the package nor the single executable has the folder
- * infra.
+ * Inlines the files that `rollcall init` writes, in place of the modules that read them from infra/: the package has only part of that
+ * directory, and the single executable has none of it.
  */
 const manifests: Plugin = {
   name: 'manifests',
@@ -20,7 +21,7 @@ const manifests: Plugin = {
     bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]manifests\.ts$/ }, () => ({
       contents: `export const MANIFESTS = ${JSON.stringify(MANIFESTS)}`,
     }))
-    // Compressed, the code in these texts is a third as large, and no tool takes its imports for those of the bundle.
+    // Compression shrinks the templates to a third, and keeps tools from mistaking their imports for the bundle's own.
     bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]templates\.ts$/ }, () => ({
       contents: `import { gunzipSync } from 'node:zlib'
 export const TEMPLATES = JSON.parse(gunzipSync(Buffer.from('${gzipSync(JSON.stringify(TEMPLATES)).toString('base64')}', 'base64')))`,
@@ -28,7 +29,7 @@ export const TEMPLATES = JSON.parse(gunzipSync(Buffer.from('${gzipSync(JSON.stri
   },
 }
 
-/** The options of esbuild for the command line, in the package and in the single executable. */
+/** The esbuild options for the rollcall command. */
 export const COMMAND_BUNDLE = {
   absWorkingDir: root,
   entryPoints: ['cli/main.ts'] as const,
@@ -36,11 +37,11 @@ export const COMMAND_BUNDLE = {
   minify: true,
   platform: 'node',
   target: 'node20.19',
-  // Prefer ES modules: esbuild can omit their unused code. That is half of the client of EC2.
+  // Prefer ES modules: esbuild can tree-shake them, which halves the EC2 client.
   mainFields: ['module', 'main'],
-  // The clients of AWS import bowser only in browsers. OpenTelemetry would look for the id of this machine; rollcall does not ask for it.
+  // The AWS clients import bowser only in browsers. OpenTelemetry loads getMachineId only to detect the host id, which rollcall never requests.
   external: ['bowser', './getMachineId-*'],
-  // The build of yaml for Node is CommonJS, of which esbuild can omit nothing. Its build for browsers is an ES module.
+  // yaml's Node.js build is CommonJS, which esbuild cannot tree-shake. Its browser build is an ES module.
   alias: { yaml: fileURLToPath(new URL('browser/index.js', import.meta.resolve('yaml/package.json'))) },
   plugins: [nodeModules, manifests],
   metafile: true,

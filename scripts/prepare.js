@@ -13,6 +13,6 @@ if (isClone && process.env.npm_config_global === 'true') {
 
 setUpNode()
 
-// `npm ci --omit=dev` brings nothing to build with, and `npm pack` builds again.
+// `npm ci --omit=dev` installs no build tools. An existing dist/ can stay, because `npm pack` rebuilds it anyway.
 const canBuild = !existsSync('dist') && existsSync('node_modules/esbuild')
 execSync(canBuild ? 'npm run build' : 'node scripts/public.ts', { stdio: 'inherit' })

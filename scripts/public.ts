@@ -1,17 +1,17 @@
+// Generates functions/public, the static assets of a Worker. Generating them ahead of time keeps the schema generator out of every bundle.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openapiDocument } from '../functions/api/openapi.ts'
 import { ASSETS } from '../runtime/page/assets.ts'
 
-// Writes functions/public: the files that a Worker serves without any code. So no bundle needs the schema generator.
-const folder = join(import.meta.dirname, '../functions/public')
+const directory = join(import.meta.dirname, '../functions/public')
 
-/** Leaves a file alone that has this text already: a running test or `wrangler dev` may be reading it. */
+/** Skips the write if the file is up to date: a running test or `wrangler dev` may be reading it. */
 function write(name: string, text: string): void {
-  const file = join(folder, name)
+  const file = join(directory, name)
   if (!existsSync(file) || readFileSync(file, 'utf8') !== text) writeFileSync(file, text)
 }
 
-mkdirSync(folder, { recursive: true })
+mkdirSync(directory, { recursive: true })
 for (const [path, { body }] of Object.entries(ASSETS)) write(path, body)
 write('openapi.json', `${JSON.stringify(openapiDocument(), null, 2)}\n`)

@@ -1,4 +1,4 @@
-# Runs the tests, also those with real programs. The nightly and release workflows call it for the full run.
+# Runs all tests, including those against real programs. The nightly and release workflows call it for the full run.
 name: ci
 on:
   pull_request:
@@ -18,7 +18,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
-    # .ci/run installs its programs on Debian. Some tests make networks of their own, which needs --privileged.
+    # .ci/run installs its programs on Debian. Some tests create network namespaces, which needs --privileged.
     container:
       image: golang:1.26-bookworm
       options: --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0

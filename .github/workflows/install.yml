@@ -1,4 +1,4 @@
-# Adds each commit of main to the branch `install` once its tests have passed: the built package, which npm installs without building it.
+# Once a commit on main has passed its tests, commits the built package to the `install` branch, from which npm installs without a build.
 name: install
 on:
   workflow_run:
@@ -35,7 +35,7 @@ jobs:
   branch:
     needs: package
     runs-on: ubuntu-24.04
-    # No code of a dependency runs here.
+    # This job can push, so it runs no dependency code.
     permissions:
       contents: write
     steps:

@@ -29,7 +29,7 @@ jobs:
       - name: Check that the tag is the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci --no-fund --no-audit
-      - name: Name this repository in the package, which npm compares with the provenance
+      - name: Set the package's repository URL, which npm checks against the provenance
         run: |
           url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           npm pkg set repository.type=git "repository.url=git+$url.git" "homepage=$url#readme" "bugs=$url/issues"
@@ -85,7 +85,7 @@ jobs:
       - name: Name the image after this repository, in lower case
         run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_ENV"
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-      - name: Build and push the image for both processors, with a list of what it contains
+      - name: Build and push the image for both architectures, with an SBOM
         id: push
         run: |
           docker buildx create --use
@@ -102,7 +102,7 @@ jobs:
   publish:
     needs: image
     runs-on: ubuntu-24.04
-    # Somebody has to approve it: npm never takes back a version. No code of the repository or of a dependency runs here.
+    # Needs manual approval, because an npm version cannot be replaced. No repository or dependency code runs here.
     environment: release
     permissions:
       contents: write
@@ -117,7 +117,7 @@ jobs:
         uses: actions/attest@a1948c3f048ba23858d222213b7c278aabede763 # v4.1.1
         with:
           subject-path: out/*
-      - name: Sign the list of what they contain
+      - name: Sign their SBOM
         uses: actions/attest@a1948c3f048ba23858d222213b7c278aabede763 # v4.1.1
         with:
           subject-path: |
@@ -137,7 +137,7 @@ jobs:
   tag:
     needs: publish
     runs-on: ubuntu-24.04
-    # No code of a dependency runs here.
+    # This job can push, so it runs no dependency code.
     permissions:
       contents: write
     steps:

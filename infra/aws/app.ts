@@ -1,3 +1,7 @@
+// The CDK app: validates the config, bundles the handler, and synthesizes the stack of stack.ts. Its options are CDK context, on the command
+// line or in cdk.json: `-c config=rollcall.yaml -c name=rollcall -c alarmTopic=arn:… -c concurrency=10`.
+// With `-c subnets=subnet-… -c securityGroups=sg-…` it deploys a scheduled controller instead of the discovery function, and `-c ipv6=true`
+// lets the controller reach nodes over IPv6.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,10 +12,6 @@ import { bundle, SCHEDULED_ENTRY } from './bundle.ts'
 import { readNetwork } from './network.ts'
 import { createStack } from './stack.ts'
 
-// The program that `cdk` runs. Its options are CDK context, on the command line or in cdk.json:
-// `-c config=rollcall.yaml -c name=rollcall -c alarmTopic=arn:… -c concurrency=10`.
-// With `-c subnets=subnet-… -c securityGroups=sg-…` it deploys the controller in the place of the function, and `-c ipv6=true` lets that
-// reach nodes over IPv6.
 const code = mkdtempSync(join(tmpdir(), 'rollcall-aws-'))
 try {
   await synthesize()
@@ -33,7 +33,7 @@ async function synthesize(): Promise<void> {
   await bundle(code, network && SCHEDULED_ENTRY)
   const concurrency = option('concurrency')
   const stack = createStack(app, {
-    // With the same name, the controller would replace a deployed function.
+    // The default names differ, so that deploying a controller does not replace a discovery function.
     name: option('name') ?? (network ? 'rollcall-controller' : 'rollcall'),
     network,
     deployment,
@@ -41,7 +41,8 @@ async function synthesize(): Promise<void> {
     alarmTopic: option('alarmTopic'),
     concurrency: concurrency === undefined ? undefined : Number(concurrency),
   })
-  if (deployment.isOpen) Annotations.of(stack).addWarningV2('rollcall:open', `auth: none in ${file}: anybody can call`)
+  if (deployment.isOpen)
+    Annotations.of(stack).addWarningV2('rollcall:open', `${file} has auth: none, so anyone can call the function.`)
   for (const [index, warning] of deployment.warnings?.entries() ?? []) {
     Annotations.of(stack).addWarningV2(`rollcall:config-${index}`, warning)
   }

@@ -1,11 +1,12 @@
+// Bundles a Lambda handler with esbuild, so that a cold start loads only the code that the config needs.
 import { basename, join } from 'node:path'
 import { build, type Plugin } from 'esbuild'
-import { nodeModules, refuseWhatFailsLater } from './node-modules.ts'
+import { nodeModules, assertRunnableBundle } from './node-modules.ts'
 
-/** The entry of the controller. */
+/** The entry point of the scheduled controller. */
 export const SCHEDULED_ENTRY = join(import.meta.dirname, 'scheduled-handler.ts')
 
-/** The installed package imports its optional clients lazily, and esbuild keeps all of such a package. This gives it only the parts in use. */
+/** The installed package imports its optional clients lazily, which defeats tree shaking. This redirects those imports to the parts in use. */
 const usedParts: Plugin = {
   name: 'used-parts',
   setup(bundler) {
@@ -22,14 +23,14 @@ const usedParts: Plugin = {
 }
 
 /**
- * Bundles the function, or another `entry`, into `folder`, for the handler `index.handler`. Each AWS client is a separate
- * chunk, which is loaded on first use. The clients that Lambda provides are not used: they can change after the deployment, and they load
- * the whole EC2 API for a single call.
+ * Bundles the discovery function, or another `entry`, into `directory`, for the handler `index.handler`. Each AWS client is a separate
+ * chunk, loaded on first use. Lambda's built-in clients are not used: they can change after the deployment, and they load the whole EC2 API
+ * for a single call.
  */
-export async function bundle(folder: string, entry = join(import.meta.dirname, 'handler.ts')): Promise<void> {
+export async function bundle(directory: string, entry = join(import.meta.dirname, 'handler.ts')): Promise<void> {
   const { metafile } = await build({
     entryPoints: { index: entry },
-    outdir: folder,
+    outdir: directory,
     outExtension: { '.js': '.mjs' },
     chunkNames: 'chunks/[name]-[hash]',
     bundle: true,
@@ -38,11 +39,11 @@ export async function bundle(folder: string, entry = join(import.meta.dirname, '
     format: 'esm',
     platform: 'node',
     target: 'node24',
-    // The ES module of a package lets esbuild remove unused code. That halves the bundle.
+    // Prefer ES modules, which esbuild can tree-shake. That halves the bundle.
     mainFields: ['module', 'main'],
     plugins: [nodeModules, usedParts],
     metafile: true,
     logLevel: 'warning',
   })
-  refuseWhatFailsLater(metafile)
+  assertRunnableBundle(metafile)
 }

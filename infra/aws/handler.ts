@@ -1,7 +1,7 @@
+// The entry point of the discovery function. At a cold start it reads the config's variables from SSM Parameter Store.
 import { createHandler } from '../../functions/lambda-host.ts'
 import { readParameters } from './parameters.ts'
 
-// The entry of the deployed function. Each instance first reads the variables of its config from SSM Parameter Store, once.
 const { ROLLCALL_PARAMETERS: paths } = process.env
 if (paths !== undefined) await readParameters(paths.split(','), process.env)
 

@@ -1,9 +1,10 @@
+// esbuild helpers for bundles that start fast on Node.js. The Lambda handlers and the rollcall command both use them.
 import { isBuiltin } from 'node:module'
 import type { Metafile, Plugin } from 'esbuild'
 
 /**
- * Loads each module of Node by `process.getBuiltinModule`. An `import` would read all exports of the module, and some of them load a lot
- * of code when they are read. It also replaces the `require` of CommonJS code, which an ES module does not have.
+ * Loads each built-in module with `process.getBuiltinModule`. An `import` would read all of the module's exports, and some of them are getters
+ * that load a lot of code. This also replaces `require` in CommonJS code, because an ES module has no `require`.
  */
 export const nodeModules: Plugin = {
   name: 'node-modules',
@@ -13,45 +14,43 @@ export const nodeModules: Plugin = {
       // Keep a lazy import as it is: a chunk made of CommonJS exports only `default`, and the importer needs the named exports.
       return kind === 'dynamic-import'
         ? { path, external: true }
-        : // One copy for each importer, inside its chunk: a shared copy would be a file of one line, and each start would load it.
+        : // One copy per importer, inside its chunk: a shared copy would be a one-line file that every start has to load.
           { path, namespace: 'node-modules', suffix: `?${importer}`, sideEffects: false, pluginData: kind }
     })
     bundler.onLoad({ filter: /./, namespace: 'node-modules' }, ({ path, suffix, pluginData: kind }) => {
       // Commander needs child_process only for commands that are separate programs. There are none, and loading it costs each start 6 ms.
       if (/child_process\?.*[/\\]commander[/\\]/.test(path + suffix)) return { contents: 'module.exports = {}' }
-      const whole = `process.getBuiltinModule(${JSON.stringify(path)})`
-      return { contents: kind === 'import-statement' ? exportsOf(path, whole) : `module.exports = ${whole}` }
+      const builtin = `process.getBuiltinModule(${JSON.stringify(path)})`
+      return { contents: kind === 'import-statement' ? exportsOf(path, builtin) : `module.exports = ${builtin}` }
     })
   },
 }
 
 /**
- * The code of an ES module with the exports of a module of Node. esbuild omits the unused exports. If this were CommonJS code, esbuild would
- * look up each export at run time, and Node would load what the export needs: worker threads for one of `util`.
+ * Generates an ES module that re-exports a built-in module, so that esbuild can drop the unused exports. With CommonJS, esbuild would read
+ * every export at run time, and Node.js would load whatever each needs: one export of `util` loads worker threads.
  */
-function exportsOf(path: string, whole: string): string {
+function exportsOf(path: string, builtin: string): string {
   const names = Object.keys(process.getBuiltinModule(path) ?? {}).filter(
     (name) => /^[a-z]\w*$/i.test(name) && name !== 'default',
   )
   const lines = names.map(
     (name) => `const own_${name} = /* @__PURE__ */ (() => whole.${name})()\nexport { own_${name} as ${name} }`,
   )
-  return [`const whole = /* @__PURE__ */ ${whole}`, 'export default whole', ...lines].join('\n')
+  return [`const whole = /* @__PURE__ */ ${builtin}`, 'export default whole', ...lines].join('\n')
 }
 
-/** Throws for imports that esbuild accepts but that fail at run time, in the one command that uses them. */
-export function refuseWhatFailsLater({ inputs, outputs }: Metafile): void {
+/** Throws for imports that esbuild accepts but that would fail at run time, and only in the command that uses them. */
+export function assertRunnableBundle({ inputs, outputs }: Metafile): void {
   for (const [output, { entryPoint = '', imports }] of Object.entries(outputs)) {
     const required = imports.find(({ kind }) => kind === 'require-call')
     if (required !== undefined) {
-      throw new Error(
-        `expected every require to be bundled, got ${required.path} left in ${output}: an ES module has no require`,
-      )
+      throw new Error(`${output} still requires ${required.path}, but an ES module has no require. Bundle that module.`)
     }
     // A chunk made of CommonJS exports only `default`. A named import from it would be undefined.
     if (inputs[entryPoint]?.format === 'cjs') {
       throw new Error(
-        `expected no lazy import of CommonJS, got ${entryPoint}: import it by name in a module that is loaded lazily`,
+        `Cannot import the CommonJS module ${entryPoint} lazily. Use a named import in a module that is itself loaded lazily.`,
       )
     }
   }

@@ -1,3 +1,4 @@
+// Derives least-privilege IAM statements from the sources in a config.
 import type { DeployedSource } from '../../cli/deploy/index.ts'
 
 /** An IAM policy statement that allows actions. */
@@ -9,8 +10,8 @@ export interface Statement {
 }
 
 /**
- * Gives the permissions that the function's sources need, and no others. DNS needs none. These calls of EC2 and Cloud Map support no
- * resources in a policy, so conditions limit them to the regions and to the names of the services.
+ * Returns exactly the permissions that the sources need. DNS needs none. These EC2 and Cloud Map actions do not support resource-level
+ * permissions, so conditions limit them to the configured regions and service names.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_awscloudmap.html
  */
 export function permissionsOf(sources: readonly DeployedSource[], region: string): Statement[] {
@@ -41,7 +42,10 @@ function statement(sources: readonly DeployedSource[], kind: string, { actions, 
   const values = Object.entries(keys).map(([key, valueOf]) => {
     const found = ofKind.map((source) => String(valueOf(source)))
     // The template must not contain the value of a variable, so the policy allows any value there.
-    return [key, [...new Set(found.map((value) => (hasVariable(value) ? '*' : literally(value))))].toSorted()] as const
+    return [
+      key,
+      [...new Set(found.map((value) => (hasVariable(value) ? '*' : escapeWildcards(value))))].toSorted(),
+    ] as const
   })
   return [{ Effect: 'Allow', Action: actions, Resource: '*', Condition: { StringLike: Object.fromEntries(values) } }]
 }
@@ -52,6 +56,6 @@ function hasVariable(value: string): boolean {
 }
 
 /** Escapes the wildcards of a value for StringLike. */
-function literally(value: string): string {
+function escapeWildcards(value: string): string {
   return /\$\{Token\[/.test(value) ? value : value.replaceAll(/[*?$]/g, '${$&}')
 }

@@ -1,3 +1,4 @@
+// Turns the stack's Lambda function into a scheduled controller: VPC access, and an EventBridge rule instead of a URL.
 import { Duration } from 'aws-cdk-lib'
 import { Rule, Schedule } from 'aws-cdk-lib/aws-events'
 import { LambdaFunction as LambdaTarget } from 'aws-cdk-lib/aws-events-targets'
@@ -5,9 +6,9 @@ import { PolicyStatement } from 'aws-cdk-lib/aws-iam'
 import type { CfnFunction, Function as LambdaFunction } from 'aws-cdk-lib/aws-lambda'
 import type { Network } from './network.ts'
 
-/** A call ends before the next one begins. */
+/** Shorter than the schedule's period, so that invocations do not overlap. */
 export const SCHEDULED_TIMEOUT_MS = 50_000
-const EVERY = Duration.minutes(1)
+const SCHEDULE_PERIOD = Duration.minutes(1)
 // Lambda needs these for all resources: https://docs.aws.amazon.com/lambda/latest/dg/configuration-vpc.html
 const NETWORK_ACTIONS = [
   'ec2:AssignPrivateIpAddresses',
@@ -18,17 +19,17 @@ const NETWORK_ACTIONS = [
   'ec2:UnassignPrivateIpAddresses',
 ]
 
-/** Puts the function into the network, and calls it once a minute. */
+/** Attaches the function to the VPC, and invokes it once a minute. */
 export function schedule(lambda: LambdaFunction, network: Network): Rule {
-  // The CDK's own option needs the whole VPC, which it looks up with an account.
+  // The CDK's `vpc` option needs a VPC lookup, and so credentials. Setting the resource directly keeps `cdk synth` offline.
   const resource = lambda.node.defaultChild as CfnFunction
   resource.vpcConfig = network
   lambda.addToRolePolicy(new PolicyStatement({ actions: NETWORK_ACTIONS, resources: ['*'] }))
-  // The next call is the retry. Another one would run beside it, with the same name.
-  const once = { retryAttempts: 0, maxEventAge: EVERY }
+  // The next invocation serves as the retry. A real retry would overlap with it, under the same node name.
+  const once = { retryAttempts: 0, maxEventAge: SCHEDULE_PERIOD }
   lambda.configureAsyncInvoke(once)
   return new Rule(lambda.stack, 'Schedule', {
-    schedule: Schedule.rate(EVERY),
+    schedule: Schedule.rate(SCHEDULE_PERIOD),
     targets: [new LambdaTarget(lambda, once)],
   })
 }

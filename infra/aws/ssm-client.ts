@@ -1,2 +1,2 @@
-// These named exports let a bundle leave out the rest of the package.
+// These named exports let esbuild tree-shake the rest of the package.
 export { GetParametersCommand, SSMClient } from '@aws-sdk/client-ssm'

@@ -1,3 +1,5 @@
+// The CloudFormation stack: one Lambda function, with a URL (discovery function) or a schedule (controller), and its role, log group, alarms
+// and registry tables. app.ts passes it the validated config and the bundle.
 import { type App, Aws, CfnOutput, Duration, RemovalPolicy, Stack } from 'aws-cdk-lib'
 import { type Alarm, ComparisonOperator, type Metric, TreatMissingData } from 'aws-cdk-lib/aws-cloudwatch'
 import { SnsAction } from 'aws-cdk-lib/aws-cloudwatch-actions'
@@ -25,28 +27,28 @@ export interface StackOptions {
   /** The stack's name. */
   readonly name: string
   readonly deployment: Deployment
-  /** The folder of the bundle. */
+  /** The directory of the bundle. */
   readonly code: string
   /** The ARN of an SNS topic that gets the alarms. @default none: only the console shows them */
   readonly alarmTopic?: string | undefined
-  /** How many calls may run at once. @default the limit of the account */
+  /** The function's reserved concurrency. @default the account's limit */
   readonly concurrency?: number | undefined
-  /** With it, the function is a controller in this network, with a schedule in the place of a URL. @default none */
+  /** If set, the function is a controller in this VPC, with a schedule instead of a URL. @default none */
   readonly network?: Network | undefined
 }
 
 // Lambda's default timeout is 3 s, but a source may take 5 s. With the default, a slow source would make the call fail, and the caller
 // would not learn why. The rest of the time is for a cold start and the response.
 const MIN_TIMEOUT_MS = 15_000
-const BESIDE_ASK_MS = 10_000
-// With the EC2 client the process needs some 180 MB. Lambda gives CPU in proportion to memory. The client loads in 0.3 s on a whole CPU, in
+const TIMEOUT_MARGIN_MS = 10_000
+// With the EC2 client the process needs about 180 MB. Lambda gives CPU in proportion to memory. The client loads in 0.3 s on a whole CPU, in
 // 1 s with 512 MB and in 4 s with 128 MB. A warm call takes 1 or 2 ms with any size.
 const MEMORY_MB = 512
 const PERIOD = Duration.minutes(5)
-// An agent repeats a failed call, so a single failure is no alarm.
+// Agents retry failed requests, so a single failure should not raise an alarm.
 const ALARM_PERIODS = { evaluationPeriods: 3, datapointsToAlarm: 2 }
-// Calls that take this part of the timeout are an alarm. No agent waits that long, and Lambda will soon end such calls.
-const SLOW = 0.8
+// Calls that take this fraction of the timeout raise an alarm. No agent waits that long, and Lambda is close to killing them.
+const SLOW_FRACTION = 0.8
 
 /** Adds the stack: the function with its URL or its schedule, its role, log and alarms, and the tables for the leases of its registries. */
 export function createStack(
@@ -72,7 +74,9 @@ export function createStack(
     role.addToPolicy(new PolicyStatement({ actions: ['ssm:GetParameters'], resources }))
   }
 
-  const timeoutMs = network ? SCHEDULED_TIMEOUT_MS : Math.max(MIN_TIMEOUT_MS, deployment.longestAskMs + BESIDE_ASK_MS)
+  const timeoutMs = network
+    ? SCHEDULED_TIMEOUT_MS
+    : Math.max(MIN_TIMEOUT_MS, deployment.longestAskMs + TIMEOUT_MARGIN_MS)
   // Lambda accepts whole seconds only.
   const timeout = Duration.seconds(Math.ceil(timeoutMs / 1_000))
   const lambda = new LambdaFunction(stack, 'Function', {
@@ -94,11 +98,11 @@ export function createStack(
     },
     ...(concurrency !== undefined && { reservedConcurrentExecutions: concurrency }),
   })
-  // The app itself checks the callers, with `auth` of the config. AWS cannot: every agent has a token, but not every agent has a role.
+  // The app authenticates callers with the config's `auth`. IAM cannot: every agent has a token, but not every agent has a role.
   if (network === undefined) output(stack, 'Url', lambda.addFunctionUrl({ authType: FunctionUrlAuthType.NONE }).url)
   else schedule(lambda, network)
 
-  const slowest = timeout.toMilliseconds() * SLOW
+  const slowest = timeout.toMilliseconds() * SLOW_FRACTION
   const alarms = [
     alarm(stack, 'Errors', lambda.metricErrors({ period: PERIOD, statistic: 'Sum' }), 1),
     alarm(stack, 'Throttles', lambda.metricThrottles({ period: PERIOD, statistic: 'Sum' }), 1),
@@ -126,7 +130,7 @@ function createTable(stack: Stack, given: string, role: Role): TableV2 {
     // The number of writes depends on the number of nodes.
     billing: Billing.onDemand(),
     pointInTimeRecoverySpecification: { pointInTimeRecoveryEnabled: true },
-    // The table only has leases, which end soon anyway.
+    // The table holds only leases, which expire soon anyway.
     removalPolicy: RemovalPolicy.DESTROY,
   })
   table.grant(role, ...TABLE.actions)

@@ -1,11 +1,11 @@
 /**
- * The keys of the table for functions/stores/dynamodb.ts, and the permissions that the store needs. A transaction of puts needs no other
- * permission than a put.
+ * The keys of the table for functions/stores/dynamodb.ts, and the permissions that the store needs. A transaction of puts needs only
+ * dynamodb:PutItem.
  */
 export const TABLE = {
   partitionKey: 'topology',
   sortKey: 'node',
-  /** The attribute with the time from which DynamoDB may delete an item, in seconds since the Unix epoch. */
+  /** The TTL attribute: the time from which DynamoDB may delete an item, in seconds since the Unix epoch. */
   expiry: 'expires',
   actions: ['dynamodb:GetItem', 'dynamodb:PutItem', 'dynamodb:Query'],
 } as const

@@ -5,12 +5,12 @@ COPY package.json package-lock.json ./
 # The build needs no install scripts, and the image already has Node.
 RUN npm ci --ignore-scripts --no-fund --no-audit
 COPY . .
-# The same package that npm publishes. Its command is a single bundle without dependencies.
+# The same package that `npm pack` builds for a release. Its command is a single bundle without dependencies.
 RUN npm pack --pack-destination /tmp && tar -xzf /tmp/rollcall-*.tgz -C /tmp \
   && chmod 755 /tmp/package/dist/agent/cli.js \
   && mkdir -p /tmp/own /tmp/bin && ln -s ../../../opt/rollcall/dist/agent/cli.js /tmp/bin/rollcall
 
-# This stage runs nothing, so it is also built for processors that the building machine does not have.
+# This stage runs nothing, so it can be cross-built for other CPU architectures without emulation.
 FROM node:24-alpine
 COPY --from=build /tmp/package /opt/rollcall
 COPY --from=build /tmp/bin /usr/local/bin

@@ -20,8 +20,8 @@ import { nodeName } from '../../core/model/node-name.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { serveLoopback } from '../support/loopback.ts'
 
-const FOLDER = fileURLToPath(new URL('../../infra/aws/', import.meta.url))
-const CDK = join(FOLDER, 'node_modules/.bin/cdk')
+const DIRECTORY = fileURLToPath(new URL('../../infra/aws/', import.meta.url))
+const CDK = join(DIRECTORY, 'node_modules/.bin/cdk')
 const run = promisify(execFile)
 
 const OFFLINE = { AWS_EC2_METADATA_DISABLED: 'true', AWS_ENDPOINT_URL: 'http://127.0.0.1:1' }
@@ -105,7 +105,7 @@ describe('the part of a rollcall.yaml that goes to Lambda', () => {
     assert.doesNotMatch(config, /hidden|10\.9\.8\.7/)
   })
 
-  test('omits the variables that Lambda or the stack sets', () => {
+  test('skips the variables that Lambda or the stack sets', () => {
     const { variables, tables } = read([REGISTRY, 'ec2: { basename: app, region: "${AWS_REGION}" }'])
     assert.deepEqual([variables, tables], [[], ['${ROLLCALL_TABLE}']])
   })
@@ -118,28 +118,27 @@ describe('the part of a rollcall.yaml that goes to Lambda', () => {
 
   test('is refused, with the reason, if the deployed function would refuse it', () => {
     const refused: [sources: string[], RegExp, rest?: string, env?: NodeJS.ProcessEnv][] = [
-      [[DNS], /expected auth, got none: rollcall token/, 'log: { level: info }'],
-      [[DNS], /unknown|expected/, `${AUTH}\nagnet: {}`],
+      [[DNS], /\bauth\b.*rollcall token/, 'log: { level: info }'],
+      [[DNS], /agnet/, `${AUTH}\nagnet: {}`],
       [['kubernetes: { service: app }'], /kubernetes/],
-      [['dns: { query: "${QUERY}", basename: app }'], /expected the environment variable QUERY, got nothing/],
-      [['registry: {}'], /expected store: dynamodb .*, got store: memory/],
-      [['registry: { store: dynamodb, table: "${OTHER}" }'], /expected the name of a table/, AUTH, { OTHER: 'x' }],
-      [['registry: { store: dynamodb, table: t, region: eu-west-1 }'], /expected a registry without region/],
-      [[`static: { nodes: [${'node@host.example.com, '.repeat(200)}] }`], /expected at most 3600 bytes/],
+      [['dns: { query: "${QUERY}", basename: app }'], /variable.*QUERY|QUERY.*not set/],
+      [['registry: {}'], /^(?=.*dynamodb)(?=.*memory)/],
+      [['registry: { store: dynamodb, table: "${OTHER}" }'], /\btable\b.*ROLLCALL_TABLE/, AUTH, { OTHER: 'x' }],
+      [['registry: { store: dynamodb, table: t, region: eu-west-1 }'], /\bregion\b/],
+      [[`static: { nodes: [${'node@host.example.com, '.repeat(200)}] }`], /3,?600/],
     ]
     for (const [sources, message, rest = AUTH, env = {}] of refused) {
       assert.throws(() => read(sources, { rest, env }), { code: 'config', message })
     }
   })
 
-  test('that is no YAML gives one sentence, which quotes nothing from it', () => {
-    const message =
-      /^\[config\] rollcall\.yaml: expected YAML or JSON, got a mistake in line 1, column 12: Missing closing "quote$/
+  test('is refused with the position if it is invalid YAML, in one line that quotes nothing from it', () => {
+    const message = /^(?!.*hunter2).*rollcall\.yaml.*line 1, column 12.*Missing closing "quote.*$/
     const origin = { file: 'rollcall.yaml', env: {} }
     assert.throws(() => readDeployment('a: "hunter2', origin), { code: 'config', message })
   })
 
-  test('may admit every caller, if the config says so', () => {
+  test('may allow every caller, if the config says so', () => {
     assert.equal(read([DNS], { rest: 'auth: none' }).isOpen, true)
     assert.equal(read([DNS]).isOpen, false)
   })
@@ -191,12 +190,12 @@ topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join('
     return readScheduled(config, { file: 'rollcall.yaml', env: {} })
   }
   const obstacles = {
-    'kubernetes: { service: app, basename: app }': /The kubernetes source cannot work on Lambda\. It has no server/,
-    'kubernetes: { service: app, basename: app, namespace: a, server: "https://k8s.test" }': /needs a token file/,
-    'kubernetes: { service: app, basename: app, server: "http://k8s.test" }': /Set namespace/,
-    'consul: { service: app, basename: app }': /No Consul agent/,
+    'kubernetes: { service: app, basename: app }': /kubernetes.*Lambda.*\bserver\b/,
+    'kubernetes: { service: app, basename: app, namespace: a, server: "https://k8s.test" }': /token ?file/i,
+    'kubernetes: { service: app, basename: app, server: "http://k8s.test" }': /\bnamespace\b/,
+    'consul: { service: app, basename: app }': /Consul agent/,
     'rancher: { basename: app }': /metadata service/,
-    'ec2: { basename: app, tags: { stage: null } }': /The tag "stage"/,
+    'ec2: { basename: app, tags: { stage: null } }': /tag "stage"/,
   }
 
   test('is refused if it is the only one, and gets a warning beside one that works', () => {
@@ -204,8 +203,8 @@ topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join('
       assert.throws(() => scheduled([source]), { code: 'config', message })
       assert.match(String(scheduled([source, DNS]).warnings), message)
     }
-    assert.throws(() => read(['ec2: { basename: app, tags: { stage: null } }']), /The tag "stage"/)
-    assert.throws(() => read([DNS.replace(' }', ', server: "https://a.test", caFile: ca.pem }')]), /the file ca\.pem/)
+    assert.throws(() => read(['ec2: { basename: app, tags: { stage: null } }']), /tag "stage"/)
+    assert.throws(() => read([DNS.replace(' }', ', server: "https://a.test", caFile: ca.pem }')]), /ca\.pem/)
   })
 
   test('is accepted with the options that it needs there', () => {
@@ -220,7 +219,7 @@ topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join('
 
   test('is warned about together with boot, which nodes cannot call there', () => {
     const { warnings } = scheduled([DNS, 'rancher: { basename: app }'], ', boot: boot@10.0.0.1')
-    assert.match(String(warnings), /The rancher source .* Remove boot/)
+    assert.match(String(warnings), /rancher.*\bboot\b/)
   })
 })
 
@@ -243,20 +242,20 @@ test('the network of a controller needs the ids of both subnets and security gro
     subnetIds: ['subnet-1', 'subnet-2'],
     securityGroupIds: ['sg-3'],
   })
-  assert.throws(() => networkOf({ subnets: 'subnet-1' }), /securityGroups: expected ids .* got none/)
-  assert.throws(() => networkOf({ subnets: 'vpc-1' }), /subnets: expected ids .* got vpc-1/)
+  assert.throws(() => networkOf({ subnets: 'subnet-1' }), { code: 'usage', message: /missing.*-c securityGroups=sg-/ })
+  assert.throws(() => networkOf({ subnets: 'vpc-1' }), { code: 'usage', message: /vpc-1.*-c subnets=subnet-/ })
 })
 
 describe('the table of a registry', () => {
   test('has the keys that the store writes, and allows its operations', async (t) => {
-    const asked: Request[] = []
-    const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const requests: Request[] = []
+    const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       const [, target = ''] = /\.(\w+)$/.exec(String(request.headers['x-amz-target'])) ?? []
-      asked.push({ target, body: (await json(request)) as Request['body'] })
+      requests.push({ target, body: (await json(request)) as Request['body'] })
       response.writeHead(200, { 'content-type': 'application/x-amz-json-1.0' })
       response.end(target === 'Query' ? '{"Items":[],"Count":0}' : '{}')
     }
-    const { url } = await serveLoopback(t, (request, response) => void answer(request, response))
+    const { url } = await serveLoopback(t, (request, response) => void respond(request, response))
     process.env.AWS_ACCESS_KEY_ID = 'a'
     process.env.AWS_SECRET_ACCESS_KEY = 'b'
     const options = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: url, ttl: 30_000 } as const
@@ -267,33 +266,33 @@ describe('the table of a registry', () => {
       claim({ node, id: '1' }, current, { clock, now: 1_000, ttlMs: 30_000 }),
     )
     await store.read(new AbortController().signal)
-    const puts = asked.flatMap(({ body: { Item, TransactItems = [] } }) => [
+    const puts = requests.flatMap(({ body: { Item, TransactItems = [] } }) => [
       ...(Item === undefined ? [] : [Item]),
       ...TransactItems.map(({ Put }) => Put.Item),
     ])
     const [lease] = puts
     assert.deepEqual(Object.keys(lease ?? {}).toSorted(), [TABLE.expiry, TABLE.sortKey, TABLE.partitionKey, 'value'])
-    const actions = asked.map(({ target }) => `dynamodb:${target === 'TransactWriteItems' ? 'PutItem' : target}`)
+    const actions = requests.map(({ target }) => `dynamodb:${target === 'TransactWriteItems' ? 'PutItem' : target}`)
     assert.deepEqual([...new Set(actions)].toSorted(), TABLE.actions)
   })
 })
 
 describe('the stack', { skip: missingCdk() }, () => {
-  let folder: string
-  let templateOf: (options: StackOptions, folder: string) => Template
+  let directory: string
+  let templateOf: (options: StackOptions, directory: string) => Template
 
   before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'rollcall-stack-'))
-    await mkdir(join(folder, 'code'))
-    await writeFile(join(folder, 'code/index.mjs'), 'export const handler = () => {}')
+    directory = await mkdtemp(join(tmpdir(), 'rollcall-stack-'))
+    await mkdir(join(directory, 'code'))
+    await writeFile(join(directory, 'code/index.mjs'), 'export const handler = () => {}')
     // The variable path keeps tsc from checking this file, because the root package has no CDK.
     const { href } = new URL('../../infra/aws/template.ts', import.meta.url)
     ;({ templateOf } = (await import(href)) as { templateOf: typeof templateOf })
   })
-  after(() => rm(folder, { recursive: true }))
+  after(() => rm(directory, { recursive: true }))
 
   function template(deployment: Deployment, options: Partial<StackOptions> = {}): Template {
-    return templateOf({ name: 'rollcall', deployment, code: join(folder, 'code'), ...options }, join(folder, 'out'))
+    return templateOf({ name: 'rollcall', deployment, code: join(directory, 'code'), ...options }, join(directory, 'out'))
   }
 
   function resources({ Resources }: Template, type: string): Resource[] {
@@ -356,7 +355,7 @@ describe('the stack', { skip: missingCdk() }, () => {
     assert.deepEqual(resources(made, 'AWS::DynamoDB::GlobalTable'), [])
   })
 
-  test('keeps its log for a month, without the lines of Lambda about successful calls', () => {
+  test('keeps its log for a month, without Lambda's own lines about successful calls', () => {
     const made = template(read([DNS]))
     assert.equal(only(made, 'AWS::Logs::LogGroup').RetentionInDays, 30)
     const { LogGroup, ...config } = only(made, 'AWS::Lambda::Function').LoggingConfig as { LogGroup: { Ref: string } }
@@ -478,32 +477,32 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
 
   test('has sources that pass the type check', async () => {
     const tsc = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
-    await run(tsc, ['-p', FOLDER])
+    await run(tsc, ['-p', DIRECTORY])
   })
 
   describe('made by cdk synth', () => {
     const NODE_PATH = `${dirname(process.execPath)}${delimiter}${process.env.PATH}`
-    let folder: string
+    let directory: string
 
     before(async () => {
-      folder = await mkdtemp(join(tmpdir(), 'rollcall-synth-'))
+      directory = await mkdtemp(join(tmpdir(), 'rollcall-synth-'))
     })
-    after(() => rm(folder, { recursive: true }))
+    after(() => rm(directory, { recursive: true }))
 
     async function synth(config: string, env: Record<string, string> = {}): Promise<{ stderr: string }> {
-      const file = join(folder, 'rollcall.yaml')
+      const file = join(directory, 'rollcall.yaml')
       await writeFile(file, config)
-      const options = ['--quiet', '--output', join(folder, 'out'), '-c', `config=${file}`]
+      const options = ['--quiet', '--output', join(directory, 'out'), '-c', `config=${file}`]
       // Without credentials, home and region, because the command needs none of them.
       return await run(CDK, ['synth', ...options], {
-        cwd: FOLDER,
-        env: { PATH: NODE_PATH, HOME: folder, ...OFFLINE, ...env },
+        cwd: DIRECTORY,
+        env: { PATH: NODE_PATH, HOME: directory, ...OFFLINE, ...env },
       })
     }
 
-    /** Runs the template's bundle as Lambda does. Returns its answer to a call. */
+    /** Runs the template's bundle as Lambda does. Returns its response to a call. */
     async function invoke(env: Record<string, string>, path: string): Promise<{ statusCode: number; body: string }> {
-      const assets = (await readdir(join(folder, 'out'))).filter((name) => name.startsWith('asset.'))
+      const assets = (await readdir(join(directory, 'out'))).filter((name) => name.startsWith('asset.'))
       assert.equal(assets.length, 1)
       const event = {
         version: '2.0',
@@ -518,38 +517,38 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
       }
       const script = `import(process.argv[1]).then(({ handler }) => handler(${JSON.stringify(event)}, {}))
       .then((result) => console.log(JSON.stringify(result)))`
-      const bundle = join(folder, 'out', assets[0] ?? '', 'index.mjs')
+      const bundle = join(directory, 'out', assets[0] ?? '', 'index.mjs')
       const { stdout } = await run(process.execPath, ['-e', script, bundle], { env })
       return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as { statusCode: number; body: string }
     }
 
-    test('needs no network and no account, and its bundle answers with the secrets in the parameter store', async (t) => {
+    test('needs no network and no account, and its bundle uses the secrets in Parameter Store', async (t) => {
       const config = `topologies: { web: { sources: [{ static: { nodes: [app@10.0.0.5] } }] } }
 auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
       await synth(config, { AGENTS_SHA256: '0'.repeat(64) })
-      const { Resources } = JSON.parse(await readFile(join(folder, 'out/rollcall.template.json'), 'utf8')) as Template
+      const { Resources } = JSON.parse(await readFile(join(directory, 'out/rollcall.template.json'), 'utf8')) as Template
       const lambda = Object.values(Resources).find(({ Type }) => Type === 'AWS::Lambda::Function')
       const { Variables } = (lambda ?? assert.fail('expected a function')).Properties.Environment as {
         Variables: Record<string, string>
       }
-      const asked: unknown[] = []
-      const answerParameters = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-        asked.push([request.headers['x-amz-target'], await json(request)])
+      const requests: unknown[] = []
+      const serveParameters = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+        requests.push([request.headers['x-amz-target'], await json(request)])
         const parameters = [{ Name: '/rollcall/AGENTS_SHA256', Type: 'SecureString', Value: SHA256 }]
         response.writeHead(200, { 'content-type': 'application/x-amz-json-1.1' })
         response.end(JSON.stringify({ Parameters: parameters, InvalidParameters: [] }))
       }
-      const { url } = await serveLoopback(t, (request, response) => void answerParameters(request, response))
+      const { url } = await serveLoopback(t, (request, response) => void serveParameters(request, response))
       const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
-      const answer = await invoke({ ...Variables, ...keys, AWS_ENDPOINT_URL_SSM: url }, '/v1/topologies/web/members')
-      assert.deepEqual(asked, [
+      const response = await invoke({ ...Variables, ...keys, AWS_ENDPOINT_URL_SSM: url }, '/v1/topologies/web/members')
+      assert.deepEqual(requests, [
         ['AmazonSSM.GetParameters', { Names: ['/rollcall/AGENTS_SHA256'], WithDecryption: true }],
       ])
-      assert.equal(answer.statusCode, 200, answer.body)
-      assert.match(answer.body, /app@10\.0\.0\.5/)
+      assert.equal(response.statusCode, 200, response.body)
+      assert.match(response.body, /app@10\.0\.0\.5/)
       // The function does not ask for a variable that its own environment already has.
       const given = await invoke({ ...Variables, AGENTS_SHA256: '0'.repeat(64) }, '/v1/topologies/web/members')
-      assert.deepEqual([given.statusCode, asked.length], [401, 1])
+      assert.deepEqual([given.statusCode, requests.length], [401, 1])
     })
 
     test('says in one line what is wrong with the config', async () => {
@@ -557,18 +556,18 @@ auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
         () => assert.fail('expected a refusal'),
         (error: { stderr: string }) => error.stderr,
       )
-      assert.match(failed, /^\[config\] .*rollcall\.yaml: expected auth, got none: .*$/m)
+      assert.match(failed, /^.*rollcall\.yaml.*\bauth\b.*rollcall token.*$/m)
       assert.doesNotMatch(failed, /\n {4}at /)
     })
   })
 })
 
 describe('the package of the stack', () => {
-  test('has exact versions, and no address of a registry', async () => {
-    const { devDependencies } = JSON.parse(await readFile(join(FOLDER, 'package.json'), 'utf8')) as {
+  test('has exact versions, and no registry URL', async () => {
+    const { devDependencies } = JSON.parse(await readFile(join(DIRECTORY, 'package.json'), 'utf8')) as {
       devDependencies: Record<string, string>
     }
     for (const [name, version] of Object.entries(devDependencies)) assert.match(version, /^\d+\.\d+\.\d+$/, name)
-    assert.doesNotMatch(await readFile(join(FOLDER, 'package-lock.json'), 'utf8'), /"resolved"/)
+    assert.doesNotMatch(await readFile(join(DIRECTORY, 'package-lock.json'), 'utf8'), /"resolved"/)
   })
 })

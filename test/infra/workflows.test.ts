@@ -6,16 +6,16 @@ import { fileURLToPath } from 'node:url'
 import { missingPrograms } from '../support/programs.ts'
 
 const ROOT = new URL('../../', import.meta.url)
-const FOLDER = new URL('.github/workflows/', ROOT)
+const DIRECTORY = new URL('.github/workflows/', ROOT)
 
-test('the workflows are valid, also the shell commands in them', {
+test('the workflows and their shell commands are valid', {
   skip: missingPrograms('actionlint', 'shellcheck'),
 }, () => {
   execFileSync('actionlint', { cwd: fileURLToPath(ROOT), encoding: 'utf8', stdio: 'pipe' })
 })
 
 test('every action is pinned by its commit, with the version beside it: a tag can be moved to other code', () => {
-  const lines = readdirSync(FOLDER).flatMap((file) => readFileSync(new URL(file, FOLDER), 'utf8').split('\n'))
+  const lines = readdirSync(DIRECTORY).flatMap((file) => readFileSync(new URL(file, DIRECTORY), 'utf8').split('\n'))
   const uses = lines.filter((line) => /\buses: (?!\.\/)/.test(line))
   assert.ok(uses.length > 5)
   for (const line of uses) assert.match(line, /uses: [\w/-]+@[0-9a-f]{40} # v\d+\.\d+\.\d+$/)

@@ -24,11 +24,11 @@ const { createTestHarness } = await import('wrangler')
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TABLE = 'leases'
 
-let folder = ''
+let directory = ''
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rollcall-deployed-'))
+  directory = await mkdtemp(join(tmpdir(), 'rollcall-deployed-'))
 })
-after(() => rm(folder, { recursive: true }))
+after(() => rm(directory, { recursive: true }))
 
 /** A config with one topology per source. Its name is the node that the source lists. */
 function configOf(sources: Readonly<Record<string, object>>): string {
@@ -53,10 +53,10 @@ async function checkTopologies({ fetch }: Host, sources: Readonly<Record<string,
   for (const path of ['/openapi.json', '/', '/status.css']) assert.equal((await fetch(path)).status, 200, path)
 }
 
-it('the asset of the AWS stack reads its parameters, queries each kind of source and keeps leases in DynamoDB', {
+it('the AWS stack's bundle reads its parameters, queries each kind of source and keeps leases in DynamoDB', {
   skip: missingStack() || missingLambda() || missingPrograms('moto_server'),
 }, async (t) => {
-  const asset = join(folder, 'asset')
+  const asset = join(directory, 'asset')
   await bundle(asset)
   const upstream = await startUpstream()
   t.after(() => upstream.close())
@@ -90,7 +90,7 @@ it('the asset of the AWS stack reads its parameters, queries each kind of source
 })
 
 it('the Worker that wrangler deploys queries each kind of source and keeps leases in its objects', async (t) => {
-  const output = join(folder, 'worker')
+  const output = join(directory, 'worker')
   const wrangler = join(ROOT, 'test/node_modules/.bin/wrangler')
   await run([wrangler, 'deploy', '--dry-run', '--outdir', output], { cwd: ROOT, bin: dirname(process.execPath) })
   // The same settings, but for the built files.

@@ -70,7 +70,7 @@ export function describeOtherHosts({ folder, root, missing }: Installed): void {
         const exited = once(child, 'exit')
         t.after(() => child.kill('SIGKILL'))
         const url = `http://127.0.0.1:${port}${path}`
-        await until('the host to answer', async () => (await fetch(`${url}/healthz`)).ok, {
+        await until('the host to respond', async () => (await fetch(`${url}/healthz`)).ok, {
           timeoutMs: 60_000,
           hint: () => output,
         })

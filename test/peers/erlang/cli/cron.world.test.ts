@@ -41,9 +41,9 @@ describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
       NODES.map(async (name) => {
         const peer = await startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
         t.after(() => peer.kill())
-        const folder = await temporaryFolder({ 'cron.sh': edit(script) })
-        t.after(() => folder.remove())
-        const { path } = folder
+        const directory = await temporaryFolder({ 'cron.sh': edit(script) })
+        t.after(() => directory.remove())
+        const { path } = directory
         await mkdir(join(path, 'bin'))
         await writeFile(join(path, 'bin/app'), RELEASE)
         await chmod(join(path, 'bin/app'), 0o755)
@@ -72,9 +72,9 @@ describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
   })
 
   test('connects to a name of others, and runs no code in it', async (t) => {
-    const folder = await temporaryFolder({})
-    t.after(() => folder.remove())
-    const proof = join(folder.path, 'proof')
+    const directory = await temporaryFolder({})
+    t.after(() => directory.remove())
+    const proof = join(directory.path, 'proof')
     const plan = `connect x#{File.touch!("${proof}")}@127.0.0.1\nconnect b@127.0.0.1\n`
     // No function gives such a name. The script must not depend on it.
     const { url } = await serveLoopback(t, (_request, response) => void response.end(plan))
