@@ -13,19 +13,19 @@ import { missingPrograms } from '../support/programs.ts'
 
 const run = promisify(execFile)
 
-/** The text of a guide in docs/. */
+/** The text of a guide in docs/guides/. */
 async function guide(name: string): Promise<string> {
-  return await readFile(join(import.meta.dirname, `../../docs/${name}.md`), 'utf8')
+  return await readFile(join(import.meta.dirname, `../../docs/guides/${name}.md`), 'utf8')
 }
 
-test('systemd accepts the units of docs/vm.md', { skip: missingPrograms('systemd-analyze') }, async (t) => {
-  const [agent = '', node = ''] = blocks(await guide('vm'), 'ini')
+test('systemd accepts the units of docs/guides/sidecar.md', { skip: missingPrograms('systemd-analyze') }, async (t) => {
+  const [agent = '', node = ''] = blocks(await guide('sidecar'), 'ini')
   const app = '[Service]\nUser=root\nExecStart=/bin/sleep 1\n'
-  const folder = await temporaryFolder({ 'rollcall.service': agent, 'app.service': app })
-  t.after(() => folder.remove())
-  await mkdir(join(folder.path, 'app.service.d'))
-  await writeFile(join(folder.path, 'app.service.d/rollcall.conf'), node)
-  const units = ['rollcall.service', 'app.service'].map((unit) => join(folder.path, unit))
+  const directory = await temporaryFolder({ 'rollcall.service': agent, 'app.service': app })
+  t.after(() => directory.remove())
+  await mkdir(join(directory.path, 'app.service.d'))
+  await writeFile(join(directory.path, 'app.service.d/rollcall.conf'), node)
+  const units = ['rollcall.service', 'app.service'].map((unit) => join(directory.path, unit))
   // It only prints what it ignores, and exits with 0.
   const { stderr } = await run('systemd-analyze', ['verify', ...units])
   assert.equal(stderr, '')
@@ -41,8 +41,8 @@ test('a shell can parse the commands of every document', async () => {
   }
 })
 
-test('each config that a guide gives a function as JSON is one', async () => {
-  const [lambda, node] = await Promise.all(['lambda', 'deno-bun'].map(guide))
+test('the JSON configs in the function guides are valid', async () => {
+  const [lambda, node] = await Promise.all(['function-lambda', 'function-hosts'].map(guide))
   const { Variables } = JSON.parse(blocks(lambda ?? '', 'json')[0] ?? '') as { Variables: Record<string, string> }
   const configs = [Variables['ROLLCALL_CONFIG'], /ROLLCALL_CONFIG='(.*?)'/.exec(node ?? '')?.[1]]
   for (const text of configs) {
@@ -51,25 +51,28 @@ test('each config that a guide gives a function as JSON is one', async () => {
   }
 })
 
-test('the server of docs/deno-bun.md registers a node, and lists it', { skip: missingPrograms('curl') }, async (t) => {
-  const page = await guide('deno-bun')
-  const [program = ''] = blocks(page, 'js')
-  const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
-  t.after(() => rm(folder, { recursive: true }))
+test('the server of docs/guides/function-hosts.md registers a node and lists it', {
+  skip: missingPrograms('curl'),
+}, async (t) => {
+  const page = await guide('function-hosts')
+  const program = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? assert.fail('no server.js')
+  const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
+  t.after(() => rm(directory, { recursive: true }))
   const entries = program
     .replace('rollcall/core', '../../../core/index.ts')
     .replace('rollcall/functions', '../../../functions')
-  await writeFile(join(folder, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
+  await writeFile(join(directory, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
   const [, ROLLCALL_CONFIG] = /ROLLCALL_CONFIG='(.*?)'/.exec(page) ?? []
-  const child = spawn(process.execPath, [join(folder, 'server.ts')], {
-    cwd: folder,
+  const child = spawn(process.execPath, [join(directory, 'server.ts')], {
+    cwd: directory,
     env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   t.after(() => child.kill('SIGKILL'))
   const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
   const { url } = JSON.parse(line) as { url: string }
-  const commands = blocks(page, 'sh').at(-1)?.replaceAll('http://127.0.0.1:8787', url) ?? ''
+  const check = blocks(page, 'sh').find((body) => body.startsWith('curl -X PUT')) ?? assert.fail('no check')
+  const commands = check.replaceAll('http://127.0.0.1:8787', url)
   const { stdout } = await run('sh', ['-ec', commands])
   assert.match(stdout, /"members":\[\{"node":"app@10\.0\.0\.5","status":"up"/)
 })

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { GUARANTEES, LIMITS } from './security-claims.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2 }
+const ALL_LIMITS = Object.values(LIMITS).flat()
 
 function read(file: string): string {
   return readFileSync(new URL(file, ROOT), 'utf8')
@@ -11,42 +13,58 @@ function read(file: string): string {
 
 /** The number after a name, as in `NAME = 64 * 1024`, `name: 5` or `name(5`. */
 function numberIn(file: string, name: string): number | undefined {
-  const [, ...behind] = read(file).split(name)
-  const products = behind.flatMap((rest) => /^(?: =|:|\(|,) ?([\d_]+(?: \* [\d_]+)*)/.exec(rest)?.[1] ?? [])
+  const [, ...after] = read(file).split(name)
+  const products = after.flatMap((rest) => /^(?: =|:|\(|,) ?([\d_]+(?: \* [\d_]+)*)/.exec(rest)?.[1] ?? [])
   return products[0]?.split(' * ').reduce((product, factor) => product * Number(factor.replaceAll('_', '')), 1)
 }
 
-test('every limit in SECURITY.md is the one in the code, and its test exists', () => {
-  const rows = [
-    ...read('SECURITY.md').matchAll(/^\| (.+?) \| ([\d,]+)(?: (\w+))? \| `(.+?)` in `(.+?)` \| `(.+?)` \|$/gm),
-  ]
-  const [, table = ''] = read('SECURITY.md').split('| input | bound |')
-  assert.equal(rows.length, table.split('\n').filter((line) => line.startsWith('| ')).length)
-  assert.ok(rows.length > 25)
-  for (const [, input = '', amount = '', unit = '', name = '', file = '', suite = ''] of rows) {
-    const bound = Number(amount.replaceAll(',', '')) * (UNITS[unit] ?? 1)
-    assert.equal(numberIn(file, name), bound, `${input}: ${name} in ${file}`)
+/** The cells of each row of the table in SECURITY.md that has this header. */
+function rowsOf(header: string): string[][] {
+  const [, rest = assert.fail(`SECURITY.md has no table ${header}`)] = read('SECURITY.md').split(`${header}\n`)
+  const [, ...rows] = rest.slice(0, rest.indexOf('\n\n')).split('\n')
+  return rows.map((row) => row.slice(2, -2).split(' | '))
+}
+
+test('SECURITY.md lists exactly the limits of security-claims.ts', () => {
+  assert.deepEqual(
+    rowsOf('| Input | Limits |'),
+    Object.entries(LIMITS).map(([input, limits]) => [input, limits.map(({ text }) => text).join('; ')]),
+  )
+})
+
+test('every limit is the one in the code, and its test exists', () => {
+  assert.ok(ALL_LIMITS.length > 25)
+  for (const { text, name, file, test: suite } of ALL_LIMITS) {
+    const [amount = '', unit = ''] = text.split(' ')
+    const limit = Number(amount.replaceAll(',', '')) * (UNITS[unit] ?? 1)
+    assert.equal(numberIn(file, name), limit, `${text}: ${name} in ${file}`)
     assert.ok(existsSync(new URL(suite, ROOT)), suite)
   }
 })
 
-test('everything in SECURITY.md that an attacker cannot do has a test that tries it', () => {
-  const [, table = ''] = read('SECURITY.md').split('| attacker | cannot | test |\n|---|---|---|\n')
-  const rows = table.slice(0, table.indexOf('\n\n')).split('\n')
-  assert.ok(rows.length > 12)
-  for (const row of rows) {
-    const [, file = '', name = ''] = /\| `(test\/\S+\.ts)` "(.+)" \|$/.exec(row) ?? assert.fail(row)
-    assert.match(read(file).replaceAll(name, 'NAME'), /\b(test|it)\(\s*['`]NAME['`],/, `${file}: ${name}`)
+test('SECURITY.md lists exactly the guarantees of security-claims.ts', () => {
+  assert.deepEqual(
+    rowsOf('| Attacker | Can | Cannot |').map(([attacker, , cannot = '']) => [attacker, cannot.toLowerCase()]),
+    Object.entries(GUARANTEES).map(([attacker, claims]) => [attacker, Object.keys(claims).join('; ').toLowerCase()]),
+  )
+})
+
+test('everything that an attacker cannot do has a test that tries it', () => {
+  const claims = Object.values(GUARANTEES).flatMap((each) => Object.entries(each))
+  assert.ok(claims.length > 12)
+  for (const [claim, tests] of claims) {
+    assert.ok(tests.length > 0, claim)
+    for (const [file, title] of tests) {
+      assert.match(read(file).replaceAll(title, 'TITLE'), /\b(test|it)\(\s*['`]TITLE['`],/, `${file}: ${title}`)
+    }
   }
 })
 
-test('the largest answer that each source accepts is in SECURITY.md', () => {
-  const security = read('SECURITY.md')
-  const bounds = globSync('{sources,clients,agent/plugins}/**/*.ts', { cwd: ROOT }).flatMap((file) =>
-    [...read(file).matchAll(/^const (MAX_\w*BYTES) = \d+ \* 1024 \* 1024$/gm)].map(
-      ([, name]) => `\`${name}\` in \`${file}\``,
-    ),
+test('the response size limit of every source is listed', () => {
+  const listed = ALL_LIMITS.map(({ name, file }) => `${name} in ${file}`)
+  const found = globSync('{sources,clients,agent/plugins}/**/*.ts', { cwd: ROOT }).flatMap((file) =>
+    [...read(file).matchAll(/^const (MAX_\w*BYTES) = \d+ \* 1024 \* 1024$/gm)].map(([, name]) => `${name} in ${file}`),
   )
-  assert.ok(bounds.length > 5)
-  for (const bound of bounds) assert.ok(security.includes(bound), `expected a row with ${bound}`)
+  assert.ok(found.length > 5)
+  for (const limit of found) assert.ok(listed.includes(limit), `Add ${limit} to security-claims.ts and SECURITY.md.`)
 })

@@ -40,11 +40,11 @@ async function writeNode(directory: string, offsetMs: number): Promise<void> {
   })
 }
 
-/** Follows the steps of docs/guides/cron.md. */
+/** Follows the steps of "A cron job per node" in docs/guides/scheduled.md. */
 export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
   const rollcall = join(folder, 'node_modules/.bin/rollcall')
 
-  /** Steps 1 to 3, with workerd in place of Cloudflare. */
+  /** Steps 1 and 2, with workerd in place of Cloudflare. */
   async function deployFunction(t: TestContext, page: string) {
     const cwd = await mkdtemp(join(folder, 'project-'))
     const [, token, sha256] = /^token +(\S+)\nsha256 +(\S+)/.exec(await run([rollcall, 'token'], { cwd, bin }))
@@ -69,17 +69,18 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
     return { url: url.origin, token, stop: () => harness.close() }
   }
 
-  it('docs/guides/cron.md connects four nodes, and then removes the one whose job has ended', {
+  it('the cron jobs of docs/guides/scheduled.md connect four nodes, and remove the one whose job has ended', {
     skip: missing || missingPrograms('erl', 'curl'),
     timeout: 900_000,
   }, async (t) => {
-    const page = await readFile(join(root, 'docs/guides/cron.md'), 'utf8')
+    const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
+    const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
     const programs = await mkdtemp(join(folder, 'programs-'))
     const { url, token, stop } = await deployFunction(t, page)
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
 
-    /** Steps 5 and 6, with a directory as the machine. */
+    /** Steps 3 and 4, with a directory as the machine. */
     async function setUpMachine(name: string) {
       const crontab = blocks(page, 'crontab')[0].replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
       const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))

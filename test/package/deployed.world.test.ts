@@ -53,7 +53,7 @@ async function checkTopologies({ fetch }: Host, sources: Readonly<Record<string,
   for (const path of ['/openapi.json', '/', '/status.css']) assert.equal((await fetch(path)).status, 200, path)
 }
 
-it('the AWS stack's bundle reads its parameters, queries each kind of source and keeps leases in DynamoDB', {
+it('the bundle of the AWS stack reads its parameters, queries each kind of source and keeps leases in DynamoDB', {
   skip: missingStack() || missingLambda() || missingPrograms('moto_server'),
 }, async (t) => {
   const asset = join(directory, 'asset')

@@ -28,7 +28,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 // Each program, with the guide that contains it.
 const PROGRAMS = {
-  'server.mjs': 'function-hosts',
+  'server.js': 'function-hosts',
   'index.mjs': 'function-lambda',
   'controller.mjs': 'scheduled',
 }
@@ -83,7 +83,7 @@ describe('the programs of the guides, beside the installed package', { skip: mis
     it(`serve on ${name}`, { skip: missing }, async () => {
       const [program = '', ...args] = command
       const env = { PATH: process.env['PATH'], HOME: folder, PORT: '0', ROLLCALL_CONFIG }
-      const child = spawn(program, [...args, 'server.mjs'], { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
+      const child = spawn(program, [...args, 'server.js'], { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
       const exited = once(child, 'exit')
       try {
         const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), exited])

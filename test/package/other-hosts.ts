@@ -62,7 +62,7 @@ export function describeOtherHosts({ folder, root, missing }: Installed): void {
 
       async function start() {
         const port = await freePort()
-        const own = { PORT: String(port), DENO_SERVE_ADDRESS: `tcp:127.0.0.1:${port}`, HOME: cwd }
+        const own = { BIND: '127.0.0.1', PORT: String(port), DENO_SERVE_ADDRESS: `tcp:127.0.0.1:${port}`, HOME: cwd }
         const env = { ...own, DATABASE_URL: postgres.url, ROLLCALL_CONFIG: JSON.stringify(config) }
         const child = spawn(program, args, { cwd, env })
         let output = ''
@@ -96,7 +96,7 @@ export function describeOtherHosts({ folder, root, missing }: Installed): void {
       return one
     }
 
-    it('has a server for Cloud Run, which ends at SIGTERM', async (t) => {
+    it('has a server for Cloud Run, which exits on SIGTERM', async (t) => {
       const { child, exited } = await check(t, 'cloud-run', [NODE, 'server.js'], '')
       child.kill('SIGTERM')
       assert.deepEqual(await exited, [0, null])

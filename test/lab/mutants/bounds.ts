@@ -1,26 +1,27 @@
+// Mutants for the input limits of SECURITY.md: each raises one limit tenfold, which the limit's test must notice.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { LIMITS } from '../../docs/security-claims.ts'
 
-/** A limit of SECURITY.md that is ten times as large in the code. */
+/** A source file with one limit raised tenfold. */
 export interface RaisedBound {
   readonly file: string
   readonly faulty: string
   readonly wrong: string
-  /** The suite that the row names. It must send more than the limit. */
+  /** The limit's test file. It must send more than the limit. */
   readonly suite: string
 }
 
-const ROW = /^\| (.+?) \| ([\d,]+ ?\w*) \| `(.+?)` in `(.+?)` \| `(.+?)` \|$/gm
-
-/** One fault for each limit of the table in SECURITY.md. */
+/** One mutant for each limit in test/docs/security-claims.ts. */
 export function raisedBounds(root: string): RaisedBound[] {
-  const rows = [...readFileSync(join(root, 'SECURITY.md'), 'utf8').matchAll(ROW)]
-  return rows.map(([, input = '', bound = '', name = '', file = '', suite = '']) => {
-    const text = readFileSync(join(root, file), 'utf8')
-    // As in `NAME = 64 * 1024`, `name: 5` or `name(5`.
-    const value = new RegExp(`${name}(?: =|:|\\(|,) ?\\d[\\d_]*(?: \\* [\\d_]+)*`)
-    const faulty = text.replace(value, (found) => `${found} * 10`)
-    if (faulty === text) throw new Error(`[mutants] expected the number of ${name} in ${file}, got none`)
-    return { file, faulty, wrong: `${file} ${name}: ${input} may be ten times ${bound}`, suite }
-  })
+  return Object.entries(LIMITS).flatMap(([input, limits]) =>
+    limits.map(({ text, name, file, test }) => {
+      const source = readFileSync(join(root, file), 'utf8')
+      // As in `NAME = 64 * 1024`, `name: 5` or `name(5`.
+      const value = new RegExp(`${name}(?: =|:|\\(|,) ?\\d[\\d_]*(?: \\* [\\d_]+)*`)
+      const faulty = source.replace(value, (found) => `${found} * 10`)
+      if (faulty === source) throw new Error(`Cannot find the value of ${name} in ${file}. Update security-claims.ts.`)
+      return { file, faulty, wrong: `${file} ${name}: ${input} allows ten times ${text}`, suite: test }
+    }),
+  )
 }

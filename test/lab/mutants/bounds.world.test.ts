@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 
 const RUN = fileURLToPath(new URL('run.ts', import.meta.url))
 
-// It takes two minutes of CPU time. On a failure, the error has the limits that no test noticed.
-test('if a limit of SECURITY.md is ten times as large in the code, the test in its row fails', async () => {
+// It takes two minutes of CPU time. On a failure, the error lists the limits that no test noticed.
+test('raising any limit of SECURITY.md tenfold makes its test fail', async () => {
   // With this variable, the tests would report to the runner of this test.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
   await promisify(execFile)(process.execPath, [RUN, 'bounds'], { env })

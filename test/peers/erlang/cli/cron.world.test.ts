@@ -20,20 +20,20 @@ const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
 const RELEASE = `#!/bin/sh
 [ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`
 
-describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
+describe('cron.sh of docs/guides/scheduled.md', {
   skip: missingPrograms('erl', 'elixir', 'curl'),
   timeout: 300_000,
 }, () => {
   async function serveSource(port: number, source: object) {
-    // A node that a source omits is removed at the next run.
+    // A node that a source stops listing is removed at the next run.
     const policy = { misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
     const topologies = { web: { interval: '100ms', sources: [source], policy } }
     return await serve({ config: parseConfig({ topologies }, { file: 'test', env: {} }), log: createMemoryLog(), port })
   }
 
-  /** Starts the nodes. Each has a folder with its release and the script. */
+  /** Starts the nodes. Each has a directory with its release and the script. */
   async function startNodes(t: TestContext, url: string, edit = (script: string) => script) {
-    const page = await readFile(new URL('../../../../docs/guides/cron.md', import.meta.url), 'utf8')
+    const page = await readFile(new URL('../../../../docs/guides/scheduled.md', import.meta.url), 'utf8')
     const [, script = ''] = /^```sh\n(# cron\.sh.*?)^```$/ms.exec(page) ?? []
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
@@ -58,7 +58,7 @@ describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
     )
   }
 
-  test('registers and connects the nodes, and begins anew after a damaged state', async (t) => {
+  test('registers and connects the nodes, and starts over after a corrupt state', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
     t.after(close)
     const nodes = await startNodes(t, url)
@@ -71,12 +71,12 @@ describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
     await first.run()
   })
 
-  test('connects to a name of others, and runs no code in it', async (t) => {
+  test('runs no code from an untrusted node name', async (t) => {
     const directory = await temporaryFolder({})
     t.after(() => directory.remove())
     const proof = join(directory.path, 'proof')
     const plan = `connect x#{File.touch!("${proof}")}@127.0.0.1\nconnect b@127.0.0.1\n`
-    // No function gives such a name. The script must not depend on it.
+    // A real function never returns such a name, but the script must not rely on that.
     const { url } = await serveLoopback(t, (_request, response) => void response.end(plan))
     const [first] = await startNodes(t, url)
     assert.ok(first)
@@ -85,7 +85,7 @@ describe('the script for cron in docs/guides/cron.md, with curl and a shell', {
     assert.equal(existsSync(proof), false)
   })
 
-  test('takes its node out when the sources omit it, and changes nothing while the function is down', async (t) => {
+  test('disconnects its node when the sources stop listing it, and changes nothing while the function is down', async (t) => {
     const port = await freePort()
     const before = await serveSource(port, { static: { nodes: NODES } })
     const nodes = await startNodes(t, before.url, (script) => script.replace(/^call -X PUT.*\n/m, ''))
