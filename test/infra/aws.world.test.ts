@@ -292,7 +292,10 @@ describe('the stack', { skip: missingCdk() }, () => {
   after(() => rm(directory, { recursive: true }))
 
   function template(deployment: Deployment, options: Partial<StackOptions> = {}): Template {
-    return templateOf({ name: 'rollcall', deployment, code: join(directory, 'code'), ...options }, join(directory, 'out'))
+    return templateOf(
+      { name: 'rollcall', deployment, code: join(directory, 'code'), ...options },
+      join(directory, 'out'),
+    )
   }
 
   function resources({ Resources }: Template, type: string): Resource[] {
@@ -355,7 +358,7 @@ describe('the stack', { skip: missingCdk() }, () => {
     assert.deepEqual(resources(made, 'AWS::DynamoDB::GlobalTable'), [])
   })
 
-  test('keeps its log for a month, without Lambda's own lines about successful calls', () => {
+  test('keeps its log for a month, without the lines that Lambda writes about successful calls', () => {
     const made = template(read([DNS]))
     assert.equal(only(made, 'AWS::Logs::LogGroup').RetentionInDays, 30)
     const { LogGroup, ...config } = only(made, 'AWS::Lambda::Function').LoggingConfig as { LogGroup: { Ref: string } }
@@ -526,7 +529,9 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
       const config = `topologies: { web: { sources: [{ static: { nodes: [app@10.0.0.5] } }] } }
 auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
       await synth(config, { AGENTS_SHA256: '0'.repeat(64) })
-      const { Resources } = JSON.parse(await readFile(join(directory, 'out/rollcall.template.json'), 'utf8')) as Template
+      const { Resources } = JSON.parse(
+        await readFile(join(directory, 'out/rollcall.template.json'), 'utf8'),
+      ) as Template
       const lambda = Object.values(Resources).find(({ Type }) => Type === 'AWS::Lambda::Function')
       const { Variables } = (lambda ?? assert.fail('expected a function')).Properties.Environment as {
         Variables: Record<string, string>
