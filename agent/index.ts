@@ -10,7 +10,7 @@ export type { AgentEvent, AgentEventType, RecentEvent, Listener } from './loop/e
 export type { CustomSource, PluginResult, SourcePlugin } from './plugins/plugin.ts'
 export type { AgentSeams } from './run/resources.ts'
 
-// The first release had these names here. They cost nothing, because an agent needs the protocol anyway.
+// Deprecated re-exports. They add nothing to a bundle, because an agent needs the protocol anyway.
 export {
   /** @deprecated Import it from `rollcall/beam`. */ atom,
   /** @deprecated Import it from `rollcall/beam`. */ binary,
@@ -35,4 +35,4 @@ export type {
   /** @deprecated Import it from `rollcall/beam`. */ Term,
   /** @deprecated Import it from `rollcall/beam`. */ TlsFiles,
 } from '../beam/index.ts'
-export type { /** @deprecated It is `CustomSource`. */ CustomSource as OwnSource } from './plugins/plugin.ts'
+export type { /** @deprecated Use `CustomSource`. */ CustomSource as OwnSource } from './plugins/plugin.ts'

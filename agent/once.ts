@@ -1,3 +1,4 @@
+// A single round of an agent, for `rollcall once`, Lambda and Workers: start an agent, query, plan, dial, and stop it again.
 import { isDown } from '../core/model/dial-errors.ts'
 import { type Config, isController } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
@@ -11,16 +12,17 @@ import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/di
 import type { HostSeams } from './run/resources.ts'
 import { peersOf } from './loop/peer-states.ts'
 
-/** The time limit of a round on a schedule. It ends before the next minute's begins: a node accepts only one connection for each name. */
-export const LONGEST_ROUND_MS = 45_000
+/** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
+export const MAX_ROUND_MS = 45_000
 
 const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
 // With less time, an attempt could end before it knows whether the name is still in use.
 const MIN_ATTEMPT_MS = 5_000
 
 /**
- * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node is not in its mesh then,
- * or for a controller if a listed node that runs is not. A controller whose name is in use waits for it, and at its time limit ends without an error.
+ * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node has not joined its cluster
+ * by then or, for a controller, if any listed node that is running has not. A controller whose name is in use retries with backoff, and ends without
+ * an error at its time limit.
  */
 export async function runRound(
   config: Config,
@@ -31,11 +33,11 @@ export async function runRound(
     const discovery = await attemptRound(attempts === 0 ? config : { ...config, warnings: [] }, seams, leftMs)
     const inUse = nameInUse(discovery)
     if (inUse === undefined) return discovery
-    // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round waits without any connection.
+    // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round backs off with no connection open.
     const delayMs = backoffMs(attempts, BACKOFF)
     leftMs = Math.floor(endsAt - Date.now() - delayMs)
     if (leftMs < MIN_ATTEMPT_MS) {
-      seams.log.warn({ code: inUse.code }, `${inUse.message} This round leaves its nodes to that agent.`)
+      seams.log.warn({ code: inUse.code }, joinMessages([inUse.message, 'This round leaves its nodes to that agent.']))
       return discovery
     }
     await systemClock.sleep(delayMs, new AbortController().signal)
@@ -51,21 +53,23 @@ async function attemptRound(config: Config, seams: HostSeams, timeoutMs: number)
   try {
     const discovery = await agent.discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery
-    const isForAll = isController(config)
+    const controlsAll = isController(config)
     const missing = agent.missing()
-    if (missing.length === 0 && isForAll) missing.push(...whoIsOutside(agent.plan(), discovery.connected))
+    if (missing.length === 0 && controlsAll) missing.push(...describeUnconnected(agent.plan(), discovery.connected))
     if (missing.length === 0) return discovery
-    const expected = isForAll ? 'all nodes that run to be connected to each other' : 'this node to be in its mesh'
-    throw new RollcallError('not_formed', `[once] expected ${expected}, got ${joinMessages(missing)}`)
+    const summary = controlsAll
+      ? 'Not all running nodes are connected to each other.'
+      : 'This node has not joined its cluster.'
+    throw new RollcallError('not_formed', joinMessages([summary, ...missing]))
   } finally {
     await agent.stop()
   }
 }
 
-/** Says for each node that runs why it is not connected to all others. */
-function whoIsOutside(plan: AgentPlan | undefined, connected: readonly NodeName[]): string[] {
+/** Says for each running node that is not connected to all others why it is not. */
+function describeUnconnected(plan: AgentPlan | undefined, connected: readonly NodeName[]): string[] {
   return peersOf(plan, new Set(connected)).flatMap(({ node, state, lastError }) => {
     if (state === 'connected' || state === 'leaving' || isDown(lastError?.code)) return []
-    return lastError?.message ?? `${node} is still being dialled`
+    return lastError?.message ?? `${node} is still being dialled.`
   })
 }

@@ -8,7 +8,7 @@ import { workerSourceOf } from './sources.ts'
 
 const FILE = 'ROLLCALL_CONFIG'
 // A Worker has no host name, and an Erlang node keeps each name that it has seen as an atom.
-const NAME = 'rollcall@worker'
+const DEFAULT_NAME = 'rollcall@worker'
 
 const BEAM_REFUSALS = {
   tls: 'A VPC Network binding opens only plain TCP. For nodes with TLS, run the controller with cron or on AWS Lambda.',
@@ -22,7 +22,7 @@ const FILE_OPTIONS = {
   hostsFile: 'List the hosts under hosts.',
 }
 
-/** Reads the config from the variables of a Worker, and gives the controller a name that stays. Throws `config` for what a Worker cannot do. */
+/** Reads the config from the variables of a Worker, and gives the controller a stable name. Throws `config` for what a Worker cannot do. */
 export function readWorkerConfig(env: Readonly<Record<string, unknown>>): Config {
   const origin = { file: FILE, env }
   const config = parseConfig(readConfigVariable(origin), origin)
@@ -38,14 +38,14 @@ export function readWorkerConfig(env: Readonly<Record<string, unknown>>): Config
     throw configError(FILE, ['agent', 'state'], sentence)
   }
   for (const { sources } of Object.values(config.topologies)) sources.forEach(requireWorkerSource)
-  return { ...config, node: config.node ?? NAME, isDefaultName: config.node === undefined }
+  return { ...config, node: config.node ?? DEFAULT_NAME, isDefaultName: config.node === undefined }
 }
 
 function requireWorkerSource(source: SourceConfig): void {
   // The kind comes first: advice about an option would not help a source that cannot work at all.
   workerSourceOf(source)
   const { id, kind, options } = source
-  const refuse = (sentence: string) => new RollcallError('config', `[config] source ${id}: ${sentence}`)
+  const refuse = (sentence: string) => new RollcallError('config', `source ${id}: ${sentence}`)
   for (const [option, advice] of Object.entries(FILE_OPTIONS)) {
     if (options[option] !== undefined) throw refuse(`A Worker has no files, so it cannot read ${option}. ${advice}`)
   }

@@ -1,3 +1,4 @@
+// The VPC Network binding, through which a Worker opens TCP connections into a private network.
 import { RollcallError } from '../../core/common/error.ts'
 
 /** The parts of a Worker's socket that are used here: https://developers.cloudflare.com/workers/runtime-apis/tcp-sockets/#socket */
@@ -19,7 +20,7 @@ export interface NetworkBinding {
 /** The name of the binding in wrangler.toml. */
 export const NETWORK = 'NETWORK'
 
-/** Finds the VPC Network binding among those of a Worker. Throws `config` if it is missing, with the names of bindings that could be meant. */
+/** Finds the Worker's VPC Network binding. Throws `config` if it is missing, and names the bindings that may have been meant. */
 export function networkOf(env: Readonly<Record<string, unknown>>): NetworkBinding {
   const binding = env[NETWORK]
   if (canConnect(binding)) return binding
@@ -28,7 +29,7 @@ export function networkOf(env: Readonly<Record<string, unknown>>): NetworkBindin
     binding === undefined ? `The Worker has no binding ${NETWORK}.` : `${NETWORK} is not a VPC Network binding.`
   const found = others.length === 0 ? '' : ` Bindings with connect(): ${others.join(', ')}.`
   const advice = `Write binding = "${NETWORK}" under [[vpc_networks]] in wrangler.toml.`
-  throw new RollcallError('config', `[config] ${problem}${found} ${advice}`)
+  throw new RollcallError('config', `${problem}${found} ${advice}`)
 }
 
 function canConnect(value: unknown): value is NetworkBinding {

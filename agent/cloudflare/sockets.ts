@@ -1,6 +1,6 @@
 // Opens the connections of one invocation through a VPC Network binding.
 //
-// Cloudflare lets an invocation open six connections at once, and queues the others unseen. Six hosts that are off would keep a healthy node in that
+// Cloudflare lets an invocation open six connections at once, and silently queues the others. Six offline hosts would keep a healthy node in that
 // queue until its time limit, and it would count as down in every round. So the queue is kept here. Invariant: the time limit of a connection starts
 // when Cloudflare has room for it.
 import type { Endpoint, OpenSocket } from '../../beam/open-socket.ts'
@@ -34,19 +34,19 @@ export function createSocketOpener(network: NetworkBinding): OpenSocket {
     const { signal } = wait
     return new Promise((resolve, reject) => {
       function start(): void {
-        signal?.removeEventListener('abort', leave)
+        signal?.removeEventListener('abort', cancel)
         const { stream, settled } = streamOf(async () => await network.connect(addressOf(endpoint)))
         void settled.then(release)
         established(stream, 'connect', wait).then(() => resolve(stream), reject)
       }
 
-      function leave(): void {
+      function cancel(): void {
         queue.delete(start)
         reject(signal?.reason)
       }
 
       signal?.throwIfAborted()
-      signal?.addEventListener('abort', leave, { once: true })
+      signal?.addEventListener('abort', cancel, { once: true })
       queue.add(start)
       startNext()
     })

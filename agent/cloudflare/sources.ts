@@ -25,5 +25,5 @@ export function workerSourceOf({ id, kind }: SourceConfig): SourceFactory {
   const create = ownEntry(SOURCES, kind)
   if (create !== undefined) return create
   const advice = `Use one of ${Object.keys(SOURCES).join(', ')}, or run the controller with cron.`
-  throw new RollcallError('config', `[config] source ${id}: A Worker cannot query the ${kind} source. ${advice}`)
+  throw new RollcallError('config', `source ${id}: A Worker cannot query the ${kind} source. ${advice}`)
 }

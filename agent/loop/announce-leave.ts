@@ -5,10 +5,10 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
 import type { OpenSource } from '../plugins/open.ts'
 
-// `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that does not answer must not use those up.
+// `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that hangs must not use up the rest.
 const TIMEOUT_MS = 2_000
 
-/** Tells the other nodes, through every source that can, that this node leaves. Never rejects: a failure is logged, and the node leaves anyway. */
+/** Tells the other nodes, through every source that can, that this node is leaving. Never rejects: a failure is logged, and the node leaves anyway. */
 export async function announceLeave(
   sources: readonly OpenSource[],
   { signal, clock, log }: { signal: AbortSignal; clock: Clock; log: Log },
@@ -21,14 +21,14 @@ export async function announceLeave(
           ms: TIMEOUT_MS,
           signal,
           clock,
-          expected: `[${id}] expected to announce that this node leaves`,
+          expected: `the ${id} source`,
         })
       } catch (error) {
         const { code, message } = describeError(error)
         emitEvent(
           log,
           { type: 'leave_not_announced', topology, source: id, code },
-          `the source could not tell others that this node leaves: ${message}`,
+          `could not announce that this node is leaving: ${message}`,
         )
       }
     }),

@@ -1,4 +1,4 @@
-// The agent's side of the join at boot: which callers are joined, and what operators see of them. A call is not a response of a source. Until a
+// The agent's side of the join at boot: which callers are joined, and what operators see of them. A call is not a source's response. Until a
 // source lists the caller, the plan sees a connection that it never touches.
 import { bootNameOf, type Config, type TopologyConfig } from '../../core/config/config.ts'
 import { splitsByBasename } from '../../core/config/controller.ts'
@@ -15,7 +15,7 @@ import type { Events } from './events.ts'
 /** The boot calls since the start of the agent. */
 export interface BootStats {
   readonly calls: Readonly<Record<BootResult['result'], number>>
-  /** How long all callers together have waited. */
+  /** The total time that callers have waited. */
   readonly waitedMs: number
 }
 
@@ -23,7 +23,7 @@ export interface BootStats {
 export interface AgentBootRules extends BootRules {
   readonly stats: () => BootStats
   /**
-   * Returns the state without the new callers that no source lists. What it says about them is about an earlier incarnation, whose grace period may
+   * Returns the state without the new callers that no source lists. What the state says about them concerns an earlier incarnation, whose grace period may
    * be over.
    */
   withoutEarlierIncarnations(state: State | undefined): State | undefined
@@ -48,15 +48,15 @@ export function createBootRules(config: Config, options: BootRuleOptions): Agent
 
 function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBootRules {
   const { state, isPaused, emit, now } = options
-  const written = topology.sources.flatMap(({ options: { basename } }) =>
+  const configured = topology.sources.flatMap(({ options: { basename } }) =>
     typeof basename === 'string' ? basename : [],
   )
   const stats = { calls: { joined: 0, refused: 0, failed: 0 }, waitedMs: 0 }
   const admitted = new Set<NodeName>()
-  let strangerAt = -Infinity
+  let lastStrangerEventAt = -Infinity
 
   const basenames = () =>
-    new Set([...written, ...knownNodes(...Object.values(state()?.topologies ?? {})).map(basenameOf)])
+    new Set([...configured, ...knownNodes(...Object.values(state()?.topologies ?? {})).map(basenameOf)])
 
   const hasBasename = (node: NodeName) => [...basenames()].some((pattern) => matches(pattern, basenameOf(node)))
 
@@ -80,8 +80,7 @@ function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBoot
       return emit({ type: 'boot_joined', node, message })
     }
     const { code, message } = describeError(outcome.error)
-    const cause = message.replace(/^\[\w+\] /, '')
-    emit({ type: `boot_${outcome.result}`, node, code, message: `${node} boots without having joined. ${cause}` })
+    emit({ type: `boot_${outcome.result}`, node, code, message: `${node} boots without having joined. ${message}` })
   }
 
   return {
@@ -96,11 +95,11 @@ function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBoot
 
     onStranger(error, address) {
       const { code, message } = describeError(error)
-      // Port scans, health checks and the probe of `doctor` end before the proof.
+      // Port scans, health checks and the probe of `doctor` disconnect before the cookie is checked.
       if (code !== 'digest_wrong' && code !== 'tls_failed' && code !== 'tls_file') return
       stats.calls.refused++
-      if (now() - strangerAt < STRANGER_EVENT_MS) return
-      strangerAt = now()
+      if (now() - lastStrangerEventAt < STRANGER_EVENT_MS) return
+      lastStrangerEventAt = now()
       emit({ type: 'boot_refused', code, message: `A boot call from ${address} failed. ${message}` })
     },
 

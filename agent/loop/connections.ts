@@ -1,3 +1,5 @@
+// The node's connections, as the loop sees them: the last list from the distribution, the `nodeup` and `nodedown` events that follow from it, and
+// the disconnecting steps of a graceful leave (see leave.ts).
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
@@ -5,8 +7,8 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
-/** What a mesh needs. */
-export interface MeshOptions {
+/** What {@link createConnectionTracker} needs. */
+export interface ConnectionTrackerOptions {
   distribution: Distribution
   clock: Clock
   signal: AbortSignal
@@ -15,30 +17,30 @@ export interface MeshOptions {
   isMember: (node: NodeName) => boolean
 }
 
-/** The connections of this node, as the loop needs them. It reports their changes as events, and takes the node out of the mesh. */
-export interface Mesh {
-  /** Lists the connections, and reports their changes. Undefined if the distribution does not answer. */
-  look(): Promise<NodeName[] | undefined>
+/** Tracks the connections of this node, and takes the node out of the cluster. */
+export interface ConnectionTracker {
+  /** Lists the connections, and reports their changes. Undefined if the distribution does not respond. */
+  list(): Promise<NodeName[] | undefined>
   /**
    * Emits `nodeup` and `nodedown` for the members whose connection has changed. Call it after each plan too, because a plan can bring new
    * members. Connections of other nodes are not reported: each remote shell and each diagnosis by another agent is one.
    */
-  reportLinks(): void
+  emitChanges(): void
   /** The connections in the last list. */
   readonly links: () => ReadonlySet<NodeName>
-  /** Whether the distribution answered the last request for the list. */
+  /** Whether the last attempt to list the connections succeeded. */
   readonly isUp: () => boolean
-  /** Why the distribution does not answer. Undefined while it answers. */
-  trouble(): ErrorInfo | undefined
+  /** Why that attempt failed, or why its list may be stale. Undefined if neither. */
+  lastError(): ErrorInfo | undefined
   /**
-   * Takes the node out of the mesh. Repeats that until no member is connected, for at most 10 s. Rejects if it failed. A call
-   * returns the same promise while the node leaves and after it has left.
+   * Takes the node out of the cluster. Repeats that until no member is connected, for at most 10 s. Rejects if it failed. A call
+   * returns the same promise while the node is leaving and after it has left.
    */
   leave(): Promise<void>
   /**
-   * Takes the node out of the mesh if `mustLeave` is set. Peers that do not know yet that the node left may dial it again: for `forMs`, and
-   * for at least 10 s, the node leaves again whenever members are connected. After that, their sources may really list it. So the node leaves
-   * again only if `areSourcesTrusted`, and each wait is twice as long as all the time before. Without `mustLeave`, the node may leave again another time.
+   * Takes the node out of the cluster if `mustLeave` is set, and keeps it out. Peers that do not know yet that the node has left may dial it, so
+   * for `forMs` (at least 10 s) it leaves again whenever a member is connected. After that, their sources may really list it. It then leaves again
+   * only if `areSourcesTrusted`, and each wait is as long as all the time since it first left. A call without `mustLeave` resets all of this.
    */
   ensureLeft(options: { mustLeave: boolean; forMs: number; areSourcesTrusted: boolean }): void
   /** When to list the connections again, or to leave again, in ms since the Unix epoch. Infinity if neither is due. */
@@ -54,118 +56,129 @@ const LEAVE_AGAIN = { baseMs: 5_000, maxMs: 60_000 }
 // While the node leaves, how often it checks whether a peer has connected again.
 const LEFT_CHECK_MS = 250
 
-/** Creates the mesh over one distribution. */
-export function createMesh({ distribution, clock, signal, emit, isMember }: MeshOptions): Mesh {
+/** Creates the tracker for one distribution. */
+export function createConnectionTracker({
+  distribution,
+  clock,
+  signal,
+  emit,
+  isMember,
+}: ConnectionTrackerOptions): ConnectionTracker {
   let links: ReadonlySet<NodeName> = new Set()
   const reported = new Set<NodeName>()
-  let trouble: ErrorInfo | undefined
-  let unanswered = 0
+  let lastError: ErrorInfo | undefined
+  let failedLists = 0
   let isUp = false
-  let departure: Promise<void> | undefined
+  let leaving: Promise<void> | undefined
   let leaveAt: number | undefined
-  let departures = 0
+  let timesLeft = 0
   let firstLeftAt = 0
   let leftAt = 0
 
-  function reportLinks(): void {
+  function emitChanges(): void {
     const before = [...reported]
     for (const node of links) {
       if (reported.has(node) || !isMember(node)) continue
       reported.add(node)
-      emit({ type: 'nodeup', node, message: distribution.isController ? 'in the mesh' : 'linked' })
+      emit({
+        type: 'nodeup',
+        node,
+        message: distribution.isController ? 'node connected to all others' : 'node connected',
+      })
     }
     for (const node of before) {
-      const message = distribution.isController ? 'not connected to all others any more' : 'its link is gone'
+      const message = distribution.isController ? 'node no longer connected to all others' : 'node disconnected'
       if (!links.has(node) && reported.delete(node)) emit({ type: 'nodedown', node, message })
     }
   }
 
-  function noteTrouble(error: ErrorInfo | undefined): void {
-    const before = trouble
-    trouble = error
+  function recordListResult(error: ErrorInfo | undefined): void {
+    const before = lastError
+    lastError = error
     isUp = error === undefined
-    unanswered = error === undefined ? 0 : unanswered + 1
+    failedLists = error === undefined ? 0 : failedLists + 1
     if (error !== undefined && error.code !== before?.code) emit({ type: 'distribution_unreachable', ...error })
     if (error === undefined && before !== undefined)
-      emit({ type: 'distribution_recovered', message: 'the links can be listed again' })
+      emit({ type: 'distribution_recovered', message: 'connections can be listed again' })
   }
 
-  async function depart(): Promise<void> {
-    emit({ type: 'leaving', message: 'taking this node out of the mesh' })
+  async function disconnectFromAll(): Promise<void> {
+    emit({ type: 'leaving', message: 'leaving the cluster' })
     leaveAt = undefined
     const endsAt = clock.now() + LEAVE_TIMEOUT_MS
-    const deadline = { ms: LEAVE_TIMEOUT_MS, signal, clock, expected: '[agent] expected to leave the mesh' }
+    const deadline = { ms: LEAVE_TIMEOUT_MS, signal, clock, expected: 'the node to leave the cluster' }
     try {
       await withDeadline(() => distribution.leave([...links].filter(isMember)), deadline)
       while (clock.now() < endsAt && !signal.aborted) {
-        const members = ((await look()) ?? []).filter(isMember)
+        const members = ((await list()) ?? []).filter(isMember)
         if (members.length === 0) break
         await clock.sleep(LEFT_CHECK_MS, signal)
         await withDeadline(() => distribution.leave(members), deadline)
       }
     } catch (error) {
-      departure = undefined
+      leaving = undefined
       leaveAt = clock.now() + RETRY.maxMs
       emit({ type: 'leave_failed', ...describeError(error) })
       throw error
     }
     leftAt = clock.now()
-    if (departures++ === 0) firstLeftAt = leftAt
-    emit({ type: 'left', message: 'this node has left the mesh' })
+    if (timesLeft++ === 0) firstLeftAt = leftAt
+    emit({ type: 'left', message: 'this node has left the cluster' })
   }
 
   function leave(): Promise<void> {
-    departure ??= depart()
-    return departure
+    leaving ??= disconnectFromAll()
+    return leaving
   }
 
-  async function look(): Promise<NodeName[] | undefined> {
+  async function list(): Promise<NodeName[] | undefined> {
     try {
-      const deadline = { ms: LIST_TIMEOUT_MS, signal, clock, expected: '[agent] expected the list of links' }
+      const deadline = { ms: LIST_TIMEOUT_MS, signal, clock, expected: 'the list of connections' }
       const listed = await withDeadline(() => distribution.list(), deadline)
-      if (!Array.isArray(listed)) throw new TypeError(`[agent] expected a list of links, got ${typeof listed}`)
-      noteTrouble(distribution.trouble?.())
+      if (!Array.isArray(listed))
+        throw new TypeError(`The distribution's list() returned ${typeof listed}. Return an array of node names.`)
+      recordListResult(distribution.trouble?.())
       links = new Set(listed)
-      reportLinks()
+      emitChanges()
       return listed
     } catch (error) {
-      if (!signal.aborted) noteTrouble(describeError(error))
+      if (!signal.aborted) recordListResult(describeError(error))
       return undefined
     }
   }
 
   return {
-    look,
-    reportLinks,
+    list,
+    emitChanges,
     links: () => links,
     isUp: () => isUp,
-    trouble: () => trouble,
+    lastError: () => lastError,
 
     leave,
 
     ensureLeft({ mustLeave, forMs, areSourcesTrusted }) {
       if (!mustLeave) {
-        departure = leaveAt = undefined
-        departures = 0
+        leaving = leaveAt = undefined
+        timesLeft = 0
         return
       }
       const now = clock.now()
       const isAlone = ![...links].some(isMember)
-      // A dial that was under way when the node left can still connect it: net_kernel gives up after 7 s.
-      const soonMs = Math.max(forMs, LEAVE_TIMEOUT_MS)
-      const waitMs = Math.min(LEAVE_AGAIN.maxMs, LEAVE_AGAIN.baseMs * 2 ** (departures - 1))
-      const isLate = now - firstLeftAt > soonMs
-      const laterAt = isLate ? leftAt + Math.max(soonMs, leftAt - firstLeftAt) : 0
+      // A dial that was in progress when the node left can still connect it: net_kernel gives up after 7 s.
+      const windowMs = Math.max(forMs, LEAVE_TIMEOUT_MS)
+      const waitMs = Math.min(LEAVE_AGAIN.maxMs, LEAVE_AGAIN.baseMs * 2 ** (timesLeft - 1))
+      const isLate = now - firstLeftAt > windowMs
+      const laterAt = isLate ? leftAt + Math.max(windowMs, leftAt - firstLeftAt) : 0
       if (isAlone || (isLate && !areSourcesTrusted)) leaveAt = undefined
-      else if (departures > 0) leaveAt ??= Math.max(now + waitMs, laterAt)
+      else if (timesLeft > 0) leaveAt ??= Math.max(now + waitMs, laterAt)
       if (leaveAt !== undefined && leaveAt > now) return
-      if (leaveAt !== undefined) departure = undefined
+      if (leaveAt !== undefined) leaving = undefined
       leave().catch(() => undefined) // the event `leave_failed` reports it
     },
 
     retryAt() {
-      const lookAt = unanswered === 0 ? Infinity : clock.now() + backoffMs(unanswered - 1, { ...RETRY, clock })
-      return Math.min(lookAt, leaveAt ?? Infinity)
+      const listAt = failedLists === 0 ? Infinity : clock.now() + backoffMs(failedLists - 1, { ...RETRY, clock })
+      return Math.min(listAt, leaveAt ?? Infinity)
     },
   }
 }

@@ -1,22 +1,29 @@
+// Applies plans. The dialler starts each dial and disconnect in the background with its own deadline, and wakes the loop when one ends. The backoff
+// between dials is decided by `plan()`, from the outcomes collected here. The backoff between attempts to disconnect is kept here.
 import type { Added } from '../../core/common/added.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
+import type { DisconnectReason, Plan } from '../../core/plan/types.ts'
 import { type Clock } from '../../runtime/clock.ts'
 import { type DeadlineOptions, withDeadline } from '../../runtime/with-timeout.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
 /** Why the last dial of a peer failed. */
-export interface DialFailure {
-  readonly code: string
-  readonly message: string
+export interface DialFailure extends Readonly<ErrorInfo> {
   /** When it failed, ms since the Unix epoch. */
   readonly at: number
   /** How many dials have failed in a row, this one included. */
   readonly attempt: number
   /** When the first of them failed, ms since the Unix epoch. */
   readonly since?: Added<number>
+}
+
+/** How a dial ended, for the next plan. */
+export interface DialOutcome {
+  readonly node: NodeName
+  readonly ok: boolean
+  readonly code?: string
 }
 
 /** One group of a controller. */
@@ -60,23 +67,23 @@ export interface DiallerOptions {
 export interface Dialler {
   /** Starts the dials and disconnects of the plan. Forgets the outcomes for nodes that are no longer in the plan. */
   apply(plan: Plan, links: ReadonlySet<NodeName>): void
-  /** Aborts every dial, because this node leaves the mesh. */
+  /** Aborts every dial, because this node is leaving the cluster. */
   cancelDials(): void
   /** The outcomes of the dials that ended since the last call. */
-  takeOutcomes(): NonNullable<PlanInput['outcomes']>
+  takeOutcomes(): DialOutcome[]
   /** The last failure of each peer whose last dial failed. */
   failures(): ReadonlyMap<NodeName, DialFailure>
   /** How many dials have failed since the start, by error code. */
   readonly failureCounts: () => ReadonlyMap<string, number>
   /** The plan with its outcomes: a disputed disconnect becomes a hold, and a peer whose dial failed has the error. */
   withDisputes(plan: Plan): AgentPlan
-  /** Whether a disconnect is under way. */
-  isCutting(): boolean
+  /** Whether a disconnect is in progress. */
+  isDisconnecting(): boolean
   /** When a disconnect is due to be repeated, in ms since the Unix epoch. Infinity if there is none. */
   retryAt(): number
 }
 
-interface CutAnswer {
+interface DisconnectResult {
   readonly reason: DisconnectReason
   /** The error code. Absent after a success; the connection may still be listed for a moment. */
   readonly code?: string
@@ -85,27 +92,27 @@ interface CutAnswer {
   readonly retryAt: number
 }
 
-const CUT_TIMEOUT_MS = 10_000
+const DISCONNECT_TIMEOUT_MS = 10_000
 // The wait before another attempt when the disconnect failed or the connection is still listed. It doubles with each attempt, because a cause
-// like a peer that hangs can stay for long.
-const CUT_RETRY = { baseMs: 5_000, maxMs: 60_000 }
+// such as a peer that hangs can last a long time.
+const DISCONNECT_RETRY = { baseMs: 5_000, maxMs: 60_000 }
 
 /** Creates the dialler for one distribution. */
 export function createDialler(options: DiallerOptions): Dialler {
   const { distribution, clock, signal, dialTimeoutMs, emit, causeOf, wake } = options
   const dials = new Set<NodeName>()
-  const cuts = new Set<NodeName>()
+  const disconnects = new Set<NodeName>()
   const failures = new Map<NodeName, DialFailure>()
   const failureCounts = new Map<string, number>()
   // Peers whose dial succeeded, but which no list of connections has shown since.
-  const unseen = new Set<NodeName>()
-  const answers = new Map<NodeName, CutAnswer>()
+  const unconfirmed = new Set<NodeName>()
+  const disconnectResults = new Map<NodeName, DisconnectResult>()
   let dialling = new AbortController()
-  let outcomes: { node: NodeName; ok: boolean; code?: string }[] = []
+  let outcomes: DialOutcome[] = []
 
   /** Runs `work` within its time limit. Returns its error, or undefined after a success. */
   async function attempt(
-    work: (own: AbortSignal) => Promise<void>,
+    work: (childSignal: AbortSignal) => Promise<void>,
     limits: Pick<DeadlineOptions, 'ms' | 'signal' | 'expected'>,
   ) {
     try {
@@ -117,25 +124,26 @@ export function createDialler(options: DiallerOptions): Dialler {
   }
 
   async function dial({ node, address }: Plan['connect'][number]): Promise<void> {
-    // The plan may order the next dial just before the deadline of this one. Two dials of one peer would disturb each other.
+    // The plan may ask for the next dial just before the deadline of this one. Two dials of one peer would disturb each other.
     if (dials.has(node)) return
     dials.add(node)
-    const { signal: sweep } = dialling
-    const connect = (own: AbortSignal) => distribution.connect(node, { ...(address && { address }), signal: own })
+    const { signal: dialsSignal } = dialling
+    const connect = (childSignal: AbortSignal) =>
+      distribution.connect(node, { ...(address && { address }), signal: childSignal })
     const error = await attempt(connect, {
       ms: dialTimeoutMs,
-      signal: sweep,
-      expected: `[agent] expected ${distribution.isController ? `${node} to join the mesh` : `a link to ${node}`}`,
+      signal: dialsSignal,
+      expected: distribution.isController ? `${node} to join the cluster` : `a connection to ${node}`,
     })
     dials.delete(node)
     if (signal.aborted) return
     outcomes.push({ node, ok: error === undefined, ...(error && { code: error.code }) })
-    if (error === undefined) unseen.add(node)
-    else if (!sweep.aborted) noteFailure(node, error)
+    if (error === undefined) unconfirmed.add(node)
+    else if (!dialsSignal.aborted) recordFailure(node, error)
     wake()
   }
 
-  function noteFailure(node: NodeName, thrown: ErrorInfo): void {
+  function recordFailure(node: NodeName, thrown: ErrorInfo): void {
     const before = failures.get(node)
     const cause = causeOf?.(node)
     const { code, message } = cause ?? thrown
@@ -150,35 +158,37 @@ export function createDialler(options: DiallerOptions): Dialler {
     const known = new Set([...plan.connect, ...plan.hold].map(({ node }) => node))
     const isOver = (node: NodeName) => links.has(node) || !known.has(node)
     for (const node of failures.keys()) if (isOver(node)) failures.delete(node)
-    for (const node of unseen) if (isOver(node)) unseen.delete(node)
+    for (const node of unconfirmed) if (isOver(node)) unconfirmed.delete(node)
     // The plan holds such a peer as `dialling` until the dial timeout is over. Wait for that.
     const waiting = new Set(plan.hold.flatMap(({ node, reason }) => (reason === 'dialling' ? [node] : [])))
-    for (const node of unseen) {
+    for (const node of unconfirmed) {
       if (waiting.has(node)) continue
-      unseen.delete(node)
-      const message = `[agent] expected a connection to ${node} after a successful dial, got none: does the peer or another agent disconnect it?`
-      noteFailure(node, { code: 'connection_lost', message })
+      unconfirmed.delete(node)
+      const message = `The connection to ${node} was lost right after a successful dial. Check whether the peer or another agent disconnects it.`
+      recordFailure(node, { code: 'connection_lost', message })
     }
   }
 
-  async function cut({ node, reason }: Plan['disconnect'][number]): Promise<void> {
-    const before = answers.get(node)
-    if (cuts.has(node) || (before?.reason === reason && clock.now() < before.retryAt)) return
-    cuts.add(node)
-    const disconnect = (own: AbortSignal) => distribution.disconnect(node, { reason, signal: own })
-    const error = await attempt(disconnect, {
-      ms: CUT_TIMEOUT_MS,
+  async function disconnect({ node, reason }: Plan['disconnect'][number]): Promise<void> {
+    const before = disconnectResults.get(node)
+    if (disconnects.has(node) || (before?.reason === reason && clock.now() < before.retryAt)) return
+    disconnects.add(node)
+    const work = (childSignal: AbortSignal) => distribution.disconnect(node, { reason, signal: childSignal })
+    const error = await attempt(work, {
+      ms: DISCONNECT_TIMEOUT_MS,
       signal,
-      expected: `[agent] expected ${node} to be disconnected`,
+      expected: `${node} to be disconnected`,
     })
-    cuts.delete(node)
+    disconnects.delete(node)
     if (signal.aborted) return
     const disputed = error?.code === 'disputed'
     const attempts = before?.reason === reason ? before.attempts + 1 : 1
     // The agent that disputes the removal may stop. No event reports that, so the disconnect is tried again.
-    const waitMs = disputed ? CUT_RETRY.maxMs : Math.min(CUT_RETRY.maxMs, CUT_RETRY.baseMs * 2 ** (attempts - 1))
+    const waitMs = disputed
+      ? DISCONNECT_RETRY.maxMs
+      : Math.min(DISCONNECT_RETRY.maxMs, DISCONNECT_RETRY.baseMs * 2 ** (attempts - 1))
     const retryAt = clock.now() + (error?.retryAfterMs ?? waitMs)
-    answers.set(node, { reason, attempts, retryAt, ...(error && { code: error.code }) })
+    disconnectResults.set(node, { reason, attempts, retryAt, ...(error && { code: error.code }) })
     if (error !== undefined && (error.code !== before?.code || reason !== before.reason)) {
       emit({ type: disputed ? 'disconnect_disputed' : 'disconnect_failed', node, ...error })
     }
@@ -186,7 +196,7 @@ export function createDialler(options: DiallerOptions): Dialler {
   }
 
   function isDisputed(node: NodeName): boolean {
-    return answers.get(node)?.code === 'disputed'
+    return disconnectResults.get(node)?.code === 'disputed'
   }
 
   function cancelDials(): void {
@@ -202,15 +212,15 @@ export function createDialler(options: DiallerOptions): Dialler {
       if (plan.leave) cancelDials()
       reviewDials(plan, links)
       const unwanted = new Set(plan.disconnect.map(({ node }) => node))
-      for (const node of answers.keys()) if (!unwanted.has(node)) answers.delete(node)
-      for (const order of plan.connect) void dial(order)
-      for (const order of plan.disconnect) void cut(order)
+      for (const node of disconnectResults.keys()) if (!unwanted.has(node)) disconnectResults.delete(node)
+      for (const step of plan.connect) void dial(step)
+      for (const step of plan.disconnect) void disconnect(step)
     },
 
     takeOutcomes() {
-      const counted = outcomes
+      const taken = outcomes
       outcomes = []
-      return counted
+      return taken
     },
 
     failures: () => failures,
@@ -218,7 +228,7 @@ export function createDialler(options: DiallerOptions): Dialler {
 
     withDisputes(plan) {
       const held = plan.disconnect.flatMap(({ node }) => {
-        const until = isDisputed(node) ? answers.get(node)?.retryAt : undefined
+        const until = isDisputed(node) ? disconnectResults.get(node)?.retryAt : undefined
         return until === undefined ? [] : [{ node, reason: 'disputed' as const, until }]
       })
       const disconnect = plan.disconnect.filter(({ node }) => !isDisputed(node))
@@ -226,9 +236,10 @@ export function createDialler(options: DiallerOptions): Dialler {
       return { ...explained, disconnect, hold: [...explained.hold, ...held] }
     },
 
-    isCutting: () => cuts.size > 0,
-    // A disconnect under way needs no time here: it wakes the loop when it ends.
-    retryAt: () => Math.min(...[...answers].map(([node, { retryAt }]) => (cuts.has(node) ? Infinity : retryAt))),
+    isDisconnecting: () => disconnects.size > 0,
+    // A disconnect in progress needs no time here: it wakes the loop when it ends.
+    retryAt: () =>
+      Math.min(...[...disconnectResults].map(([node, { retryAt }]) => (disconnects.has(node) ? Infinity : retryAt))),
   }
 }
 

@@ -1,3 +1,4 @@
+// The event bus of an agent. Each event goes to the log, to listeners and streams, to the list of recent events, and to the counters of the metrics.
 import type { PlanEvent } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { type ComponentEvent, EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
@@ -61,7 +62,7 @@ export type AgentEvent =
 /** An event that has happened. `at` is in ms since the Unix epoch. */
 export type RecentEvent = AgentEvent & { readonly at: number }
 
-/** The type of an event, as `nodeup`. */
+/** The type of an event, such as `nodeup`. */
 export type AgentEventType = AgentEvent['type']
 /** Receives events. If it throws or rejects, the error is logged and the agent continues. */
 export type Listener = (event: RecentEvent) => void | Promise<void>
@@ -79,12 +80,12 @@ export interface Events {
   readonly recent: () => readonly RecentEvent[]
   /** The number of events since the start, for every type. */
   readonly counts: () => ReadonlyMap<string, number>
-  /** The number of troubles that last now, by the type of the event that reported their start. */
+  /** The number of ongoing problems, by the type of the event that reported their start. */
   readonly troubles: () => ReadonlyMap<string, number>
   readonly close: () => void
 }
 
-// The buffer of a stream must be bounded. A reader that is so many events behind loses the oldest.
+// The buffer of a stream must be bounded. A reader that falls this many events behind loses the oldest.
 const MAX_BUFFERED = 1_000
 const MAX_RECENT = 100
 
@@ -151,8 +152,8 @@ const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
   epmd_limited: 'warn',
   events_dropped: 'info',
 }
-// Which event ends the trouble that another event reports. An alert needs to know whether a trouble still lasts.
-const TROUBLES: Partial<Record<AgentEventType, AgentEventType>> = {
+// The events that report the start of a problem, each with the event that reports its end. An alert needs to know whether a problem is ongoing.
+const RESOLVED_BY: Partial<Record<AgentEventType, AgentEventType>> = {
   plan_failed: 'plan_recovered',
   paused: 'resumed',
   registration_failed: 'registration_recovered',
@@ -165,14 +166,14 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
   const listeners = new Set<{ type: string; listener: Listener }>()
   const closed = new AbortController()
   const counts = new Map(Object.keys(LEVELS).map((type) => [type, 0]))
-  const lasting = new Map(Object.keys(TROUBLES).map((type) => [type, new Set<string>()]))
+  const ongoing = new Map(Object.keys(RESOLVED_BY).map((type) => [type, new Set<string>()]))
 
   /** Calls a listener. A listener that throws or rejects must not stop the agent. */
-  async function tell(listener: Listener, event: RecentEvent): Promise<void> {
+  async function notify(listener: Listener, event: RecentEvent): Promise<void> {
     try {
       await listener(event)
     } catch (err) {
-      log().error({ err, type: event.type }, 'a listener threw')
+      log().error({ err, type: event.type }, 'event listener threw')
     }
   }
 
@@ -188,10 +189,11 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
     if (LEVELS[event.type] !== 'debug') recent.unshift(event)
     if (recent.length > MAX_RECENT) recent.pop()
     const about = JSON.stringify([event.topology, event.source])
-    lasting.get(event.type)?.add(about)
-    for (const [begun, ended] of Object.entries(TROUBLES)) if (ended === event.type) lasting.get(begun)?.delete(about)
+    ongoing.get(event.type)?.add(about)
+    for (const [begun, ended] of Object.entries(RESOLVED_BY))
+      if (ended === event.type) ongoing.get(begun)?.delete(about)
     for (const { type, listener } of listeners) {
-      if (type === '*' || type === event.type) void tell(listener, event)
+      if (type === '*' || type === event.type) void notify(listener, event)
     }
   }
 
@@ -218,7 +220,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
 
     recent: () => recent,
     counts: () => counts,
-    troubles: () => new Map([...lasting].map(([type, about]) => [type, about.size])),
+    troubles: () => new Map([...ongoing].map(([type, about]) => [type, about.size])),
 
     stream() {
       const buffer: RecentEvent[] = []
@@ -229,7 +231,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
       }
       const off = on('*', (event) => {
         if (buffer.length >= MAX_BUFFERED) {
-          const message = `this reader is slower than the events: the oldest ${MAX_BUFFERED} are dropped`
+          const message = `reader too slow: dropped the oldest ${MAX_BUFFERED} events`
           buffer.splice(0, MAX_BUFFERED, { at: event.at, type: 'events_dropped', message })
         }
         buffer.push(event)

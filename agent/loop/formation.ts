@@ -7,7 +7,7 @@ import type { Plan } from '../../core/plan/types.ts'
 import type { AgentPlan } from './dialler.ts'
 import { isExpected, isMissing, type PeerReport, peersIn } from './peer-states.ts'
 
-// A message quotes the errors of so many peers. Most peers fail for the same reason, and /v1/plan has every error.
+// A message quotes the errors of at most this many peers. Most peers fail for the same reason, and /v1/plan has every error.
 const MAX_PEERS = 3
 // Five names of pods, each with an error code.
 const MAX_NAMES_LENGTH = 500
@@ -20,9 +20,10 @@ export function describeConnected(peers: readonly PeerReport[], isController: bo
   const missing = expected.filter(isMissing)
   const count = `${expected.length - missing.length} of ${expected.length} ${noun}${expected.length === 1 ? '' : 's'} connected`
   if (missing.length === 0) return count
-  // A refusal needs a person, so it must not be among the names that are left out.
+  // A refusal needs an operator, so it must survive the truncation of the list.
+  const rank = ({ state }: PeerReport) => (state === 'refused' ? 0 : 1)
   const names = missing
-    .toSorted((one, other) => Number(other.state === 'refused') - Number(one.state === 'refused'))
+    .toSorted((one, other) => rank(one) - rank(other))
     .map(({ node, lastError }) => (lastError === undefined ? node : `${node} (${lastError.code})`))
   return `${count}; missing: ${listNames(names, MAX_NAMES_LENGTH)}`
 }
@@ -44,30 +45,32 @@ interface FormationState {
   failures: ReadonlyMap<NodeName, { message: string }>
 }
 
-/** Says why a topology is not formed: which sources have not answered, how many members are connected, and the first dial errors. */
+/** Says why a topology is not formed: which sources have not responded, how many members are connected, and the first dial errors. */
 export function whyNotFormed(
   topology: string,
   { plan, links, minPeers = 1, isController = false, failures }: FormationState,
 ): string {
   const sources = Object.entries(plan.topologies[topology]?.sources ?? {})
-  const unanswered = sources.flatMap(([id, { outcome, staleSince, error }]) => {
-    if (outcome === undefined) return [`${id} has not answered yet`]
-    return outcome === 'failed' && staleSince === undefined ? [`${id} has never answered: ${error?.message}`] : []
+  const silentSources = sources.flatMap(([id, { outcome, staleSince, error }]) => {
+    if (outcome === undefined) return [`The ${id} source has not responded yet.`]
+    return outcome === 'failed' && staleSince === undefined
+      ? [`The ${id} source has never responded. ${error?.message}`]
+      : []
   })
-  // Where each node has one peer, the mesh has two nodes.
-  const least = isController ? minPeers + 1 : minPeers
+  // `minPeers` applies to each node: if each has one peer, a controller counts two nodes.
+  const required = isController ? minPeers + 1 : minPeers
   const waiting = new Set(plan.hold.flatMap(({ node, reason }) => (reason === 'backoff' ? [node] : [])))
 
   function describeShortage(members: readonly NodeName[], prefix = ''): string[] {
     const connected = members.filter((node) => links.has(node)).length
-    if (connected >= least) return []
-    if (isController && members.length === 0) return unanswered.length > 0 ? [] : ['the sources list no node']
+    if (connected >= required) return []
+    if (isController && members.length === 0) return silentSources.length > 0 ? [] : ['The sources list no node.']
     const failed = members.flatMap(
-      (node) => failures.get(node)?.message ?? (waiting.has(node) ? [`${node} waits for its next dial`] : []),
+      (node) => failures.get(node)?.message ?? (waiting.has(node) ? [`${node} is waiting for its next dial.`] : []),
     )
-    const more = failed.length > MAX_PEERS ? [`${failed.length - MAX_PEERS} more`] : []
+    const more = failed.length > MAX_PEERS ? [`${failed.length - MAX_PEERS} more not shown.`] : []
     const other = isController ? '' : 'other '
-    const count = `${prefix}${connected} of ${members.length} ${other}members are connected, expected at least ${least}`
+    const count = `${prefix}${connected} of ${members.length} ${other}members are connected, expected at least ${required}.`
     return [count, ...failed.slice(0, MAX_PEERS), ...more]
   }
 
@@ -77,10 +80,10 @@ export function whyNotFormed(
     groups.length > 1
       ? (broken.length > 0 ? broken : groups)
           .slice(0, MAX_PEERS)
-          .flatMap(({ name, nodes }) => describeShortage(nodes, `in ${name}, `))
+          .flatMap(({ name, nodes }) => describeShortage(nodes, `In ${name}, `))
       : describeShortage(membersOf(topology, plan))
   const warnings = sources.flatMap(([, { notices = [] }]) => notices.filter(({ kind }) => kind === 'warning'))
-  return joinMessages([...unanswered, ...shortages, ...warnings.map(({ message }) => message)])
+  return joinMessages([...silentSources, ...shortages, ...warnings.map(({ message }) => message)])
 }
 
 /** The nodes that a source of the topology lists or listed, without this one. */

@@ -11,7 +11,7 @@ import { listedNodes } from './planned-members.ts'
 /** The name of a node's group. */
 export type GroupOf = (node: NodeName) => string
 
-/** What {@link withGroups} needs beside the plan. */
+/** What {@link withGroups} needs besides the plan. */
 export interface GroupOptions {
   readonly topologies: Config['topologies']
   readonly groupOf: GroupOf
@@ -39,7 +39,7 @@ export function withGroups<Given extends Plan>(plan: Given, options: GroupOption
     return failures === undefined || (failure !== undefined && (!isDown(failure.code) || failure.attempt > 1))
   }
 
-  const stands = (connected: number) => connected > (minPeers ?? 1)
+  const hasEnough = (connected: number) => connected > (minPeers ?? 1)
   // A listed node that has sent a leave notice is in neither list.
   const listed = listedNodes(plan.state)
   const wanted = [...plan.connect, ...plan.hold].flatMap(({ node }) => (listed.has(node) ? node : []))
@@ -47,12 +47,12 @@ export function withGroups<Given extends Plan>(plan: Given, options: GroupOption
   const groups = Array.from(Map.groupBy(members, groupOf), ([name, nodes]): GroupReport => {
     const outside = nodes.filter((node) => !links.has(node))
     const connected = nodes.length - outside.length
-    return { name, formed: stands(connected) || !outside.some(isFailing), nodes, connected }
+    return { name, formed: hasEnough(connected) || !outside.some(isFailing), nodes, connected }
   })
   // As with a plain basename, one node at three listed addresses is not a cluster.
   const hasVacancy = Object.values(report.sources).some(({ code }) => code === 'address_without_node')
   const isCluster = ({ nodes, connected }: GroupReport) =>
-    stands(connected) || (minPeers === undefined && nodes.length === 1 && connected === 1 && !hasVacancy)
+    hasEnough(connected) || (minPeers === undefined && nodes.length === 1 && connected === 1 && !hasVacancy)
   const formed = report.formed && groups.some(isCluster) && groups.every((group) => group.formed)
   // A single group is the topology.
   const shown = groups.length === 1 ? groups.map((group) => ({ ...group, formed })) : groups

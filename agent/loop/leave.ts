@@ -1,16 +1,33 @@
+// Graceful leave: how a node gets out of its cluster without healthy nodes losing their connections.
+//
+// Closing the connections is not enough. `global` takes each of them for a netsplit and disconnects other nodes too, and the peers' agents dial the
+// node again while a source still lists it. So `rollcall leave` and `leaveOnExit` go through these steps:
+//
+// 1. Cancel this node's dials. From now on `plan()` gets `leaving`, and plans no new ones.
+// 2. Announce the leave through each source that can, such as a registry or gossip (announce-leave.ts).
+// 3. Call `Distribution.leave`, which sends the peers a leave notice and disconnects (agent/distributions has the wire format). Repeat that until no
+//    member is connected (connections.ts).
+// 4. Leave again, with backoff, whenever a peer that missed the notice reconnects the node (`ensureLeft` in connections.ts).
+//
+// A node also leaves when its sources have dropped it, or when it cannot reach a peer (pair-partition.ts). That takes steps 1, 3 and 4, and the node
+// comes back as soon as `plan()` no longer says `leave`.
+//
+// Invariants:
+// - The node does not disconnect before step 2 has ended, and no source can delay that by more than 2 s.
+// - A request to leave holds for one incarnation of the node. If the node restarts next to the same agent, it joins again.
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import { announceLeave } from './announce-leave.ts'
 import type { Dialler } from './dialler.ts'
 import type { Distribution } from '../distributions/distribution.ts'
-import type { Mesh } from './connections.ts'
+import type { ConnectionTracker } from './connections.ts'
 
-/** What a departure needs from the agent. */
-export interface DepartureOptions {
+/** What {@link createGracefulLeave} needs from the agent. */
+export interface GracefulLeaveOptions {
   distribution: Distribution
   sources: readonly OpenSource[]
-  mesh: Mesh
+  connections: ConnectionTracker
   dialler: Dialler
   clock: Clock
   signal: AbortSignal
@@ -18,50 +35,50 @@ export interface DepartureOptions {
   wake: () => void
 }
 
-/** The order to take this node out of its mesh, as `rollcall leave` gives it. */
-export interface Departure {
+/** The request to take this node out of its cluster, as `rollcall leave` makes it. */
+export interface GracefulLeave {
   /**
-   * Whether this node was told to leave. The order is over when the node starts again: a container that was told to stop may be started again
-   * beside the same agent.
+   * Whether this node was told to leave. The request ends when the node restarts: a container that was told to stop may be started again next to
+   * the same agent. The sources that announced the leave are then restarted too.
    */
-  isOrdered(): boolean
-  /** Whether the sources are being told. The node stays in its mesh until then. */
+  isRequested(): boolean
+  /** Whether the sources are being told. The node stays in its cluster until then. */
   readonly isAnnouncing: () => boolean
-  /** Takes this node out of the mesh. Rejects if it could not leave. */
+  /** Takes this node out of the cluster. Rejects if it could not leave. */
   leave(): Promise<void>
 }
 
-/** Creates the departure of a node that stays for now. */
-export function createDeparture(options: DepartureOptions): Departure {
-  const { distribution, sources, mesh, dialler, clock, signal, log, wake } = options
-  let ordered = false
-  let announcing = false
-  /** The start of the node that the order is for. */
-  let life: number | undefined
+/** Creates the leave state of a node that has not been told to leave. */
+export function createGracefulLeave(options: GracefulLeaveOptions): GracefulLeave {
+  const { distribution, sources, connections, dialler, clock, signal, log, wake } = options
+  let isRequested = false
+  let isAnnouncing = false
+  /** The incarnation of the node that the request is for. */
+  let incarnation: number | undefined
 
   return {
-    isOrdered() {
-      // The order may come before the first connection to the node.
-      life ??= distribution.life?.()
-      if (distribution.life?.() !== life && ordered) {
-        ordered = false
+    isRequested() {
+      // The request may come before the first connection to the node.
+      incarnation ??= distribution.life?.()
+      if (distribution.life?.() !== incarnation && isRequested) {
+        isRequested = false
         for (const { leave, restart } of sources) if (leave !== undefined) void restart()
       }
-      return ordered
+      return isRequested
     },
 
-    isAnnouncing: () => announcing,
+    isAnnouncing: () => isAnnouncing,
 
     async leave() {
-      ordered = true
-      life = distribution.life?.()
+      isRequested = true
+      incarnation = distribution.life?.()
       dialler.cancelDials()
       // Announce before disconnecting: a peer that still finds this node in a source would dial it again.
-      announcing = true
+      isAnnouncing = true
       await announceLeave(sources, { signal, clock, log })
-      announcing = false
+      isAnnouncing = false
       wake()
-      await mesh.leave()
+      await connections.leave()
     },
   }
 }

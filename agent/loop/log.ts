@@ -1,3 +1,4 @@
+// The log of the agent and the command line. docs/reference/monitoring.md describes its format, which users' log filters depend on.
 import { printable, printableJson } from '../../core/common/excerpt.ts'
 import type { Config } from '../../core/config/config.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
@@ -7,16 +8,16 @@ const LEVELS = { debug: 20, info: 30, warn: 40, error: 50, silent: Infinity }
 /** The levels of a log, from the most output to none. */
 export const LEVEL_NAMES = Object.keys(LEVELS)
 
-/** Creates a log on stderr, without lines below the level `least`. It writes JSON lines, or readable lines if stderr is a terminal. */
+/** Creates a log on stderr, without lines below the level `minLevel`. It writes JSON lines, or readable lines if stderr is a terminal. */
 export function createLog(
-  least: Config['log']['level'],
+  minLevel: Config['log']['level'],
   terminal: { isTTY?: boolean; write(text: string): unknown } = openStderr(),
 ): Log {
   const lineOf = terminal.isTTY
     ? humanLine
     : (...given: Parameters<typeof jsonLine>) => printableJson(jsonLine(...given))
   const at = (level: LogLevel) => (fields: object, message: string) => {
-    if (LEVELS[level] >= LEVELS[least]) terminal.write(`${lineOf(level, fields, message)}\n`)
+    if (LEVELS[level] >= LEVELS[minLevel]) terminal.write(`${lineOf(level, fields, message)}\n`)
   }
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
@@ -32,20 +33,20 @@ function jsonLine(level: LogLevel, fields: object, msg: string): string {
   try {
     const line = { ...head, ...fields, msg }
     // A replacer doubles the time of `JSON.stringify`, and most lines have nothing to convert.
-    return JSON.stringify(line, Object.values(line).every(isScalar) ? undefined : plain)
+    return JSON.stringify(line, Object.values(line).every(isScalar) ? undefined : toSerializable)
   } catch (error) {
     // A custom source may log a value that JSON refuses: one that contains itself, or a getter that throws. That must not stop the agent.
     return JSON.stringify({ ...head, msg, unreadable: String(error) })
   }
 }
 
-let stamped = { ms: Number.NaN, text: '' }
+let lastTimestamp = { ms: Number.NaN, text: '' }
 
-/** The time in ISO 8601. A busy server logs dozens of lines in one millisecond, so the text is kept. */
+/** The time in ISO 8601. A busy server logs dozens of lines in one millisecond, so the string is cached. */
 function timestamp(): string {
   const ms = Date.now()
-  if (ms !== stamped.ms) stamped = { ms, text: new Date(ms).toISOString() }
-  return stamped.text
+  if (ms !== lastTimestamp.ms) lastTimestamp = { ms, text: new Date(ms).toISOString() }
+  return lastTimestamp.text
 }
 
 function isScalar(value: unknown): boolean {
@@ -53,7 +54,7 @@ function isScalar(value: unknown): boolean {
 }
 
 /** Converts the values that JSON omits or refuses. Of an error it keeps only these fields: some libraries attach sockets and requests. */
-function plain(_key: string, value: unknown): unknown {
+function toSerializable(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return String(value)
   if (!(value instanceof Error)) return value
   const { name: type, message, stack, cause, code } = value as NodeJS.ErrnoException

@@ -1,3 +1,21 @@
+// Unreachable pairs: two running nodes that can both reach the rest of the cluster, but not each other.
+//
+// `global` takes each of their failed dials for a lost connection, and disconnects healthy nodes again and again. That stops only when one of the
+// two stays out of the cluster. Their sidecars agree on which one as follows (a controller decides alone, in distributions/controller):
+//
+// 1. A node whose dials fail sends those peers an *unreachability report*: the members that it cannot connect to, and whether it is already out.
+//    The report travels through a *relay*, a third node that is connected to the peer, and the peer's agent replies with its own report.
+// 2. If the two reports name each other, both agents apply `staysOut` to them and get the same result.
+// 3. The node that has to stay out probes the peer three more times, and then leaves the cluster (leave.ts).
+// 4. It keeps probing and exchanging reports, with backoff. It rejoins when it can reach the peer, or when the peer's last report is 20 s old.
+//
+// Invariants:
+// - A node goes out only on a fresh report from the peer itself. A peer that is dead, or has no agent, sends none and takes no node out.
+// - A node never stays out for a peer that reports being out already.
+// - A node that is connected to no member sends no report through a relay, unless it is out or lost its connections within the last 20 s.
+// - A check that fails or times out leaves the node where it is, in or out.
+//
+// This is not consensus: reports can be stale, and until one gets through, `global` still disconnects healthy nodes.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
@@ -6,119 +24,121 @@ import type { DialFailure } from './dialler.ts'
 import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
-/** What this node and the rest of the mesh need to know of each other. */
-export interface ApartOptions {
+/** What {@link createPairPartition} needs from the agent. */
+export interface PairPartitionOptions {
   self: NodeName
+  /** Undefined if the distribution cannot probe. The node then never stays out. */
   pairs: PairProbe | undefined
   clock: Clock
   signal: AbortSignal
   emit: (event: AgentEvent) => void
-  /** Called when this node is to leave, or may come back. */
+  /** Called when this node has to leave, or may rejoin. */
   wake: () => void
 }
 
-/**
- * Keeps one of two nodes out of the mesh while they cannot connect to each other. `global` would take their failed dials for lost connections, and
- * disconnect healthy nodes again and again.
- */
-export interface Apart {
-  /** Whether this node stays out. */
+/** This node's side of the protocol for unreachable pairs. */
+export interface PairPartition {
+  /** Whether this node stays out of the cluster. */
   readonly isOut: () => boolean
-  /** Why it stays out, one sentence for each peer. */
+  /** Why it stays out, one message for each peer. */
   reasons(): string[]
-  /** Why a dial of the peer fails, if this is known to be a pair apart. */
+  /** Why dials of the peer fail, if it is known to form an unreachable pair with this node. */
   readonly causeOf: (peer: NodeName) => ErrorInfo | undefined
-  /** Looks at the dials that fail now. `members` are all that the sources list, and `links` the connected nodes. */
+  /** Takes the dials that are failing, and starts the checks if there are any. `members` are all known nodes, and `links` the connected ones. */
   review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
 }
 
-type DatedComplaint = UnreachableReport & { readonly at: number }
+type DatedReport = UnreachableReport & { readonly at: number }
 
-// These say nothing about the network: the peer does not run, has left, or was connected for a moment.
-const NOT_APART = new Set(['not_registered', 'leaving', 'connection_lost'])
-// Two agents that start together know of each other's trouble within a second. Later, a pair may meet again at any time, and waits as for a dial.
-const LOOK = { baseMs: 250, maxMs: 10_000 }
-const LOOK_TIMEOUT_MS = 40_000
-// For two looks. While `global` disconnects nodes, a witness is connected to one of the two at most, and often to none.
-const COMPLAINT_MS = 2 * LOOK.maxMs
-// An older complaint keeps a node out, but takes none out: the peer may have stopped since.
+// These dial errors say nothing about the network: the peer is not running, has left, or was connected for a moment.
+const UNRELATED_CODES = new Set(['not_registered', 'leaving', 'connection_lost'])
+// Two agents that start together exchange their reports within a second. After that the network may recover at any time, so back off as for a dial.
+const CHECK_BACKOFF = { baseMs: 250, maxMs: 10_000 }
+const CHECK_TIMEOUT_MS = 40_000
+// A report outlasts two checks, because one exchange can fail: while `global` is disconnecting nodes, a relay is connected to at most one of the
+// pair, and often to neither.
+const REPORT_TTL_MS = 2 * CHECK_BACKOFF.maxMs
+// An older report keeps a node out, but takes none out: the peer may have stopped since.
 const FRESH_MS = 1_000
-const TRIES = 3
-// Where more peers fail, this node is the cause.
+const PROBE_ATTEMPTS = 3
+// Reports go to at most this many peers. If more are failing, this node is the cause.
 const MAX_ASKED = 5
 
 /**
- * Whether the first of two nodes that are apart stays out: the one that is apart from more members, and of two with the same number the one whose name
- * sorts last. So both come to the same result.
+ * Whether the first node of an unreachable pair stays out. It is the one that cannot reach more members or, in a tie, the one whose name sorts last.
+ * Both sides therefore get the same result.
  */
 function staysOut(own: UnreachableReport, other: UnreachableReport): boolean {
   if (other.isOut) return false
   return own.apart.length === other.apart.length ? own.node > other.node : own.apart.length > other.apart.length
 }
 
-/** Creates the watch over the pairs of one node. */
-export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOptions): Apart {
+/** Creates the protocol state of one node, and starts listening for its peers' reports. */
+export function createPairPartition({ self, pairs, clock, signal, emit, wake }: PairPartitionOptions): PairPartition {
   /** The members that this node cannot connect to. */
   let failing = new Set<NodeName>()
   let members: readonly NodeName[] = []
-  /** The peers that are known to be apart from this node, with the error that names both. */
+  /** The peers that are known to form an unreachable pair with this node, each with the error that names both. */
   let causes = new Map<NodeName, ErrorInfo>()
   let isOut = false
-  let isLooking = false
+  let isChecking = false
   /** Since when no member is connected. */
   let aloneSince: number | undefined = -Infinity
-  /** The last complaint of each member that names this node. */
-  const complaints = new Map<NodeName, DatedComplaint>()
-  /** Ends the wait for the next look. */
-  let news = new AbortController()
+  /** The last report of each member, if it names this node. */
+  const reports = new Map<NodeName, DatedReport>()
+  /** Ends the wait for the next check. */
+  let wakeUp = new AbortController()
 
-  const ownComplaint = (): UnreachableReport => ({ node: self, apart: [...failing], isOut })
+  const ownReport = (): UnreachableReport => ({ node: self, apart: [...failing], isOut })
 
-  function note(complaint: UnreachableReport): void {
-    const { node, apart } = complaint
-    if (apart.includes(self) && members.includes(node)) complaints.set(node, { ...complaint, at: clock.now() })
-    else complaints.delete(node)
+  function record(report: UnreachableReport): void {
+    const { node, apart } = report
+    if (apart.includes(self) && members.includes(node)) reports.set(node, { ...report, at: clock.now() })
+    else reports.delete(node)
   }
 
-  function complaintOf(peer: NodeName): DatedComplaint | undefined {
-    for (const [node, { at }] of complaints) if (Math.abs(clock.now() - at) > COMPLAINT_MS) complaints.delete(node)
-    return complaints.get(peer)
+  function reportOf(peer: NodeName): DatedReport | undefined {
+    for (const [node, { at }] of reports) if (Math.abs(clock.now() - at) > REPORT_TTL_MS) reports.delete(node)
+    return reports.get(peer)
   }
 
-  /** The last dial may be older than the repair of the network, and a bad network fails some dials only. */
-  async function canStillMeet(peer: NodeName, own: AbortSignal): Promise<boolean> {
-    for (let left = TRIES; left > 0; left--) if (await pairs?.canMeet(peer, own)) return true
+  /** Probes a few times: the network may have recovered since the last dial, and a lossy one fails only some dials. */
+  async function isReachable(peer: NodeName, childSignal: AbortSignal): Promise<boolean> {
+    for (let left = PROBE_ATTEMPTS; left > 0; left--) if (await pairs?.canMeet(peer, childSignal)) return true
     return false
   }
 
-  async function look(own: AbortSignal): Promise<void> {
+  /** Exchanges reports with the failing peers, and decides whether this node stays out. */
+  async function check(childSignal: AbortSignal): Promise<void> {
     if (pairs === undefined) return
-    // A node that is out makes no other dials. It skips a peer that was asked and is silent: that one may be dead, and its dial would delay the return.
-    const mayKeepOut = (peer: NodeName, place: number) => causes.has(peer) || place >= MAX_ASKED
-    const meet = async (peer: NodeName) => (await pairs.canMeet(peer, own)) && failing.delete(peer)
-    if (isOut) await Promise.all([...failing].filter(mayKeepOut).map(meet))
-    const complaint = ownComplaint()
+    // A node that is out makes no dials, so it probes. It skips a peer that was asked and sent no report: that peer may be dead, and waiting for the
+    // probe would delay the rejoin.
+    const mayKeepOut = (peer: NodeName, index: number) => causes.has(peer) || index >= MAX_ASKED
+    const probe = async (peer: NodeName) => {
+      if (await pairs.canMeet(peer, childSignal)) failing.delete(peer)
+    }
+    if (isOut) await Promise.all([...failing].filter(mayKeepOut).map(probe))
+    const own = ownReport()
     const freshSince = clock.now() - FRESH_MS
-    // A node that connects to nobody disturbs nobody. Its first complaint would name one peer only, and could take that healthy one out.
-    const isAlone = !isOut && aloneSince !== undefined && clock.now() - aloneSince > COMPLAINT_MS
-    const witnesses = isAlone ? [] : members.filter((node) => !failing.has(node))
-    const peers = complaint.apart.slice(0, MAX_ASKED)
-    for (const answer of await pairs.exchange(complaint, { peers, witnesses, signal: own })) note(answer)
+    // A node without connections disturbs no other. Its first report would name only one peer, and could take that healthy peer out.
+    const isAlone = !isOut && aloneSince !== undefined && clock.now() - aloneSince > REPORT_TTL_MS
+    const relays = isAlone ? [] : members.filter((node) => !failing.has(node))
+    const peers = own.apart.slice(0, MAX_ASKED)
+    for (const reply of await pairs.exchange(own, { peers, witnesses: relays, signal: childSignal })) record(reply)
     const found: typeof causes = new Map()
     /** The peers for which this node stays out. */
-    const staying = new Set<NodeName>()
-    const judge = async (peer: NodeName) => {
-      // A peer that is dead, or has no agent, does not complain.
-      const other = complaintOf(peer)
+    const outFor = new Set<NodeName>()
+    const decide = async (peer: NodeName) => {
+      const other = reportOf(peer)
       if (other === undefined) return
-      const isLast = staysOut(complaint, other)
-      if (isLast && !isOut && (other.at < freshSince || (await canStillMeet(peer, own)))) return
-      found.set(peer, { code: 'pair_apart', message: describe(peer, isLast ? self : peer) })
-      if (isLast) staying.add(peer)
+      const selfStaysOut = staysOut(own, other)
+      if (selfStaysOut && !isOut && (other.at < freshSince || (await isReachable(peer, childSignal)))) return
+      found.set(peer, { code: 'pair_apart', message: describe(peer, selfStaysOut ? self : peer) })
+      if (selfStaysOut) outFor.add(peer)
     }
-    await Promise.all(complaint.apart.map(judge))
+    await Promise.all(own.apart.map(decide))
     // A plan may have connected some of them meanwhile.
-    const mustLeave = [...staying].some((peer) => failing.has(peer))
+    const mustLeave = [...outFor].some((peer) => failing.has(peer))
     for (const node of found.keys()) if (!failing.has(node)) found.delete(node)
     for (const [node, cause] of found) if (!causes.has(node)) emit({ type: 'dial_failed', node, ...cause })
     causes = found
@@ -129,26 +149,27 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
 
   function describe(peer: NodeName, outside: NodeName): string {
     const cause = pairs?.causeOf?.(peer) ?? 'Check the route, the firewall and the cookies between them.'
-    return `[mesh] ${self} and ${peer} cannot connect to each other, so ${outside} stays out of the mesh until they can. ${cause}`
+    return `${self} and ${peer} cannot connect to each other, so ${outside} stays out of the cluster until they can. ${cause}`
   }
 
-  async function run(): Promise<void> {
-    isLooking = true
-    for (let looks = 0; !signal.aborted; looks++) {
-      const isOver = failing.size === 0
-      news = new AbortController()
+  /** Checks until no dial is failing, and once more after that, which withdraws this node's report. */
+  async function runChecks(): Promise<void> {
+    isChecking = true
+    for (let checks = 0; !signal.aborted; checks++) {
+      const isLast = failing.size === 0
+      wakeUp = new AbortController()
       // An agent that cannot find out leaves everything as it is.
-      await withTimeout({ ms: LOOK_TIMEOUT_MS, signal, clock }, look).catch(() => undefined)
-      if (isOver) break
-      await clock.sleep(backoffMs(looks, { ...LOOK, clock }), news.signal)
+      await withTimeout({ ms: CHECK_TIMEOUT_MS, signal, clock }, check).catch(() => undefined)
+      if (isLast) break
+      await clock.sleep(backoffMs(checks, { ...CHECK_BACKOFF, clock }), wakeUp.signal)
     }
-    isLooking = false
+    isChecking = false
   }
 
-  signal.addEventListener('abort', () => news.abort(), { once: true })
-  pairs?.listen((complaint) => {
-    note(complaint)
-    if (!isOut && failing.has(complaint.node) && staysOut(ownComplaint(), complaint)) news.abort()
+  signal.addEventListener('abort', () => wakeUp.abort(), { once: true })
+  pairs?.listen((report) => {
+    record(report)
+    if (!isOut && failing.has(report.node) && staysOut(ownReport(), report)) wakeUp.abort()
   })
 
   return {
@@ -162,10 +183,10 @@ export function createApart({ self, pairs, clock, signal, emit, wake }: ApartOpt
       members = [...listed].filter((node) => node !== self)
       aloneSince = members.some((node) => links.has(node)) ? undefined : (aloneSince ?? clock.now())
       if (!isOut) {
-        failing = new Set([...failures].flatMap(([node, { code }]) => (NOT_APART.has(code) ? [] : [node])))
+        failing = new Set([...failures].flatMap(([node, { code }]) => (UNRELATED_CODES.has(code) ? [] : [node])))
       }
       for (const node of failing) if (!members.includes(node)) failing.delete(node)
-      if (failing.size > 0 && !isLooking) void run()
+      if (failing.size > 0 && !isChecking) void runChecks()
     },
   }
 }

@@ -1,3 +1,4 @@
+// Derives one state for each peer from the last plan and the connections. Metrics, `status` and the page all use it, so they agree with each other.
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
@@ -7,13 +8,13 @@ import type { AgentPlan, DialFailure } from './dialler.ts'
 /**
  * The state of a member other than this node:
  * - `connected`: it is connected.
- * - `dialling`: a dial is under way.
+ * - `dialling`: a dial is in progress.
  * - `backoff`: the next dial waits, after a failed dial or a lost connection.
- * - `refused`: the last dial was refused, and will be until a person changes the configuration.
- * - `queued`: the dial waits, because enough others are under way.
+ * - `refused`: the last dial was refused, and will be until an operator changes the configuration.
+ * - `queued`: the dial waits, because `dialsPerRound` others are in progress.
  * - `lost`: its connection was lost, and `policy.reconnect` is false.
- * - `leaving`: it is not dialled, because it or this node leaves the mesh.
- * - `not_chosen`: it is not dialled, because the mesh is not full and needs no connection to it.
+ * - `leaving`: it is not dialled, because it or this node is leaving the cluster.
+ * - `not_chosen`: it is not dialled, because a partial mesh needs no direct connection to it.
  */
 export type PeerCondition =
   | 'connected'
@@ -42,18 +43,18 @@ export interface PeerReport {
   until?: number
   /** Why the last dial failed. Absent for a connected peer. */
   lastError?: DialFailure
-  /** Set for a connected peer that its sources omit or report as leaving. */
+  /** Set for a connected peer that is missing from its sources, or that they report as leaving. */
   removal?: PendingRemoval
   /** The topologies that it belongs to. Absent if there is only one. */
   topologies?: string[]
 }
 
-/** Why a node is disconnected now, or why it still stays, and if that is known until when, in ms since the Unix epoch. */
+/** Why a node is being disconnected, or why its removal is on hold. `until` is in ms since the Unix epoch, and absent if it is not known. */
 export type PendingRemoval =
   | { step: 'disconnect'; reason: DisconnectReason }
   | { step: 'hold'; reason: HoldReason; until?: number }
 
-/** The members in the plan's state with their condition, sorted by name. Empty without a plan. */
+/** The members in the plan's state with their states, sorted by name. Empty without a plan. */
 export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): PeerReport[] {
   if (plan === undefined) return []
   const states = new Map<NodeName, Omit<PeerReport, 'node'>>()
@@ -96,7 +97,7 @@ export function peersIn(topology: string, peers: readonly PeerReport[]): PeerRep
   return peers.filter(({ topologies }) => topologies?.includes(topology) ?? true)
 }
 
-/** Whether a peer is or should be connected. One that has left should not, nor one that a partial mesh reaches over others. */
+/** Whether a peer is or should be connected. One that has left should not, nor one that a partial mesh reaches through other nodes. */
 export function isExpected({ state }: PeerReport): boolean {
   return state !== 'not_chosen' && state !== 'leaving'
 }
@@ -111,7 +112,7 @@ export function isApart({ lastError }: PeerReport): boolean {
   return lastError?.code === 'pair_apart'
 }
 
-/** Counts the members in the plan's state by their condition. A condition without members has the count 0. */
+/** Counts the members in the plan's state by peer state. A state without members has the count 0. */
 export function countPeers(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Record<PeerCondition, number> {
   const counts = { connected: 0, dialling: 0, backoff: 0, refused: 0, queued: 0, lost: 0, leaving: 0, not_chosen: 0 }
   for (const { state } of peersOf(plan, links)) counts[state]++

@@ -19,7 +19,7 @@ export function createPendingSources(config: Config): PendingSources {
     sources.map(({ id }) => ({ topology, id })),
   )
 
-  function knows(state: State, node: NodeName): boolean {
+  function isKnownToPending(state: State, node: NodeName): boolean {
     const sources = pending.flatMap(({ topology, id }) => state.topologies[topology]?.sources[id] ?? [])
     return sources.some(({ listed, missing }) => Object.hasOwn(missing, node) || listed.includes(node))
   }
@@ -31,7 +31,7 @@ export function createPendingSources(config: Config): PendingSources {
     isEmpty: () => pending.length === 0,
     withoutDisconnects: (plan) => ({
       ...plan,
-      disconnect: plan.disconnect.filter(({ node }) => !knows(plan.state, node)),
+      disconnect: plan.disconnect.filter(({ node }) => !isKnownToPending(plan.state, node)),
     }),
   }
 }

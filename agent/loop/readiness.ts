@@ -1,3 +1,6 @@
+// Readiness, for /readyz and `rollcall once`. `plan()` says whether a topology is formed right now. This file adds the history: by default readiness
+// latches, so that a node that is serving does not stop because its peers have.
+import { joinMessages } from '../../core/common/excerpt.ts'
 import type { Config } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
@@ -6,24 +9,24 @@ import type { Dialler } from './dialler.ts'
 import type { AgentEvent } from './events.ts'
 import { describeConnected, membersOf, whyNotFormed } from './formation.ts'
 import { peersIn, peersOf } from './peer-states.ts'
-import type { Mesh } from './connections.ts'
+import type { ConnectionTracker } from './connections.ts'
 
 /** What the readiness check needs. */
 export interface ReadinessOptions {
   topologies: Config['topologies']
   clock: Clock
-  mesh: Pick<Mesh, 'links'>
-  /** Whether this agent is no node, and connects all others to each other. @default false */
+  connections: Pick<ConnectionTracker, 'links'>
+  /** Whether this agent is a controller: it is not a node, and connects all nodes to each other. @default false */
   isController?: boolean | undefined
   dialler: Pick<Dialler, 'failures' | 'withDisputes'>
   emit: (event: AgentEvent) => void
 }
 
-/** Whether a node is in its mesh, so that a load balancer or Kubernetes can send it traffic. */
+/** Whether a node has joined its cluster, so that a load balancer or Kubernetes can send it traffic. */
 export interface Readiness {
   /** Updates the readiness from a new plan. Emits `formed` and `not_formed`. */
-  note(plan: Plan): void
-  /** Forgets which topologies were formed. Called when the node does not answer: it may have restarted and must connect again. */
+  update(plan: Plan): void
+  /** Forgets which topologies were formed. Called when the node does not respond: it may have restarted and must connect again. */
   reset(): void
   /** When `not_formed` is due if nothing changes, in ms since the Unix epoch. Infinity if it is not due. */
   dueAt(): number
@@ -45,12 +48,15 @@ interface Formation {
   readonly isReported: boolean
 }
 
-// The wait before `not_formed`. The nodes of a mesh boot in less time, and Kubernetes reports a failed rollout only after 10 min.
+/** Why a node is not ready before the first plan. */
+export const STILL_LISTING = 'The agent has not listed the connections yet.'
+
+// The wait before `not_formed`. The nodes of a cluster boot in less time, and Kubernetes reports a failed rollout only after 10 min.
 const REPORT_AFTER_MS = 120_000
 
 /** Creates the readiness check of one node. A topology that was formed once stays ready, unless its policy has `readiness: live`. */
 export function createReadiness(options: ReadinessOptions): Readiness {
-  const { topologies, clock, mesh, dialler, emit, isController = false } = options
+  const { topologies, clock, connections, dialler, emit, isController = false } = options
   let formations = new Map<string, Formation>()
   let resetAt = clock.now()
 
@@ -63,7 +69,7 @@ export function createReadiness(options: ReadinessOptions): Readiness {
     const minPeers = topologies[topology]?.policy.minPeers
     return whyNotFormed(topology, {
       plan,
-      links: mesh.links(),
+      links: connections.links(),
       minPeers,
       isController,
       failures: dialler.failures(),
@@ -71,12 +77,12 @@ export function createReadiness(options: ReadinessOptions): Readiness {
   }
 
   function reportFormed(topology: string, plan: Plan, tookMs: number): void {
-    const peers = peersIn(topology, peersOf(dialler.withDisputes(plan), mesh.links()))
+    const peers = peersIn(topology, peersOf(dialler.withDisputes(plan), connections.links()))
     const message = `${topology} is formed, after ${tookMs} ms: ${describeConnected(peers, isController)}`
     emit({ type: 'formed', topology, message })
   }
 
-  function follow(topology: string, plan: Plan): Formation {
+  function nextFormation(topology: string, plan: Plan): Formation {
     const before = formations.get(topology) ?? { unformedAt: resetAt, wasFormed: false, isReported: false }
     const now = clock.now()
     if (plan.topologies[topology]?.formed) {
@@ -85,8 +91,8 @@ export function createReadiness(options: ReadinessOptions): Readiness {
     }
     const { unformedAt = now, wasFormed, isReported } = before
     if (isReported || now - unformedAt < REPORT_AFTER_MS) return { unformedAt, wasFormed, isReported }
-    const advice = wasFormed || isController ? '' : `. ${advise(topology, plan)}`
-    const message = `${topology} has not been formed for 2 min: ${explain(topology, plan)}${advice}`
+    const advice = wasFormed || isController ? [] : [advise(topology, plan)]
+    const message = `${topology} has not been formed for 2 min: ${joinMessages([explain(topology, plan), ...advice])}`
     emit({ type: 'not_formed', topology, message })
     return { unformedAt, wasFormed, isReported: true }
   }
@@ -94,10 +100,10 @@ export function createReadiness(options: ReadinessOptions): Readiness {
   return {
     reset,
 
-    note(plan) {
-      // A node that leaves loses its peers on purpose. That is no reason for `not_formed`.
+    update(plan) {
+      // A node that is leaving loses its peers on purpose. That is no reason for `not_formed`.
       if (plan.leave) reset()
-      else for (const topology of Object.keys(topologies)) formations.set(topology, follow(topology, plan))
+      else for (const topology of Object.keys(topologies)) formations.set(topology, nextFormation(topology, plan))
     },
 
     dueAt() {
@@ -106,10 +112,10 @@ export function createReadiness(options: ReadinessOptions): Readiness {
     },
 
     causes(plan) {
-      if (plan.leave) return [{ message: 'this node has left its mesh, or is about to' }]
+      if (plan.leave) return [{ message: 'This node has left its cluster, or is about to.' }]
       return Object.entries(topologies).flatMap(([topology, { policy }]) => {
         const isFormed = plan.topologies[topology]?.formed === true
-        // A node that serves should not stop because others have. A controller serves nobody, so it says what is.
+        // A controller serves no traffic, so it always reports the current state.
         const isLatched = policy.readiness === 'latched' && !isController
         const isReady = isFormed || (isLatched && formations.get(topology)?.wasFormed === true)
         return isReady ? [] : [{ topology, message: explain(topology, plan) }]
@@ -120,9 +126,9 @@ export function createReadiness(options: ReadinessOptions): Readiness {
 
 /** Says what to change in the config if the node should be ready without peers. */
 function advise(topology: string, plan: Plan): string {
-  const alone = 'A node that may serve alone needs policy.minPeers: 0'
+  const alone = 'A node that may serve alone needs policy.minPeers: 0.'
   const isLater = membersOf(topology, plan).some((node) => comesAfter(node, plan.state.self))
-  return isLater ? `${alone}. Pods of a StatefulSet that wait for this one need podManagementPolicy: Parallel` : alone
+  return isLater ? `${alone} Pods of a StatefulSet that wait for this one need podManagementPolicy: Parallel.` : alone
 }
 
 /** Whether, judging by the names, both are pods of one StatefulSet and Kubernetes starts `node` only when `self` is ready. */
@@ -131,7 +137,7 @@ function comesAfter(node: NodeName, self: NodeName): boolean {
   return other !== undefined && other.statefulSet === own?.statefulSet && other.ordinal > own.ordinal
 }
 
-/** Reads a name such as app@web-0.web.default.svc.cluster.local. Undefined if it is not that of a pod in a StatefulSet. */
+/** Reads a name such as app@web-0.web.default.svc.cluster.local. Undefined if it does not belong to a pod of a StatefulSet. */
 function podOf(node: NodeName): { statefulSet: string; ordinal: number } | undefined {
   const [hostname = '', ...domain] = hostOf(node).split('.')
   // Virtual machines are numbered too, and a name made from an address (ip-10-0-0-5, 10-0-0-5) also ends with a number.

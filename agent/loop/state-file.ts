@@ -1,3 +1,5 @@
+// The file `agent.state`, which carries the state of `plan()` across restarts and between the runs of a cron job. It is only a cache: without it, an
+// agent starts again from its sources.
 import { open, readFile, rename, stat, unlink } from 'node:fs/promises'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
@@ -13,7 +15,7 @@ import { emitEvent } from '../../runtime/emit-event.ts'
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * Reads the state of an earlier run. Undefined if the file does not exist, or if its content is no state; the log has a warning then.
+ * Reads the state of an earlier run. Undefined if the file does not exist, or, with a warning in the log, if it does not contain a state.
  * Does not check the version and the node: `plan` discards a state that does not fit. Throws `state_unreadable`.
  */
 export async function readState(file: string, log: Log): Promise<State | undefined> {
@@ -21,17 +23,13 @@ export async function readState(file: string, log: Log): Promise<State | undefin
   if (text === undefined) return undefined
   const state = parseState(parseJson(text))
   if (state === undefined)
-    emitEvent(
-      log,
-      { type: 'state_discarded', file },
-      '[state] expected the state of an earlier run, got something else: starting anew',
-    )
+    emitEvent(log, { type: 'state_discarded', file }, 'state file is not valid, starting without it')
   return state
 }
 
 /**
- * Adjusts a saved state for a start at `now`: the answers in it get older by the time in which no agent ran. Without this, each
- * restart would extend `stale`, the time for which the last answer of a failing source counts. No other time limit changes.
+ * Adjusts a saved state for a start at `now`: the responses in it age by the time in which no agent ran. Without this, each
+ * restart would extend `stale`, the time for which the last response of a failing source counts. No other time limit changes.
  */
 export function ageState(
   state: State,
@@ -50,13 +48,13 @@ export function ageState(
   return { ...state, topologies: Object.fromEntries(aged) }
 }
 
-/** Drops the dials that an agent had under way: none outlives it. A program that applies plans itself may still be dialling. */
+/** Drops the dials that an agent had in progress: none outlives it. A program that applies plans itself may still be dialling. */
 export function withoutDials(state: State): State {
   const peers = Object.entries(state.peers).map(([node, { dialledAt: _over, ...peer }]) => [node, peer] as const)
   return { ...state, peers: dictionary(peers) }
 }
 
-/** After a clock that was ahead, `plan` would take the first response of this run for an older one. */
+/** If the clock of the last run was ahead, `plan` would mistake the first response of this run for an older one. */
 function undated(source: SourceState): SourceState {
   return update({ ...source }, { statedAt: undefined })
 }
@@ -66,10 +64,10 @@ function ageSource(source: SourceState, ms: number, self: NodeName): SourceState
     return [node, { ...each, namedClock: each.namedClock - ms }] as const
   })
   // Remove the error: if the source still fails, this run should report that in its own log.
-  // Remove `at`: a function may repeat the response of the last run with new registrations in it. `statedAt` keeps it from counting twice.
+  // Remove `at`: a discovery function may repeat the response of the last run with new registrations in it. `statedAt` keeps it from counting twice.
   const { error: _reported, at: _counted, answeredClock, ...rest } = source
-  // This node has restarted, so do not keep the entry that it leaves. If it still leaves, the next answer of the source reports it.
-  const { [self]: _lastLife, ...leavingClocks } = source.leavingClocks
+  // This node has restarted, so drop the record that it is leaving. If it still is, the source's next response says so.
+  const { [self]: _lastIncarnation, ...leavingClocks } = source.leavingClocks
   return {
     ...rest,
     leavingClocks,
@@ -93,7 +91,7 @@ export async function writeState(file: string, state: State): Promise<void> {
     const { code } = cause as NodeJS.ErrnoException
     throw new RollcallError(
       'state_not_written',
-      `[state] expected to write ${file}, got ${code}: is there room, and may this user write there?`,
+      `Cannot write the state file ${file} (${code}). Check that the directory exists, has free space and is writable by this user.`,
       { cause },
     )
   }
@@ -124,7 +122,7 @@ export function createStateWriter(
     if (state === undefined) return
     try {
       await writeState(file, state)
-      if (failing) emitEvent(log, { type: 'state_written', file }, 'the state can be written again')
+      if (failing) emitEvent(log, { type: 'state_written', file }, 'state file can be written again')
       failing = false
     } catch (error) {
       const { code, message } = describeError(error)
@@ -133,7 +131,7 @@ export function createStateWriter(
     }
   }
 
-  async function writeOn(): Promise<void> {
+  async function writeWhileOffered(): Promise<void> {
     while (offered !== undefined) {
       await write()
       await clock.sleep(PERIOD_MS, signal)
@@ -144,7 +142,7 @@ export function createStateWriter(
   return {
     offer(state) {
       offered = state
-      writing ??= writeOn()
+      writing ??= writeWhileOffered()
     },
     async flush() {
       await writing
@@ -154,22 +152,22 @@ export function createStateWriter(
 }
 
 async function readText(file: string): Promise<string | undefined> {
-  let got = 'a directory, a pipe or a device'
+  let problem = 'is a directory, a pipe or a device'
   try {
     // A pipe or a device may never end, and the first write would replace it.
     const found = await stat(file)
     if (found.isFile() && found.size <= MAX_BYTES) return await readFile(file, 'utf8')
-    if (found.isFile()) got = `${found.size} bytes, too many for a state`
+    if (found.isFile()) problem = `is too large (${found.size} bytes)`
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     if (code === 'ENOENT') return undefined
     throw new RollcallError(
       'state_unreadable',
-      `[state] expected to read ${file}, got ${code}: may this user read it?`,
+      `Cannot read the state file ${file} (${code}). Check that this user may read it.`,
       { cause },
     )
   }
-  const message = `[state] expected a regular file or nothing at ${file}, got ${got}: choose another path`
+  const message = `Cannot use ${file} as the state file: it ${problem}. Choose another path.`
   throw new RollcallError('state_unreadable', message)
 }
 

@@ -1,3 +1,5 @@
+// Restarts a stream that fails, as an OTP supervisor restarts a process, but with backoff and without a restart limit. A broken source must neither
+// stop the agent nor affect the other sources.
 import { RollcallError } from '../../core/common/error.ts'
 import { backoffMs, type Clock, yieldToLoop } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
@@ -11,7 +13,7 @@ export interface SuperviseOptions<T> {
   /** A stream without an item for this long counts as dead and is opened again. Infinity if silence is normal. */
   silenceMs: number
   /** How much longer the stream may be silent after this item, in ms. @default 0 */
-  restMs?: (item: T) => number
+  extraSilenceMs?: (item: T) => number
   /** Receives each item. The next item is read only after this has resolved, so that a fast stream has to wait. */
   onItem: (item: T) => void | Promise<void>
   /** Called with the cause each time the stream ends. */
@@ -21,7 +23,7 @@ export interface SuperviseOptions<T> {
 const BASE_MS = 1_000
 const MAX_MS = 30_000
 
-/** Reads a stream until `signal` aborts. If the stream throws, ends or falls silent, it is opened again after a wait, without limit. */
+/** Reads a stream until `signal` aborts. If the stream throws, ends or falls silent, it is opened again with backoff, without limit. */
 export async function supervise<T>(
   open: (signal: AbortSignal) => AsyncIterable<T>,
   options: SuperviseOptions<T>,
@@ -33,7 +35,7 @@ export async function supervise<T>(
     const error = await readToEnd(open, options)
     if (signal.aborted) return
     onEnd(error)
-    // Only a stream that lasted resets the count. A stream that gives one item and then fails each time should also wait longer.
+    // Only a long-lived stream resets the backoff. One that yields an item and then fails each time must back off too.
     failures = clock.now() - openedAt > MAX_MS ? 0 : failures + 1
     await clock.sleep(backoffMs(failures, { baseMs: BASE_MS, maxMs: MAX_MS, clock }), signal)
   }
@@ -41,33 +43,33 @@ export async function supervise<T>(
 
 async function readToEnd<T>(
   open: (signal: AbortSignal) => AsyncIterable<T>,
-  { name, signal, clock, silenceMs, restMs = () => 0, onItem }: SuperviseOptions<T>,
+  { name, signal, clock, silenceMs, extraSilenceMs = () => 0, onItem }: SuperviseOptions<T>,
 ): Promise<unknown> {
-  const own = new AbortController()
-  const abort = () => own.abort()
+  const child = new AbortController()
+  const abort = () => child.abort()
   signal.addEventListener('abort', abort, { once: true })
   let iterator: AsyncIterator<T> | undefined
   try {
-    const items = (iterator = open(own.signal)[Symbol.asyncIterator]())
-    const deadline = { signal, clock, expected: `[${name}] expected the next item` }
+    const items = (iterator = open(child.signal)[Symbol.asyncIterator]())
+    const deadline = { signal, clock, expected: `the next update from ${name}` }
     for (let ms = silenceMs; ; ) {
       const item = await withDeadline(() => items.next(), { ...deadline, ms })
-      if (item.done) return new RollcallError('watch_ended', `[${name}] expected a stream without end, got its end`)
+      if (item.done) return new RollcallError('watch_ended', `The update stream of ${name} ended unexpectedly.`)
       await onItem(item.value)
-      ms = silenceMs + restMs(item.value)
+      ms = silenceMs + extraSilenceMs(item.value)
       // An iterator that always has an item ready would otherwise block the event loop.
       await yieldToLoop()
     }
   } catch (error) {
     return error
   } finally {
-    own.abort()
+    child.abort()
     signal.removeEventListener('abort', abort)
-    void giveUp(iterator)
+    void closeIterator(iterator)
   }
 }
 
-async function giveUp(iterator: AsyncIterator<unknown> | undefined): Promise<void> {
+async function closeIterator(iterator: AsyncIterator<unknown> | undefined): Promise<void> {
   try {
     await iterator?.return?.()
   } catch {

@@ -1,3 +1,5 @@
+// The mesh survey, behind /v1/mesh, `status --mesh` and the page. An agent sees only its own node's connections, so the survey asks every member for
+// its list and compares the lists. It is for diagnosis only: no plan depends on it.
 import { describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -45,19 +47,18 @@ export interface SurveyOptions {
   links: () => ReadonlySet<NodeName>
 }
 
-/** Asks the members for their connections, over the connections of this node. It makes none. */
+/** Asks the members for their connections, over this node's existing connections. It opens none. */
 export interface Survey {
   /**
-   * Gives a report that is at most a minute old, or 10 s if something is missing in it. With `fresh` it is new. Callers at the same time share
-   * one. Rejects with
-   * `survey_unsupported`, or if there is no plan yet or the node does not answer.
+   * Returns a report that is at most a minute old, or 10 s if it shows a fault. `fresh` bypasses that cache. Concurrent callers share one report.
+   * Rejects with `survey_unsupported`, or if there is no plan yet or the node does not respond.
    */
   report(options?: { fresh?: boolean }): Promise<MeshReport>
   /** The last report. Undefined if there is none. */
   last(): MeshReport | undefined
   /**
-   * The missing connections in the last report, for the metrics. 0 if another agent makes the reports: of all connected members, the one with
-   * the first name.
+   * The missing connections in the last report, for the metrics. 0 if another agent makes the reports: of all connected members, the one whose
+   * name sorts first.
    */
   missingConnections(): number
   /** Makes a report each minute, if this agent is the one that does. Resolves when the agent stops. */
@@ -66,18 +67,18 @@ export interface Survey {
 
 // A report costs one call for each member, so one agent makes at most one a minute on its own.
 const MAX_AGE_MS = 60_000
-// Whoever looks at a fault wants to see when it is gone. A mesh that starts has many.
+// Someone who is watching a fault wants to see it clear, and a cluster that is starting has many.
 const MAX_FAULT_AGE_MS = 10_000
-// A healthy node answers within milliseconds. A node that hangs must not delay the others for long.
-const ANSWER_TIMEOUT_MS = 3_000
+// A healthy node responds within milliseconds. A node that hangs must not delay the others for long.
+const RESPONSE_TIMEOUT_MS = 3_000
 const TIMEOUT_MS = 10_000
 
-/** Creates the survey of one agent. It asks nobody before `report` or `run`. */
+/** Creates the survey of one agent. It asks no node before `report` or `run`. */
 export function createSurvey(options: SurveyOptions): Survey {
   const { distribution, groupOf, topologies, clock, signal, log, plan, links } = options
   const { self, isController = false } = distribution
   let last: MeshReport | undefined
-  let lastRoll = ''
+  let lastFingerprint = ''
   let running: Promise<MeshReport> | undefined
 
   function members(current: AgentPlan, linked: ReadonlySet<NodeName>): Set<NodeName>[] {
@@ -89,25 +90,25 @@ export function createSurvey(options: SurveyOptions): Survey {
     return meshes.flatMap((mesh) => Array.from(Map.groupBy(mesh, groupOf).values(), (nodes) => new Set(nodes)))
   }
 
-  async function ask(own: AbortSignal): Promise<MeshReport> {
+  async function collect(childSignal: AbortSignal): Promise<MeshReport> {
     const current = plan()
     if (distribution.linksOf === undefined) {
-      const message = '[agent] expected a distribution that can ask other nodes for their connections, got another'
+      const message = 'This distribution cannot ask other nodes for their connections.'
       throw new RollcallError('survey_unsupported', message)
     }
     if (topologies.length === 0) {
-      const message = '[agent] expected a topology with mesh full, where no connection may be missing, got none'
+      const message = 'No topology has mesh: full. Missing connections are reported only for a full mesh.'
       throw new RollcallError('survey_unsupported', message)
     }
     if (current === undefined) {
-      throw new RollcallError('no_plan_yet', '[agent] expected a plan, which has the members, got none yet')
+      throw new RollcallError('no_plan_yet', 'The agent has no plan yet, so it does not know the members.')
     }
     const at = clock.now()
     const linked = new Set(await distribution.list())
     const meshes = members(current, linked)
     const peers = [...new Set(meshes.flatMap((members) => [...members]))].filter((node) => node !== self)
-    const answers = await distribution.linksOf(peers, { timeoutMs: ANSWER_TIMEOUT_MS, signal: own })
-    const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, answers[index] ?? []]))
+    const responses = await distribution.linksOf(peers, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: childSignal })
+    const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, responses[index] ?? []]))
     if (!isController) views.set(self, [...linked])
     const { missingConnections, nodes: rows } = compare(meshes, views)
     const failures = failuresIn(current)
@@ -124,20 +125,20 @@ export function createSurvey(options: SurveyOptions): Survey {
     }
   }
 
-  /** The listed, the connected and the failing nodes of a controller. Its report costs no call, so it makes a new one when they change. */
-  function roll(): string {
+  /** Identifies a controller's listed, connected and failing nodes. Its report costs no remote call, so it makes a new one when they change. */
+  function fingerprint(): string {
     const current = isController ? plan() : undefined
     if (current === undefined) return ''
     const codes = Array.from(failuresIn(current), ([node, { code }]) => `${node} ${code}`)
     return JSON.stringify([links(), ...members(current, links()), codes].map((nodes) => [...nodes].sort()))
   }
 
-  async function renew(): Promise<MeshReport> {
-    const asked = roll()
-    const expected = '[agent] expected the members to list their connections'
+  async function refresh(): Promise<MeshReport> {
+    const before = fingerprint()
+    const expected = 'the members to list their connections'
     try {
-      last = await withDeadline(ask, { ms: TIMEOUT_MS, signal, clock, expected })
-      lastRoll = asked
+      last = await withDeadline(collect, { ms: TIMEOUT_MS, signal, clock, expected })
+      lastFingerprint = before
       return last
     } finally {
       running = undefined
@@ -145,9 +146,10 @@ export function createSurvey(options: SurveyOptions): Survey {
   }
 
   async function report({ fresh = false } = {}): Promise<MeshReport> {
-    const isFresh = last !== undefined && clock.now() - last.at < (isWhole(last) ? MAX_AGE_MS : MAX_FAULT_AGE_MS)
-    if (last !== undefined && isFresh && !fresh && lastRoll === roll()) return last
-    running ??= renew()
+    const isFresh =
+      last !== undefined && clock.now() - last.at < (isFullyConnected(last) ? MAX_AGE_MS : MAX_FAULT_AGE_MS)
+    if (last !== undefined && isFresh && !fresh && lastFingerprint === fingerprint()) return last
+    running ??= refresh()
     return await running
   }
 
@@ -171,15 +173,15 @@ export function createSurvey(options: SurveyOptions): Survey {
         try {
           await report()
         } catch (error) {
-          log.debug(describeError(error), 'the connections between the members are not known')
+          log.debug(describeError(error), 'mesh survey failed')
         }
       }
     },
   }
 }
 
-/** Whether every member answered, and is connected to every other one that it should be connected to. */
-export function isWhole({ nodes, missingConnections }: MeshReport): boolean {
+/** Whether every member responded, and is connected to every other one that it should be connected to. */
+export function isFullyConnected({ nodes, missingConnections }: MeshReport): boolean {
   return missingConnections === 0 && nodes.every((row) => 'missing' in row)
 }
 
@@ -189,12 +191,12 @@ function membersOf(
   topologies: readonly string[],
   linked: ReadonlySet<NodeName>,
 ): Set<NodeName>[] {
-  const asked = Object.entries(state.topologies).flatMap(([name, each]) => (topologies.includes(name) ? each : []))
-  return asked.map((topology) => {
+  const surveyed = Object.entries(state.topologies).flatMap(([name, each]) => (topologies.includes(name) ? each : []))
+  return surveyed.map((topology) => {
     const members = new Set(leave ? [] : [state.self])
     for (const { listed, missing } of Object.values(topology.sources)) {
       for (const node of listed) members.add(node)
-      // The last answer may omit a node that runs: a DNS server can list only eight.
+      // A running node may be missing from the last response: some DNS servers return only eight records.
       for (const node of Object.keys(missing)) if (linked.has(node)) members.add(node)
     }
     for (const { leavingClocks } of Object.values(topology.sources)) {

@@ -1,3 +1,4 @@
+// The parts that only a controller needs. resources.ts imports this file lazily, so that a sidecar does not load them.
 import type { BeamConfig, Config } from '../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../core/config/controller.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'

@@ -1,3 +1,5 @@
+// A round on demand, for `rollcall discover` and `rollcall once`. It makes no plan itself: it feeds one lookup of each source to the running loop, and
+// waits until the loop has acted on it.
 import { isPersistent } from '../../core/model/dial-errors.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
@@ -8,7 +10,7 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import type { AgentResources } from './resources.ts'
 
-/** One failure of a round: a source did not answer, a dial failed, or the distribution could not be reached. */
+/** One failure of a round: a lookup failed, a dial failed, or the distribution could not be reached. */
 export interface AgentFailure {
   topology?: string
   source?: string
@@ -40,35 +42,35 @@ export interface DiscoverOptions {
 }
 
 /**
- * Queries every source once. Waits until the loop has planned with the answers and the first dial of every peer has ended.
- * Stops earlier when the time is over, or when this node refuses the agent.
+ * Queries every source once. Waits until the loop has planned with the responses and the first dial of every peer has ended.
+ * Stops earlier at the timeout, or when this node refuses the agent.
  */
 export async function discover(
-  { sources, mesh, dialler }: AgentResources,
+  { sources, connections, dialler }: AgentResources,
   options: DiscoverOptions,
 ): Promise<Discovery> {
   const { timeoutMs: ms, clock, signal, plan, deliver, nextRound } = options
   const errors: AgentFailure[] = []
-  const unanswered = new Set(sources)
+  const pending = new Set(sources)
   const startedAt = clock.now()
 
-  async function ask(source: OpenSource, own: AbortSignal): Promise<void> {
+  async function query(source: OpenSource, childSignal: AbortSignal): Promise<void> {
     const { topology, id } = source
-    const observation = await source.look(own)
-    if (own.aborted) return
-    unanswered.delete(source)
+    const observation = await source.look(childSignal)
+    if (childSignal.aborted) return
+    pending.delete(source)
     if (observation.outcome === 'failed') errors.push({ topology, source: id, ...observation.error })
     await deliver(source, observation)
   }
 
-  async function settle(own: AbortSignal): Promise<void> {
-    await Promise.all([nextRound(), ...sources.map((source) => ask(source, own))])
-    while (!own.aborted && (dialler.isCutting() || isDialling(plan()))) await nextRound()
+  async function settle(childSignal: AbortSignal): Promise<void> {
+    await Promise.all([nextRound(), ...sources.map((source) => query(source, childSignal))])
+    while (!childSignal.aborted && (dialler.isDisconnecting() || isDialling(plan()))) await nextRound()
   }
 
   function isDialling(plan: Plan | undefined): boolean {
-    // Another round with the same name ends soon, and a dead connection of an earlier one too.
-    if (plan === undefined || mesh.trouble()?.code === 'name_in_use') return true
+    // Keep waiting while the name is in use: another round that has it ends soon, and so does a dead connection of an earlier one.
+    if (plan === undefined || connections.lastError()?.code === 'name_in_use') return true
     const held = plan.hold.filter(({ node, reason }) => {
       // A peer whose connection was lost waits a little before its first dial. The round waits for that dial too.
       const isUntried = reason === 'backoff' && plan.state.peers[node]?.attempt === 0
@@ -79,19 +81,19 @@ export async function discover(
     return [...plan.connect, ...held].some(({ node }) => !hasFailed(node))
   }
 
-  async function refusal(own: AbortSignal): Promise<void> {
-    while (!own.aborted && !isPersistent(mesh.trouble()?.code)) await nextRound()
+  async function untilRefused(childSignal: AbortSignal): Promise<void> {
+    while (!childSignal.aborted && !isPersistent(connections.lastError()?.code)) await nextRound()
   }
 
   try {
-    const round = (own: AbortSignal) => Promise.race([settle(own), refusal(own)])
-    await withDeadline(round, { ms, signal, clock, expected: '[agent] expected the round to end' })
+    const round = (childSignal: AbortSignal) => Promise.race([settle(childSignal), untilRefused(childSignal)])
+    await withDeadline(round, { ms, signal, clock, expected: 'the discovery round to finish' })
   } catch (thrown) {
     const error = describeError(thrown)
-    errors.push(error, ...[...unanswered].map(({ topology, id }) => ({ topology, source: id, ...error })))
+    errors.push(error, ...[...pending].map(({ topology, id }) => ({ topology, source: id, ...error })))
   }
   errors.push(...[...dialler.failures()].map(([node, { code, message }]) => ({ node, code, message })))
-  const trouble = mesh.trouble()
-  if (trouble !== undefined) errors.push(trouble)
-  return { connected: [...mesh.links()], errors }
+  const lastError = connections.lastError()
+  if (lastError !== undefined) errors.push(lastError)
+  return { connected: [...connections.links()], errors }
 }

@@ -1,3 +1,5 @@
+// Opens and closes everything that an agent needs at run time, and wires the parts of the loop to each other. The other files in this directory
+// serve agent.ts too: discover.ts runs a round on demand, and view.ts is what the servers read.
 import { type Config, controllerOf, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -7,26 +9,27 @@ import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
-import { type Apart, createApart } from '../loop/pair-partition.ts'
-import { createDeparture, type Departure } from '../loop/leave.ts'
-import { type AgentPlan, createDialler, type Dialler } from '../loop/dialler.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import { createPairPartition } from '../loop/pair-partition.ts'
+import { createGracefulLeave } from '../loop/leave.ts'
+import { type AgentPlan, createDialler } from '../loop/dialler.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import { fullMeshes, openDistribution } from '../distributions/open.ts'
 import type { Events } from '../loop/events.ts'
-import { createMesh, type Mesh } from '../loop/connections.ts'
+import { createConnectionTracker } from '../loop/connections.ts'
 import type { ExportOptions } from '../status/metrics.ts'
-import { createReadiness, type Readiness } from '../loop/readiness.ts'
+import { createReadiness } from '../loop/readiness.ts'
 import { findSelf, ownNode } from '../config/node-name.ts'
-import type { StateWriter } from '../loop/state-file.ts'
+import type { LoopParts } from '../loop/reconciler.ts'
 import { createSurvey, type Survey } from '../loop/survey.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
-import { configuredGroups, type GroupOf } from '../loop/groups.ts'
+import { configuredGroups } from '../loop/groups.ts'
 
 /** What a program or a test can replace in an agent. */
 export interface AgentSeams {
   /** Receives the log lines. @default a log on stderr, at the level of the config */
   log?: Log
-  /** Lists, makes and cuts the connections. @default the distribution in the config */
+  /** Lists, opens and closes the node's connections. @default the distribution in the config */
   distribution?: Distribution
   /** Loads the code of a configured source. @default the built-in source of that kind */
   loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
@@ -42,22 +45,13 @@ export interface AgentSeams {
 export type HostSeams = AgentSeams & SocketSeam
 
 /** The parts of a running agent. */
-export interface AgentResources {
+export interface AgentResources extends LoopParts {
   /** The log of all parts. It also delivers their events. */
   readonly log: Log
-  readonly distribution: Distribution
-  /** Undefined unless the agent is a controller. */
-  readonly groupOf: GroupOf | undefined
-  readonly mesh: Mesh
-  readonly dialler: Dialler
-  readonly departure: Departure
-  readonly apart: Apart
-  readonly readiness: Readiness
   readonly survey: Survey
   readonly sources: readonly OpenSource[]
   /** The state of an earlier run. Undefined without a state file. */
   readonly state: State | undefined
-  readonly writer: StateWriter | undefined
 }
 
 /** What the parts need from the agent. */
@@ -71,7 +65,9 @@ export interface ResourceOptions {
   plan: () => AgentPlan | undefined
 }
 
-/** Opens the sources, the state file and the distribution. The distribution is last: if a step before it fails, nothing must be closed. */
+const CLOSE_TIMEOUT_MS = 5_000
+
+/** Opens the state file, the sources and the distribution. The distribution comes last, so nothing needs closing if an earlier step fails. */
 export async function openResources(
   config: Config,
   seams: HostSeams,
@@ -83,8 +79,7 @@ export async function openResources(
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
   if (self === undefined) {
-    const message =
-      '[config] node: expected the name of this node here, in ROLLCALL_NODE or in RELEASE_NODE, got nothing'
+    const message = 'node: the name of this node is missing. Set it in the config, in ROLLCALL_NODE or in RELEASE_NODE.'
     throw new RollcallError('config', message)
   }
   const { emit } = events
@@ -94,7 +89,7 @@ export async function openResources(
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('../loop/state-file.ts')) }
-  const left = await stateFile?.readState(stateFile.file, log)
+  const saved = await stateFile?.readState(stateFile.file, log)
   const beam = controllerOf(config)
   const creationOf = (node: NodeName) => opened?.creationOf?.(node)
   const controller =
@@ -103,7 +98,7 @@ export async function openResources(
       beam,
       self,
       log,
-      state: left,
+      state: saved,
       creationOf,
       isKnown: isMember,
       openSocket,
@@ -136,29 +131,36 @@ export async function openResources(
     : undefined
   // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
   const dialTimeoutMs = Math.min(...topologies.map(([, { policy }]) => policy.dialTimeout))
-  const mesh = createMesh({ distribution, clock, signal, emit, isMember })
-  const apart = createApart({ self: distribution.self, pairs: distribution.pairs, clock, signal, emit, wake })
+  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember })
+  const pairPartition = createPairPartition({
+    self: distribution.self,
+    pairs: distribution.pairs,
+    clock,
+    signal,
+    emit,
+    wake,
+  })
   const dialler = createDialler({
     distribution,
     clock,
     signal,
     dialTimeoutMs,
     emit,
-    causeOf: apart.causeOf,
+    causeOf: pairPartition.causeOf,
     wake,
   })
   return {
     log,
     distribution,
     groupOf,
-    mesh,
+    connections,
     dialler,
-    apart,
-    departure: createDeparture({ distribution, sources, mesh, dialler, clock, signal, log, wake }),
+    pairPartition,
+    gracefulLeave: createGracefulLeave({ distribution, sources, connections, dialler, clock, signal, log, wake }),
     readiness: createReadiness({
       topologies: config.topologies,
       clock,
-      mesh,
+      connections,
       isController: distribution.isController,
       dialler,
       emit,
@@ -171,11 +173,28 @@ export async function openResources(
       signal,
       log,
       plan,
-      links: mesh.links,
+      links: connections.links,
     }),
     sources,
     state:
-      left && stateFile?.ageState(stateFile.withoutDials(left), { now: clock.now(), topologies: config.topologies }),
+      saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
     writer: stateFile?.createStateWriter(stateFile.file, { signal, clock, log }),
+  }
+}
+
+/** Writes the last state and closes the distribution. A distribution that fails or hangs is logged, and does not keep the agent from stopping. */
+export async function closeResources(
+  { distribution, writer }: AgentResources,
+  { clock, log }: { clock: Clock; log: Log },
+): Promise<void> {
+  await writer?.flush()
+  try {
+    await withDeadline(() => distribution.close(), {
+      ms: CLOSE_TIMEOUT_MS,
+      clock,
+      expected: 'the distribution to close',
+    })
+  } catch (err) {
+    log.warn({ err }, 'failed to close the distribution')
   }
 }

@@ -1,12 +1,14 @@
+// The control socket: HTTP on a Unix socket that only the agent's user can open. It is the only way for another process to change a running agent.
+// Binding it also acts as a lock, which keeps a second agent away from the same node.
 import { existsSync, lstatSync, mkdirSync, unlinkSync } from 'node:fs'
 import type { IncomingMessage, Server } from 'node:http'
 import { dirname } from 'node:path'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { closeWith, createAnswering, type AgentAnswer, json, problem } from './respond.ts'
+import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { addressOf, type ControlCommand, isAgentListening } from './control-client.ts'
 import type { Discovery } from '../run/discover.ts'
-import type { AnswerReport } from './reports.ts'
+import type { ReportHandler } from './reports.ts'
 
 /** What the control socket can make an agent do. */
 export interface Controls extends Record<ControlCommand, () => unknown> {
@@ -19,57 +21,57 @@ export interface Controls extends Record<ControlCommand, () => unknown> {
 /** What {@link serveControl} does and shows. */
 export interface ControlOptions {
   readonly controls: Controls
-  readonly reports?: Readonly<Record<string, AnswerReport>>
+  readonly reports?: Readonly<Record<string, ReportHandler>>
   readonly signal: AbortSignal
 }
 
 /**
- * Takes orders on the Unix socket at `path` until `signal` aborts: POST /v1/leave, /v1/discover, /v1/pause and /v1/resume. Answers GET for
- * each path in `reports`. Only this user can connect. Replaces the socket of an agent that has died. Throws `agent_running` if another agent answers there, and `control_failed`
- * if the socket cannot be made. `closed` resolves when the server has stopped.
+ * Accepts commands on the Unix socket at `path` until `signal` aborts: POST /v1/leave, /v1/discover, /v1/pause and /v1/resume. Serves GET for each
+ * path in `reports`. Replaces the socket of an agent that has died. Throws `agent_running` if another agent is listening there, and `control_failed`
+ * if the socket cannot be created. `closed` resolves when the server has stopped.
  */
 export async function serveControl(
   path: string,
   { controls, reports = {}, signal }: ControlOptions,
 ): Promise<{ closed: Promise<void> }> {
-  const orders: Record<string, () => unknown> = {
+  const commands: Record<string, () => unknown> = {
     '/v1/leave': controls.leave,
     '/v1/discover': controls.discover,
     '/v1/pause': controls.pause,
     '/v1/resume': controls.resume,
   }
 
-  async function answer({ method, url = '' }: IncomingMessage): Promise<AgentAnswer> {
+  async function respond({ method, url = '' }: IncomingMessage): Promise<AgentResponse> {
     const [path = '', query] = url.split('?', 2)
-    const [order, report] = [ownEntry(orders, path), ownEntry(reports, path)]
-    if (order === undefined && report === undefined) {
-      const paths = Object.keys({ ...orders, ...reports }).join(', ')
-      return problem(404, 'not_found', `expected ${paths}, got another path`)
+    const [command, report] = [ownEntry(commands, path), ownEntry(reports, path)]
+    if (command === undefined && report === undefined) {
+      const paths = Object.keys({ ...commands, ...reports }).join(', ')
+      return problem(404, 'not_found', `No such path. Use one of ${paths}.`)
     }
-    const allowed = order === undefined ? 'GET' : 'POST'
+    const allowed = command === undefined ? 'GET' : 'POST'
     if (method !== allowed) {
-      const expected = `expected ${allowed}, got another method`
-      return { ...problem(405, 'method_not_allowed', expected), headers: { Allow: allowed } }
+      const detail = `Method not allowed. Use ${allowed}.`
+      return { ...problem(405, 'method_not_allowed', detail), headers: { Allow: allowed } }
     }
     if (report !== undefined) return await report(new URLSearchParams(query))
     try {
-      return json(200, (await order?.()) ?? {})
+      return json(200, (await command?.()) ?? {})
     } catch (error) {
       const { code, message } = describeError(error)
-      return problem(503, code, `expected the agent to do this, got ${message}`)
+      return problem(503, code, message)
     }
   }
 
-  const server = createAnswering(answer)
+  const server = createHttpServer(respond)
   try {
     await bind(server, path)
   } catch (cause) {
     if (cause instanceof RollcallError) throw cause
     const { code, message } = cause as NodeJS.ErrnoException
     if (code === 'EADDRINUSE') throw running(path)
-    const advice = 'may this user write there? agent.control sets another path'
-    const expected = `[agent] expected to make the control socket ${path}, got ${code ?? message}: ${advice}`
-    throw new RollcallError('control_failed', expected, { cause })
+    const advice = 'Check that this user may write there, or set agent.control to another path.'
+    const failure = `Cannot create the control socket ${path} (${code ?? message}).`
+    throw new RollcallError('control_failed', `${failure} ${advice}`, { cause })
   }
   return { closed: closeWith(server, signal) }
 }
@@ -79,19 +81,19 @@ async function bind(server: Server, path: string): Promise<void> {
   // On Windows the address is a pipe. It ends with its process, and only its owner can write to it.
   const isFile = address === path
   if (isFile) {
-    // Not `recursive`: Node would then try for ever to make a folder in /proc.
+    // Not `recursive`: Node would then try forever to create a directory in /proc.
     try {
       mkdirSync(dirname(path), { mode: 0o700 })
     } catch (error) {
       if (!existsSync(dirname(path))) throw error
     }
-    const left = await findDeadSocket(path)
-    // Another agent may have replaced the dead socket meanwhile. From here to `listen` nothing waits.
-    if (left !== undefined && lstatSync(path, { throwIfNoEntry: false })?.ino === left) unlinkSync(path)
+    const deadInode = await findDeadSocket(path)
+    // Another agent may have replaced the dead socket meanwhile. There is no `await` between this check and `listen`.
+    if (deadInode !== undefined && lstatSync(path, { throwIfNoEntry: false })?.ino === deadInode) unlinkSync(path)
   }
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)
-    // The socket must have the mode 0600 from its first instant. `listen` creates it before it returns.
+    // The socket must have mode 0600 from the start. `listen` creates it before it returns.
     const before = isFile ? process.umask(0o177) : undefined
     try {
       server.listen({ path: address, exclusive: true }, resolve)
@@ -106,7 +108,7 @@ async function findDeadSocket(path: string): Promise<number | undefined> {
   const found = lstatSync(path, { throwIfNoEntry: false })
   if (found === undefined) return undefined
   if (!found.isSocket()) {
-    const message = `[agent] expected a socket or nothing at ${path}, got another file: remove it, or set agent.control to another path`
+    const message = `${path} exists and is not a socket. Remove it, or set agent.control to another path.`
     throw new RollcallError('control_failed', message)
   }
   if (await isAgentListening({ path })) throw running(path)
@@ -114,6 +116,6 @@ async function findDeadSocket(path: string): Promise<number | undefined> {
 }
 
 function running(path: string): RollcallError {
-  const message = `[agent] expected no other agent for this node, got one that answers on ${path}: stop it, or give this one an agent.control of its own`
+  const message = `Another agent is already running (control socket: ${path}). Stop it, or set a different agent.control.`
   return new RollcallError('agent_running', message)
 }

@@ -1,8 +1,15 @@
+// The agent's HTTP server (`agent.listen`). It is read-only. Probes and /metrics are public, and the status page and /v1 are for local callers and for
+// those that send `agent.token`.
+//
+// Only 127.0.0.1 and ::1 count as local, because a service mesh forwards remote requests from 127.0.0.6. A web page could send requests through a name
+// that resolves to 127.0.0.1 (DNS rebinding), so the Host header must be loopback too. A server that is bound to loopback checks the Host of every
+// request that has no token.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import { isLoopback, isNodeName } from '../../core/model/node-name.ts'
-import { closeWith, createAnswering, type AgentAnswer, json, problem } from './respond.ts'
+import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { METRICS_TYPE } from '../../runtime/exposition.ts'
 import { describeMetrics, type HealthView } from '../status/metrics.ts'
 import { whyOutside } from '../status/node-readiness.ts'
@@ -12,7 +19,7 @@ import { reportsOf } from './reports.ts'
 export interface HealthOptions {
   view: HealthView
   signal: AbortSignal
-  /** Whoever sends it as a bearer token may read everything, from any address. */
+  /** A caller that sends it as a bearer token may read everything, from any address. */
   token?: string | undefined
 }
 
@@ -21,60 +28,56 @@ const PAGE = /^\/(status\.\w+)?$/
 const ONE_NODE = '/readyz/'
 
 /**
- * Serves the status page, /healthz, /readyz, /readyz/sources, /readyz/NODE, /metrics and the reports of {@link reportsOf} on `host:port` until `signal` aborts. `closed` resolves when the server has stopped. Throws `port_in_use` or `listen`.
- *
- * The server is read-only. The page and the paths below /v1 are for programs on this machine and for the token. Only 127.0.0.1 and ::1 count as this machine: a
- * service mesh forwards the requests of others from 127.0.0.6. A web page could send requests through a name that resolves to 127.0.0.1
- * (DNS rebinding), so the Host must be loopback too. A server that is bound to loopback checks the Host of every request.
+ * Serves the status page, /healthz, /readyz, /readyz/sources, /readyz/NODE, /metrics and the reports of {@link reportsOf} on `host:port` until
+ * `signal` aborts. `closed` resolves when the server has stopped. Throws `port_in_use` or `listen`.
  */
 export async function serveHealth(
   listen: string,
   { view, signal, token }: HealthOptions,
 ): Promise<{ url: string; closed: Promise<void> }> {
   const { host, port } = addressIn(listen)
-  const open: Record<string, () => AgentAnswer> = {
+  const publicRoutes: Record<string, () => AgentResponse> = {
     '/healthz': () => json(200, { status: 'ok' }),
     '/readyz': () => readiness(view),
     '/readyz/sources': () => sourceReadiness(view),
     '/metrics': () => ({ status: 200, type: METRICS_TYPE, body: describeMetrics(view) }),
   }
-  const guarded = reportsOf(view)
+  const privateRoutes = reportsOf(view)
 
-  async function answer(request: IncomingMessage): Promise<AgentAnswer> {
-    const isKnown = token !== undefined && (await hasToken(request, token))
-    if (!isKnown && isLoopback(host) && !hasOwnHost(request)) {
-      const expected = 'expected a Host of this machine (localhost, 127.0.0.1, [::1]), got another'
-      return problem(403, 'host_forbidden', expected)
+  async function respond(request: IncomingMessage): Promise<AgentResponse> {
+    const isAuthenticated = token !== undefined && (await hasToken(request, token))
+    if (!isAuthenticated && isLoopback(host) && !hasLoopbackHost(request)) {
+      return problem(403, 'host_forbidden', 'The Host header is not allowed. Use localhost, 127.0.0.1 or [::1].')
     }
     if (request.method !== 'GET' && request.method !== 'HEAD') {
-      const advice =
-        'this port is read-only. leave, discover, pause and resume use the socket agent.control: run the command rollcall of this version'
-      return { ...problem(405, 'method_not_allowed', `expected GET: ${advice}`), headers: { Allow: 'GET, HEAD' } }
+      const detail =
+        'This port is read-only and accepts only GET. For leave, discover, pause and resume, run the rollcall command of this version, which uses the control socket (agent.control).'
+      return { ...problem(405, 'method_not_allowed', detail), headers: { Allow: 'GET, HEAD' } }
     }
     const [path = '', query] = request.url?.split('?', 2) ?? []
-    if (Object.hasOwn(open, path)) return open[path]?.() ?? notFound()
-    const mayRead = isKnown || isFromHere(request)
+    if (Object.hasOwn(publicRoutes, path)) return publicRoutes[path]?.() ?? notFound()
+    const mayRead = isAuthenticated || isLocal(request)
     if (path.startsWith(ONE_NODE))
       return (await readinessOf(path.slice(ONE_NODE.length), { view, mayRead })) ?? notFound()
     if (PAGE.test(path)) {
       const refused =
         token === undefined ? 'elsewhere' : request.headers.authorization ? 'wrong-token' : 'without-token'
       // Most agents never show their page, so they do not load it.
-      const { answerPage } = await import('./page/route.ts')
-      return (await answerPage(path, view, mayRead ? 'admitted' : refused, new URLSearchParams(query))) ?? notFound()
+      const { servePage } = await import('./page/route.ts')
+      return (await servePage(path, view, mayRead ? 'admitted' : refused, new URLSearchParams(query))) ?? notFound()
     }
-    if (!Object.hasOwn(guarded, path)) return notFound()
-    if (mayRead) return (await guarded[path]?.(new URLSearchParams(query))) ?? notFound()
-    const expected = 'expected a request from 127.0.0.1 or ::1 with a Host of this machine, or the token agent.token'
-    return problem(403, 'caller_forbidden', `${expected}, got neither`)
+    if (!Object.hasOwn(privateRoutes, path)) return notFound()
+    if (mayRead) return (await privateRoutes[path]?.(new URLSearchParams(query))) ?? notFound()
+    const advice = 'Call from 127.0.0.1 or ::1 with a loopback Host header, or send agent.token as a bearer token.'
+    return problem(403, 'caller_forbidden', `This caller may not read this path. ${advice}`)
   }
 
-  function notFound(): AgentAnswer {
-    const paths = ['/', ...Object.keys(open), `${ONE_NODE}<node>`, ...Object.keys(guarded)].join(', ')
-    return problem(404, 'not_found', `expected ${paths}, got another path`)
+  function notFound(): AgentResponse {
+    const paths = ['/', ...Object.keys(publicRoutes), `${ONE_NODE}<node>`, ...Object.keys(privateRoutes)].join(', ')
+    return problem(404, 'not_found', `No such path. Use one of ${paths}.`)
   }
 
-  const server = createAnswering(answer)
+  const server = createHttpServer(respond)
   await bind(server, listen)
   const address = server.address()
   const bound = typeof address === 'object' ? address?.port : port
@@ -93,14 +96,14 @@ async function hasToken({ headers: { authorization = '' } }: IncomingMessage, to
   return timingSafeEqual(hash(given), hash(token))
 }
 
-function hasOwnHost({ headers: { host = '' } }: IncomingMessage): boolean {
+function hasLoopbackHost({ headers: { host = '' } }: IncomingMessage): boolean {
   return isLoopback(host.replace(/:\d+$/, ''))
 }
 
-function isFromHere(request: IncomingMessage): boolean {
+function isLocal(request: IncomingMessage): boolean {
   const { host, origin = `http://${host}` } = request.headers
   const from = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '')
-  return (from === '127.0.0.1' || from === '::1') && hasOwnHost(request) && origin === `http://${host}`
+  return (from === '127.0.0.1' || from === '::1') && hasLoopbackHost(request) && origin === `http://${host}`
 }
 
 /** Throws `port_in_use` or `listen` if no server could listen on `host:port` now. */
@@ -121,41 +124,44 @@ function bind(server: Server, listen: string): Promise<void> {
     server.once('error', (cause: NodeJS.ErrnoException) => {
       const [code, advice]: [ErrorCode, string] =
         cause.code === 'EADDRINUSE'
-          ? ['port_in_use', 'stop the other program, or set another port in agent.listen']
-          : ['listen', 'agent.listen must be an address of this machine']
-      reject(
-        new RollcallError(code, `[agent] expected to listen on ${listen}, got ${cause.code}: ${advice}`, { cause }),
-      )
+          ? ['port_in_use', 'Stop the program that uses the port, or set another port in agent.listen.']
+          : ['listen', 'Set agent.listen to an address of this machine.']
+      reject(new RollcallError(code, `Cannot listen on ${listen} (${cause.code}). ${advice}`, { cause }))
     })
     server.listen(port, host, resolve)
   })
 }
 
-function readiness(view: HealthView): AgentAnswer {
+function readiness(view: HealthView): AgentResponse {
   const missing = view.missing()
   if (missing.length === 0) return json(200, { status: 'ready' })
-  const expected = view.isController
-    ? 'expected the nodes to be connected to each other'
-    : 'expected this node to be in its mesh'
-  return problem(503, 'not_ready', `${expected}, got ${missing.join('; ')}`, { missing })
+  const summary = view.isController ? 'The cluster is not formed.' : 'This node is not ready.'
+  return problem(503, 'not_ready', joinMessages([summary, ...missing]), { missing })
 }
 
-function sourceReadiness(view: HealthView): AgentAnswer {
+function sourceReadiness(view: HealthView): AgentResponse {
   if (view.hasListed?.()) return json(200, { status: 'ready' })
-  return problem(503, 'not_ready', 'No source has listed a node since the agent started. rollcall status says why.')
+  return problem(
+    503,
+    'not_ready',
+    'No source has listed a node since the agent started. Run rollcall status to see why.',
+  )
 }
 
-/** Answers for one node, whose name may be URL-encoded. The message of an error can name other nodes, so only some callers get it. */
+/** The readiness of one node, whose name may be URL-encoded. The message of an error can name other nodes, so only some callers get it. */
 async function readinessOf(
   path: string,
   { view, mayRead }: { view: HealthView; mayRead: boolean },
-): Promise<AgentAnswer | undefined> {
+): Promise<AgentResponse | undefined> {
   const node = decoded(path)
   if (node === undefined || !isNodeName(node)) return undefined
   const cause = await whyOutside(node, view)
   if (cause === undefined) return json(200, { status: 'ready', node })
-  const got = mayRead ? cause.message : `${cause.code}: rollcall status says more`
-  return problem(503, cause.code, `expected ${node} to be in the mesh, got ${got}`, { node })
+  const summary = `${node} is not in the cluster (${cause.code}).`
+  if (!mayRead) return problem(503, cause.code, `${summary} Run rollcall status for details.`, { node })
+  // Most causes name the node themselves.
+  const detail = cause.message.includes(node) ? cause.message : `${summary} ${cause.message}`
+  return problem(503, cause.code, detail, { node })
 }
 
 function decoded(text: string): string | undefined {

@@ -1,4 +1,5 @@
-// The two servers of an agent that keeps running. Each is loaded only if the config has it.
+// The two servers of a long-running agent: the control socket (control-socket.ts) takes commands, and the HTTP server (http.ts) is read-only. Each is
+// loaded only if the config asks for it.
 import type { Config } from '../../core/config/config.ts'
 import { controlPathOf } from '../../core/config/control-path.ts'
 import { describeError } from '../../core/common/error.ts'
@@ -25,7 +26,7 @@ export async function openControlSocket(
   const [socket, { reportsOf }] = await Promise.all([import('./control-socket.ts'), import('./reports.ts')])
   try {
     const server = await socket.serveControl(path, { controls, reports: reportsOf(view), signal })
-    log.info({ control: path }, 'takes orders')
+    log.info({ control: path }, 'control socket listening')
     return server
   } catch (error) {
     const { code, message } = describeError(error)
@@ -43,6 +44,6 @@ export async function openHealthServer(
   if (listen === undefined) return undefined
   const { serveHealth } = await import('./http.ts')
   const server = await serveHealth(listen, { view, signal, token })
-  log.info({ url: server.url }, 'answers /healthz, /readyz, /metrics and the paths below /v1, and shows a status page')
+  log.info({ url: server.url }, 'http server listening: status page, /healthz, /readyz, /metrics, /v1')
   return server
 }

@@ -1,20 +1,21 @@
 import { describeError } from '../../core/common/error.ts'
-import { type AgentAnswer, json, problem } from './respond.ts'
+import { type AgentResponse, json, problem } from './respond.ts'
 import type { RecentEvent } from '../loop/events.ts'
+import { STILL_LISTING } from '../loop/readiness.ts'
 import type { HealthView } from '../status/metrics.ts'
 import { statusOf } from '../status/status.ts'
 
-/** Answers a GET with a report of the agent. */
-export type AnswerReport = (query: URLSearchParams) => AgentAnswer | Promise<AgentAnswer>
+/** Handles a GET for one report of the agent. */
+export type ReportHandler = (query: URLSearchParams) => AgentResponse | Promise<AgentResponse>
 
 /**
- * What both servers of an agent answer to a caller that may read everything:
+ * The reports that both servers of an agent serve to an authorized caller:
  * - /v1/status: the peers, the sources and the last events.
  * - /v1/plan: the last plan, and the connections as `links`.
  * - /v1/mesh: the connections of all members, at most a minute old. `fresh` asks the members now.
  * - /v1/events: each event from now on as a line of JSON, until the caller closes the connection.
  */
-export function reportsOf(view: HealthView): Readonly<Record<string, AnswerReport>> {
+export function reportsOf(view: HealthView): Readonly<Record<string, ReportHandler>> {
   return {
     '/v1/status': () => json(200, statusOf(view)),
     '/v1/plan': () => planOf(view),
@@ -23,24 +24,24 @@ export function reportsOf(view: HealthView): Readonly<Record<string, AnswerRepor
   }
 }
 
-function planOf(view: HealthView): AgentAnswer {
+function planOf(view: HealthView): AgentResponse {
   const plan = view.plan()
   const error = view.trouble()
   if (plan === undefined) {
-    const why = error?.message ?? 'the agent is still asking for the connections'
-    return problem(503, 'no_plan_yet', `expected a plan, got none yet: ${why}`, error && { error })
+    const why = error?.message ?? STILL_LISTING
+    return problem(503, 'no_plan_yet', `There is no plan yet. ${why}`, error && { error })
   }
   // The state is long, and only the next plan needs it.
   const { state: _state, ...shown } = plan
   return json(200, { ...(error && { error }), links: [...view.links()].sort(), ...shown })
 }
 
-async function meshOf(view: HealthView, fresh: boolean): Promise<AgentAnswer> {
+async function meshOf(view: HealthView, fresh: boolean): Promise<AgentResponse> {
   try {
     return json(200, await view.survey.report({ fresh }))
   } catch (error) {
     const { code, message } = describeError(error)
-    return problem(503, code, message.replace(/^\[agent] /, ''))
+    return problem(503, code, message)
   }
 }
 

@@ -1,26 +1,27 @@
+// The little HTTP plumbing that both servers share. A handler returns its response as plain data.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { describeError } from '../../core/common/error.ts'
 
-/** What one of the agent's two servers answers. */
-export interface AgentAnswer {
+/** A response from one of the agent's two servers. */
+export interface AgentResponse {
   readonly status: number
   readonly type: string
   readonly body: string
-  /** The parts of a longer text, which are sent as they come. */
+  /** A streamed body, whose chunks are sent as they come. */
   readonly rest?: AsyncIterable<string>
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** Makes an answer in JSON. */
-export function json(status: number, document: object, type = 'application/json'): AgentAnswer {
+/** Creates a JSON response. */
+export function json(status: number, document: object, type = 'application/json'): AgentResponse {
   return { status, type, body: JSON.stringify(document) }
 }
 
-/** Makes the answer for an error, in the form of RFC 9457 and with a code for programs. */
-export function problem(status: number, code: string, detail: string, more: object = {}): AgentAnswer {
+/** Creates an error response: RFC 9457 problem details, with a `code` for programs. */
+export function problem(status: number, code: string, detail: string, more: object = {}): AgentResponse {
   const title = code.replaceAll('_', ' ')
-  const document = { type: 'about:blank', title, status, code, detail: `[agent] ${detail}`, ...more }
+  const document = { type: 'about:blank', title, status, code, detail, ...more }
   return json(status, document, 'application/problem+json')
 }
 
@@ -28,8 +29,8 @@ export function problem(status: number, code: string, detail: string, more: obje
 const REQUEST_TIMEOUT_MS = 5_000
 const CHECK_MS = 1_000
 
-/** Creates an HTTP server that gives each request the answer of `answer`. An error becomes a 500. */
-export function createAnswering(answer: (request: IncomingMessage) => Promise<AgentAnswer>): Server {
+/** Creates an HTTP server that passes each request to `respond`. A rejection becomes a 500. */
+export function createHttpServer(respond: (request: IncomingMessage) => Promise<AgentResponse>): Server {
   const limits = {
     requestTimeout: REQUEST_TIMEOUT_MS,
     headersTimeout: REQUEST_TIMEOUT_MS,
@@ -37,7 +38,7 @@ export function createAnswering(answer: (request: IncomingMessage) => Promise<Ag
   }
   async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const internal = (error: unknown) => problem(500, 'internal', describeError(error).message)
-    const { status, type, body, rest, headers } = await answer(request).catch(internal)
+    const { status, type, body, rest, headers } = await respond(request).catch(internal)
     const head = { 'Content-Type': type, 'Cache-Control': 'no-store', ...headers }
     if (rest !== undefined && request.method !== 'HEAD') return send(response.writeHead(status, head), rest)
     const length = rest === undefined ? { 'Content-Length': Buffer.byteLength(body) } : {}

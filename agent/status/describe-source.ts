@@ -2,20 +2,20 @@ import type { SourceReport } from '../../core/plan/types.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 
 /** Whether the last lookup of this run succeeded. A report from the state of an earlier run has an outcome, but no time. */
-export function isAnswering({ outcome, at }: SourceReport): boolean {
+export function isResponding({ outcome, at }: SourceReport): boolean {
   return at !== undefined && outcome !== undefined && outcome !== 'failed'
 }
 
-/** Describes the last lookup of a source, and apart from it what rollcall remembers from earlier ones. */
+/** Describes the last lookup of a source and, separately, what rollcall remembers from earlier ones. */
 export function describeLookup(report: SourceReport, now: number): string {
-  // An older agent does not report `listed`.
+  // An agent of version 0.1.0 may not report `listed`.
   const { outcome, at, staleSince, members, listed = members } = report
   const count = (number: number) => `${number} ${number === 1 ? 'member' : 'members'}`
   const remembered = members === 0 ? '' : `; ${count(members)} remembered`
-  if (outcome === undefined || at === undefined) return `has not answered yet${remembered}`
+  if (outcome === undefined || at === undefined) return `has not responded yet${remembered}`
   const ago = (then: number) => `${describeDuration(now - then)} ago`
   if (outcome === 'failed') {
-    const last = staleSince === undefined ? 'has never answered' : `last answered ${ago(staleSince)}`
+    const last = staleSince === undefined ? 'has never responded' : `last responded ${ago(staleSince)}`
     return `failed ${ago(at)}, ${last}${remembered}`
   }
   const more = members > listed ? `; ${members - listed} more remembered from earlier responses` : ''

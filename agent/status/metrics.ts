@@ -1,3 +1,5 @@
+// The metrics of an agent, and the view of the agent that they are read from. Everything in this directory only reads: it turns that view into
+// metrics, status documents and sentences for the servers and the command line.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { SourceState } from '../../core/plan/state.ts'
@@ -5,26 +7,26 @@ import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { UnexpectedNodes } from '../distributions/distribution.ts'
 import type { BootStats } from '../loop/boot-rules.ts'
-import type { AgentPlan } from '../loop/dialler.ts'
+import type { AgentPlan, GroupReport } from '../loop/dialler.ts'
 import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
 import { countPeers, peersOf } from '../loop/peer-states.ts'
 import type { NotReadyCause } from '../loop/readiness.ts'
-import { isAnswering } from './describe-source.ts'
+import { isResponding } from './describe-source.ts'
 import type { Survey } from '../loop/survey.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 /** The values that the metrics of an agent show. */
 export interface MetricsView {
-  /** The name of this node, or that of the controller. */
+  /** The name of this node, or of the controller. */
   readonly self: NodeName
-  /** Whether this agent is no node, and connects all others to each other. @default false */
+  /** Whether this agent is a controller: it is not a node, and connects all nodes to each other. @default false */
   readonly isController?: boolean
   /** The ids of the sources of each configured topology. */
   readonly topologies: Readonly<Record<string, readonly string[]>>
   plan(): AgentPlan | undefined
   links(): ReadonlySet<NodeName>
-  /** Whether the distribution answered the last request for the list. */
+  /** Whether the last attempt to list the connections succeeded. */
   isUp(): boolean
   /** How many dials have failed since the start, by error code. */
   dialFailures(): ReadonlyMap<string, number>
@@ -34,7 +36,7 @@ export interface MetricsView {
   readonly events: Pick<Events, 'counts' | 'troubles' | 'recent' | 'stream'>
 }
 
-/** What a program needs that sends the metrics somewhere. */
+/** What a metrics exporter is given. */
 export interface ExportOptions {
   readonly view: MetricsView
   readonly signal: AbortSignal
@@ -43,7 +45,7 @@ export interface ExportOptions {
 
 /** What the HTTP endpoints show of an agent. */
 export interface HealthView extends MetricsView {
-  /** Why there is no plan, or why the last plan is out of date: the distribution does not answer, or planning fails. */
+  /** Why there is no plan, or why the last plan is out of date: the distribution does not respond, or planning fails. */
   trouble(): ErrorInfo | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
@@ -60,7 +62,7 @@ export interface HealthView extends MetricsView {
   now(): number
 }
 
-// A network that breaks takes all nodes away at once, and each has a series of its own.
+// These limits bound the cardinality. A network outage takes all nodes away at once, and each has a series of its own.
 const MAX_OUTSIDE = 100
 // If each node has a basename of its own, each is a group.
 const MAX_GROUPS = 100
@@ -83,22 +85,22 @@ const NO_HOLDS: Readonly<Record<HoldReason, number>> = {
   not_chosen: 0,
 }
 
-// Alerts and dashboards of the first release ask for these names.
-const RELEASED_NAMES: Readonly<Record<string, string>> = {
+// Existing alerts and dashboards may query these names.
+const DEPRECATED_NAMES: Readonly<Record<string, string>> = {
   rollcall_source_asked_timestamp_seconds: 'rollcall_source_asked_seconds',
   rollcall_source_answered_timestamp_seconds: 'rollcall_source_answered_seconds',
 }
 
-/** The metrics of an agent in the text format of Prometheus, some of them also under an older name. */
+/** The metrics of an agent in the text format of Prometheus, some of them also under a deprecated name. */
 export function describeMetrics(view: MetricsView): string {
   const metrics = metricsOf(view)
-  const released = metrics.flatMap((metric) => {
-    const name = RELEASED_NAMES[metric.name]
-    // Under these names an unknown time had no value. With 0, an alert on old answers would fire at every start.
+  const deprecated = metrics.flatMap((metric) => {
+    const name = DEPRECATED_NAMES[metric.name]
+    // Under these names an unknown time has no sample. With 0, an alert on stale responses would fire at every start.
     const samples = metric.samples.filter(([, value]) => value > 0)
-    return name === undefined ? [] : { ...metric, name, help: `The older name of ${metric.name}.`, samples }
+    return name === undefined ? [] : { ...metric, name, help: `Deprecated name of ${metric.name}.`, samples }
   })
-  return renderMetrics([...metrics, ...released])
+  return renderMetrics([...metrics, ...deprecated])
 }
 
 /**
@@ -108,10 +110,10 @@ export function metricsOf(view: MetricsView): Metric[] {
   const plan = view.plan()
   const boot = view.bootCalls?.()
   const topologies = Object.entries(view.topologies)
-  // While the distribution does not answer, the connections of the last plan may all be gone.
+  // While the distribution does not respond, the connections of the last plan may all be gone.
   const [current, links] = view.isUp() ? [plan, view.links()] : [undefined, new Set<NodeName>()]
   const groups = (current?.groups ?? [])
-    .toSorted((one, other) => Number(one.formed) - Number(other.formed))
+    .toSorted((one, other) => unformedFirst(one) - unformedFirst(other))
     .slice(0, MAX_GROUPS)
 
   function perTopology(value: (report: TopologyReport) => number): Sample[] {
@@ -140,12 +142,14 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'distribution_up',
-      '1 if the node answers its agent, else 0. At a controller, 0 while all nodes of the mesh are silent at once.',
+      '1 if the node responds to its agent, else 0. At a controller, 0 while all nodes are unresponsive at once.',
       [[{}, Number(view.isUp())]],
     ),
-    gauge('links', 'Nodes that this node is connected to, members or not. At a controller, the nodes in the mesh.', [
-      [{}, links.size],
-    ]),
+    gauge(
+      'links',
+      'Nodes that this node is connected to, members or not. At a controller, the fully connected nodes.',
+      [[{}, links.size]],
+    ),
     gauge(
       'peers',
       'Members other than this node, by state. At a controller, all members.',
@@ -153,17 +157,17 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'mesh_missing_connections',
-      'Pairs of members that are not connected to each other, if at least one of the two could be asked. 0 except at one agent of the mesh, which asks once a minute.',
+      'Pairs of members that are not connected to each other, if at least one of the two could be asked. One agent in the cluster counts them once a minute; the others report 0.',
       [[{}, view.isUp() ? view.survey.missingConnections() : 0]],
     ),
     gauge(
       'node_outside_timestamp_seconds',
-      `Since when the attempts to connect a member to all others fail, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
+      `Since when a member cannot be connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
       view.isController ? outside(plan, view.links()) : [],
     ),
     gauge(
       'formed',
-      '1 if the sources have answered and minPeers members are connected, else 0. Other members may still be missing.',
+      '1 if the sources have responded and minPeers members are connected, else 0. Other members may still be missing.',
       perTopology(({ formed }) => Number(formed)),
     ),
     gauge(
@@ -181,7 +185,7 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'guard',
-      'Members that the guard keeps from being removed, because too many are absent at once.',
+      'Members kept connected by mass-removal protection, because too many are missing from the sources at once.',
       perTopology(({ guard }) => guard?.absent ?? 0),
     ),
     gauge(
@@ -196,8 +200,8 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'source_up',
-      '1 if the source answered when it was asked last, else 0.',
-      perSource((report) => Number(isAnswering(report))),
+      '1 if the last lookup of the source succeeded, else 0.',
+      perSource((report) => Number(isResponding(report))),
     ),
     gauge(
       'source_doubted',
@@ -206,7 +210,7 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'source_empty',
-      '1 if the last answer of the source lists no node, else 0. The code tells how the source says so.',
+      '1 if the last response of the source lists no node, else 0. The code label says why it is empty.',
       topologies.flatMap(([topology, sources]) => sources.map((source) => emptiness(topology, source, plan))),
     ),
     gauge(
@@ -216,11 +220,11 @@ export function metricsOf(view: MetricsView): Metric[] {
     ),
     gauge(
       'source_answered_timestamp_seconds',
-      'When the source answered last, in Unix time. 0 if never.',
+      'When the source last responded, in Unix time. 0 if never.',
       perSource((_report, state) => state?.answeredAt && state.answeredAt / 1_000),
     ),
-    gauge('trouble', 'Troubles that last now, by the event that each began with.', by('type', view.events.troubles())),
-    counter('dial_failures_total', 'Dials that failed, by the code of the error.', by('code', view.dialFailures())),
+    gauge('trouble', 'Ongoing problems, by the type of the event that began each.', by('type', view.events.troubles())),
+    counter('dial_failures_total', 'Failed dials, by error code.', by('code', view.dialFailures())),
     counter(
       'boot_calls_total',
       'Calls of booting nodes, by result. Only at a controller with boot.',
@@ -235,13 +239,17 @@ export function metricsOf(view: MetricsView): Metric[] {
   ]
 }
 
-/** The nodes that a controller could not connect. Those that are outside for longest come first. */
+/** The nodes that a controller could not connect. Those that have been failing longest come first. */
 function outside(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Sample[] {
   const failed = peersOf(plan, links).flatMap(({ node, lastError }) =>
     lastError === undefined ? [] : [{ node, ...lastError }],
   )
   const first = failed.toSorted((one, other) => one.since - other.since).slice(0, MAX_OUTSIDE)
   return first.map(({ node, code, since }) => [{ node, code }, since / 1_000])
+}
+
+function unformedFirst({ formed }: GroupReport): number {
+  return formed ? 1 : 0
 }
 
 function emptiness(topology: string, source: string, plan: AgentPlan | undefined): Sample {

@@ -1,3 +1,4 @@
+// The OpenTelemetry exporter. It pushes the same metrics that /metrics serves.
 import { OTLPMetricExporter } from '@opentelemetry/exporter-metrics-otlp-proto'
 import {
   detectResources,
@@ -16,12 +17,12 @@ import { type ExportOptions, metricsOf } from './metrics.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 const INTERVAL_MS = 60_000
-// A collector that does not answer must not keep the agent from stopping.
+// A collector that does not respond must not keep the agent from stopping.
 const LAST_EXPORT_MS = 2_000
 
 /**
  * Sends the metrics of an agent to an OpenTelemetry collector until `signal` aborts, and once more then. The standard variables say where and
- * how often: https://opentelemetry.io/docs/specs/otel/protocol/exporter/. Logs when this begins to fail and when it works again.
+ * how often: https://opentelemetry.io/docs/specs/otel/protocol/exporter/. Logs when the export starts failing and when it recovers.
  */
 export async function exportMetrics({ view, signal, log }: ExportOptions): Promise<void> {
   const resource = resourceFromAttributes({ 'service.name': 'rollcall', 'service.instance.id': view.self }).merge(
@@ -48,12 +49,12 @@ export async function exportMetrics({ view, signal, log }: ExportOptions): Promi
     },
     [...instruments.values()],
   )
-  log.info({}, 'sends its metrics over OTLP')
+  log.info({}, 'exporting metrics over OTLP')
   await systemClock.sleep(Infinity, signal)
   const { signal: never } = new AbortController()
-  const expected = '[otlp] expected to send the last metrics'
+  const expected = 'the last export of metrics'
   await withDeadline(() => provider.shutdown(), { ms: LAST_EXPORT_MS, signal: never, expected }).catch((err: unknown) =>
-    log.debug({ err }, 'the last metrics were not sent'),
+    log.debug({ err }, 'last export of metrics failed'),
   )
 }
 
@@ -65,15 +66,12 @@ function createExporter(log: Log): PushMetricExporter {
       exporter.export(metrics, (result) => {
         const { error } = result
         if (error !== undefined && !isFailing) {
-          const advice = 'check OTEL_EXPORTER_OTLP_ENDPOINT, which needs the port for HTTP, usually 4318'
-          // A collector may repeat the headers.
-          const got = withoutSecrets(describeError(error).message, secretsOf(process.env))
-          log.warn(
-            {},
-            `[otlp] expected the collector to take the metrics, got ${got}: ${advice}${proxyNote(process.env)}`,
-          )
+          const advice = 'Check OTEL_EXPORTER_OTLP_ENDPOINT: it needs the HTTP port, usually 4318.'
+          // A collector may echo the headers in its error.
+          const cause = withoutSecrets(describeError(error).message, secretsOf(process.env))
+          log.warn({}, `OTLP export failed (${cause}). ${advice}${proxyNote(process.env)}`)
         }
-        if (error === undefined && isFailing) log.info({}, 'the collector takes the metrics again')
+        if (error === undefined && isFailing) log.info({}, 'OTLP export works again')
         isFailing = error !== undefined
         done(result)
       })
@@ -92,8 +90,8 @@ function proxyNote(env: NodeJS.ProcessEnv): string {
   // This flag came with the proxy support of Node.js, in 22.21 and 24.5.
   if (variable === undefined || !process.allowedNodeEnvironmentFlags.has('--use-env-proxy')) return ''
   try {
-    return `. Unless NO_PROXY lists the collector, the request went through ${proxyIn(variable, env).name}.`
+    return ` Unless NO_PROXY lists the collector, the request went through ${proxyIn(variable, env).name}.`
   } catch (error) {
-    return `. ${describeError(error).message}`
+    return ` ${describeError(error).message}`
   }
 }

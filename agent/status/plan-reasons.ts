@@ -6,22 +6,22 @@ export type StepReason = Plan['connect' | 'disconnect' | 'hold'][number]['reason
 
 const SENTENCES: Readonly<Record<StepReason, string>> = {
   new: 'listed, and not connected yet',
-  lost: 'its link was lost',
+  lost: 'its connection was lost',
   retry: 'the last dial failed',
-  leaving: 'it is leaving the mesh',
-  absent: 'its sources have omitted it for long enough',
-  dialling: 'a dial is under way',
-  backoff: 'the next dial waits, after failed dials or lost connections',
-  round_full: 'enough other dials are under way',
+  leaving: 'it is leaving the cluster',
+  absent: 'it has been missing from its sources for long enough',
+  dialling: 'a dial is in progress',
+  backoff: 'in backoff after failed dials or lost connections',
+  round_full: 'too many other dials are in progress',
   grace: 'no source lists it any more, and it is in its grace period',
   misses: 'no source lists it any more, and its grace period has just begun',
-  source_failed: 'a source fails or has not responded yet, and a failure removes no node',
+  source_failed: 'a source is failing or has not responded yet, and a failure removes no node',
   doubted: 'it is missing only from a partial or suspect response',
   budget: 'more nodes would be removed at once than the budget allows',
-  limit: 'more nodes are omitted than the limit allows, so none of them is removed',
+  limit: 'more nodes are missing than the limit allows, so none of them is removed',
   policy: 'the policy does not allow it',
   disputed: 'its own agent or another controller disagrees with its removal',
-  not_chosen: 'the mesh needs no connection between this node and it',
+  not_chosen: 'the partial mesh needs no direct connection to it',
 }
 
 /** Describes the reason for a step of a plan. `until` and `now` are in ms since the Unix epoch. */

@@ -1,3 +1,4 @@
+// The document behind /v1/status. `rollcall status` and the status page both render it.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -14,11 +15,11 @@ export interface AgentStatus {
   /** The time of this status, on the clock of the agent. */
   at: number
   version: string
-  /** The name of this node, or that of the controller. */
+  /** The name of this node, or of the controller. */
   self: NodeName
-  /** This agent is no node. It connects all peers to each other, and a connected peer is connected to all others. */
+  /** This agent is a controller, not a node. It connects all peers to each other, and a connected peer is connected to all others. */
   controller?: true
-  /** Why the node or the mesh is not ready, one sentence for each cause. Empty when the node is ready. */
+  /** Why the node or the cluster is not ready, one message for each cause. Empty when the node is ready. */
   missing: string[]
   /** The same as `missing`, with the topology that each cause is about. Absent if there is none. */
   causes?: readonly NotReadyCause[]
@@ -35,7 +36,7 @@ export interface AgentStatus {
   unlisted?: readonly NodeName[]
   /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
   hidden?: readonly NodeName[]
-  /** A source has listed this node, and none does any more. */
+  /** A source listed this node earlier, and none does any more. */
   selfUnlisted?: true
   /** The last events, the newest first. */
   events: readonly RecentEvent[]
@@ -69,7 +70,7 @@ export function statusOf(view: HealthView): AgentStatus {
 function isSelfUnlisted({ state, leave }: AgentPlan): boolean {
   const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
   // A partial response, or a DNS sample, often lacks this node.
-  const omits = (source: SourceState) =>
+  const hasDropped = (source: SourceState) =>
     !source.listed.includes(state.self) && (source.missing[state.self]?.misses ?? 1) > 0
-  return !leave && isKnown(state, state.self) && sources.every(omits)
+  return !leave && isKnown(state, state.self) && sources.every(hasDropped)
 }

@@ -7,7 +7,7 @@ const SELF_UNLISTED = {
   message: 'No source lists this node any more. If that lasts, it is removed like any other node.',
 }
 
-/** Describes each kind of odd node in one warning, for `status`, `doctor` and the page. */
+/** Describes each kind of unexpected node in one warning, for `status`, `doctor` and the page. */
 export function describeUnexpectedNodes({
   unlisted = [],
   hidden = [],

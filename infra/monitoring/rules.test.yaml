@@ -63,8 +63,8 @@ tests:
           - exp_labels: { instance: a, topology: web, severity: warning }
             exp_annotations:
               summary: "a: 4 running members of web are missing from the sources"
-              description: They are disconnected after `confirm` (5 minutes), unless they are more than half. Check the sources now.
-  - name: a function is blind within a minute only if all sources of a topology fail
+              description: They are disconnected after `confirm` (5 minutes), unless more than half are missing. Check the sources now.
+  - name: RollcallFunctionBlind fires within a minute, and only if all sources of a topology fail
     interval: 15s
     input_series:
       - { series: 'rollcall_function_source_outcome{topology="web", source="dns", outcome="failed"}', values: "0 1x40" }

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/guides/operations.md says what to do for each. Load them with `rule_files` in prometheus.yml.
+# Alert rules for Prometheus. docs/reference/monitoring.md says what to do for each. Load them with `rule_files` in prometheus.yml.
 groups:
   - name: rollcall
     rules:
@@ -7,24 +7,24 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: the agent does not reach its node, or as a controller none of its nodes"
-          description: The agent changes no connection. Does the node run, and do both have the same cookie?
+          summary: "{{ $labels.instance }}: the agent cannot reach its node (for a controller, any of its nodes)"
+          description: The agent cannot change any connection. Check that the node is running and that both use the same cookie.
       - alert: RollcallNotFormed
         expr: rollcall_formed == 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: the mesh {{ $labels.topology }} is not formed"
+          summary: "{{ $labels.instance }}: topology {{ $labels.topology }} is not formed"
           description: rollcall status names the missing peers, and why they are not connected.
       - alert: RollcallNodeOutside
-        # Only controllers have this metric. Its value is the time since when the node is outside.
+        # Only controllers have this metric. Its value is the time at which the node's dials began to fail.
         expr: time() - rollcall_node_outside_timestamp_seconds > 300
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} is not in the mesh ({{ $labels.code }})"
-          description: rollcall doctor says why, and how to start the node. If it is gone for good, take it out of its source.
+          summary: "{{ $labels.node }} is not in the cluster ({{ $labels.code }})"
+          description: rollcall doctor says why, and how to start the node. If it is gone permanently, remove it from its source.
       - alert: RollcallMissingConnections
-        # One agent of the mesh counts them. When it stops, another one does.
+        # One agent in the cluster counts them. When it stops, another one does.
         expr: sum without (instance, pod) (rollcall_mesh_missing_connections) > 0
         for: 5m
         labels: { severity: warning }
@@ -32,19 +32,19 @@ groups:
           summary: "{{ $value }} connections between members are missing"
           description: rollcall status --mesh shows which. A firewall between two nodes is the usual cause.
       - alert: RollcallSourceDown
-        # A source that was never asked is not down: it may have `interval: never`.
+        # A source that was never queried is not down: it may have `interval: never`.
         expr: rollcall_source_up == 0 and rollcall_source_asked_timestamp_seconds > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the source {{ $labels.source }} of {{ $labels.topology }} does not answer"
+          summary: "{{ $labels.instance }}: source {{ $labels.source }} of {{ $labels.topology }} is failing"
           description: No node is disconnected, but new nodes are not found. rollcall look prints the error.
       - alert: RollcallSourceDoubted
         expr: rollcall_source_doubted == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the answers of {{ $labels.source }} omit nodes that run, or list no other node"
+          summary: "{{ $labels.instance }}: the responses of {{ $labels.source }} are suspect: they lack running nodes, or list no other node"
           description: No node is disconnected because of this source. rollcall look prints what it lists.
       - alert: RollcallGuardUp
         expr: rollcall_guard > 0
@@ -52,21 +52,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} running members of {{ $labels.topology }} are missing from the sources"
-          description: They are disconnected after `confirm` (5 minutes), unless they are more than half. Check the sources now.
+          description: They are disconnected after `confirm` (5 minutes), unless more than half are missing. Check the sources now.
       - alert: RollcallStateNotWritten
         expr: rollcall_trouble{type="state_not_written"} > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: the agent cannot write its state"
-          description: After a restart it would know no node until a source answers. Check the space and the owner of agent.state.
+          description: After a restart it would know no node until a source responds. Check the free space and the owner of the directory of agent.state.
       - alert: RollcallTrouble
         expr: rollcall_trouble{type!~"state_not_written|paused"} > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.type }}"
-          description: The log of the agent has the cause.
+          description: The agent's log has the cause.
       - alert: RollcallPaused
         expr: rollcall_trouble{type="paused"} > 0
         for: 1h
@@ -82,7 +82,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: two agents undo each other's work"
-          description: Do all agents have the same sources, and has each node one agent only?
+          description: Check that all agents have the same sources, and that each node has only one agent.
   - name: rollcall-function
     # With a scrape every 15 s, the first of these alerts fires within a minute.
     interval: 5s
@@ -92,15 +92,15 @@ groups:
         for: 20s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: no source of {{ $labels.topology }} answers the function"
-          description: No node is disconnected, but new nodes are not found. The page and the log of the function have the error.
+          summary: "{{ $labels.instance }}: all sources of {{ $labels.topology }} are failing at the discovery function"
+          description: No node is disconnected, but new nodes are not found. The function's status page and log have the error.
       - alert: RollcallFunctionSourceDown
         expr: rollcall_function_source_outcome{outcome="failed"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the source {{ $labels.source }} of {{ $labels.topology }} does not answer the function"
-          description: The function serves its last answer for `stale` (1 hour).
+          summary: "{{ $labels.instance }}: source {{ $labels.source }} of {{ $labels.topology }} is failing at the discovery function"
+          description: The function serves the source's last response for `stale` (1 hour).
       - alert: RollcallFunctionRefuses
         expr: >
           sum without (route, status) (rate(rollcall_function_requests_total{route=~".* /v1/.*", status=~"401|403|429|5.."}[5m]))
@@ -108,5 +108,5 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the function refuses {{ $value | humanizePercentage }} of the requests"
-          description: Its log has the status and the name of the token. Has a token ended, or does the store fail?
+          summary: "{{ $labels.instance }}: the discovery function rejects or fails {{ $value | humanizePercentage }} of the requests"
+          description: Its log has the status and the name of the token. Check for an expired token or a failing store.

@@ -99,7 +99,7 @@ test('a connection is reported only if a source lists the node: remote shells co
   assert.equal(count(seen, `nodedown ${C}`), 1)
 })
 
-test('a node that the source keeps omitting is disconnected after grace, not before', async (t) => {
+test('a node that stays missing from its source is disconnected after grace, not before', async (t) => {
   let nodes = [SELF, B, C, D]
   const { agent, clock, mesh } = setUp(t, { s: listing(() => nodes) })
   await agent.start()
@@ -149,7 +149,7 @@ test('a source that fails, sends garbage, hangs, ends or floods does not block t
   assert.ok(inputs.length <= 6 * 50 + 1, `${inputs.length} plans`)
 })
 
-test('hung looks of a source that ignores its signal do not pile up, and it is queried again after they end', async (t) => {
+test('hung lookups of a source that ignores its signal do not pile up, and it is queried again after they end', async (t) => {
   const hung: ((observation: Observation) => void)[] = []
   const source = looking(() => new Promise((resolve) => hung.push(resolve)))
   const { agent, clock } = setUp(t, { s: source })
@@ -163,29 +163,29 @@ test('hung looks of a source that ignores its signal do not pile up, and it is q
 })
 
 test('every observation reaches exactly one plan', async (t) => {
-  let looks = 0
+  let lookups = 0
   const source = looking(async (_options, { now }) => ({
     ...complete('s', now(), [SELF, B]),
-    at: now() + looks++ / 1_000,
+    at: now() + lookups++ / 1_000,
   }))
   const { agent, clock, inputs } = setUp(t, { s: source })
   await agent.start()
   await clock.advance(60 * INTERVAL)
   const handed = inputs.flatMap(({ topologies }) => topologies.web?.observations ?? [])
-  assert.equal(handed.length, looks)
-  assert.equal(new Set(handed.map(({ at }) => at)).size, looks)
+  assert.equal(handed.length, lookups)
+  assert.equal(new Set(handed.map(({ at }) => at)).size, lookups)
 })
 
 test('a steady mesh logs nothing, however many polls run', async (t) => {
-  let looks = 0
-  const source = looking(async (_options, { now }) => (looks++, complete('s', now(), [SELF, B, C])))
+  let lookups = 0
+  const source = looking(async (_options, { now }) => (lookups++, complete('s', now(), [SELF, B, C])))
   const { agent, clock, log } = setUp(t, { s: source, down: failing('down') })
   await agent.start()
   await clock.advance(10_000)
   const lines = log.lines.length
-  looks = 0
+  lookups = 0
   await clock.advance(100 * INTERVAL)
-  assert.ok(looks >= 100, `${looks} looks`)
+  assert.ok(lookups >= 100, `${lookups} looks`)
   assert.deepEqual(log.lines.slice(lines), [])
 })
 
@@ -272,7 +272,7 @@ test('a failed dial is reported once per reason and tried again, and delays no o
     {
       mesh: {
         async connect(node) {
-          if (node === B && code !== '') throw new AnyCodeError(code, `[test] expected a link, got ${code}`)
+          if (node === B && code !== '') throw new AnyCodeError(code, `The dial failed: ${code}`)
         },
       },
     },
@@ -292,7 +292,7 @@ test('a failed dial is reported once per reason and tried again, and delays no o
   await clock.advance(60_000)
   assert.equal(count(seen, `dial_failed ${B}`), 3)
   assert.deepEqual(
-    log.lines.filter((line) => line.includes('dial_failed')).map((line) => line.split(' got ')[1]),
+    log.lines.filter((line) => line.includes('dial_failed')).map((line) => line.split(' failed: ')[1]),
     ['refused', 'wrong_cookie', 'wrong_cookie'],
   )
 })
@@ -300,7 +300,7 @@ test('a failed dial is reported once per reason and tried again, and delays no o
 test('the plan has the error of the last dial of a peer until the peer is connected, also after an hour', async (t) => {
   let isReachable = false
   const connect = async () => {
-    if (!isReachable) throw new RollcallError('cookie_rejected', '[test] expected the same cookie, got another')
+    if (!isReachable) throw new RollcallError('cookie_rejected', 'The cookie was rejected.')
   }
   const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { intervalMs: 30_000, mesh: { connect } })
   const lastErrors = () => {
@@ -314,7 +314,7 @@ test('the plan has the error of the last dial of a peer until the peer is connec
   assert.deepEqual([node, others], [B, []])
   assert.deepEqual(lastError, {
     code: 'cookie_rejected',
-    message: '[test] expected the same cookie, got another',
+    message: 'The cookie was rejected.',
     at: lastError?.at,
     attempt: count(mesh.calls, `connect ${B}`),
     since: lastError?.since,
@@ -330,7 +330,7 @@ test('the plan has the error of the last dial of a peer until the peer is connec
   await clock.advance(60_000)
   assert.ok(
     (lastErrors()[0]?.lastError?.attempt ?? Infinity) < (lastError?.attempt ?? 0),
-    'it counts from the last link',
+    'it counts from the last connection',
   )
 })
 
@@ -347,7 +347,7 @@ test('a dial that succeeds without a connection counts as failed, and says so', 
 test('the error of a peer that no source lists is forgotten, and reported again if the peer comes back', async (t) => {
   let nodes = [SELF, B, C]
   const connect = async () => {
-    throw new AnyCodeError('refused', '[test] expected a connection, got refused')
+    throw new AnyCodeError('refused', 'The connection was refused.')
   }
   const { agent, clock, seen } = setUp(t, { s: listing(() => nodes) }, { mesh: { connect } })
   await agent.start()
@@ -390,7 +390,7 @@ test('while the connections cannot be listed, no plan is made and no node counts
     {
       mesh: {
         async list() {
-          if (down) throw new AnyCodeError('node_down', '[test] expected the node to run, got nothing')
+          if (down) throw new AnyCodeError('node_down', 'The node is down.')
           return [...mesh.links]
         },
       },
@@ -435,7 +435,7 @@ test('a disputed disconnect is held, reported once, and tried again each minute'
     {
       mesh: {
         async disconnect() {
-          throw new RollcallError('disputed', '[test] expected nobody else to decide, got an agent')
+          throw new RollcallError('disputed', 'Another agent disagrees.')
         },
       },
     },
@@ -454,7 +454,7 @@ test('a disputed disconnect is held, reported once, and tried again each minute'
   const plans = inputs.length
   await clock.advance(180_000)
   assert.equal(count(mesh.calls, `disconnect ${B} absent`), 4)
-  // 36 answers, 36 intervals, 3 refusals and 3 retries: a peer that is held back causes no further rounds.
+  // 36 responses, 36 intervals, 3 refusals and 3 retries: a peer that is held back causes no further rounds.
   assert.ok(inputs.length - plans <= 78, `${inputs.length - plans} plans`)
   assert.equal(count(seen, `disconnect_disputed ${B}`), 1)
   nodes = [SELF, B, C, D]
@@ -462,7 +462,7 @@ test('a disputed disconnect is held, reported once, and tried again each minute'
   assert.deepEqual(agent.plan()?.hold, [])
 })
 
-test('a disconnect that fails for another reason stays in the plan and is tried again, at last once a minute', async (t) => {
+test('a disconnect that fails for another reason stays in the plan and is retried with backoff, up to once a minute', async (t) => {
   let nodes = [SELF, B, C, D]
   let broken = true
   const { agent, clock, mesh, seen } = setUp(
@@ -471,7 +471,7 @@ test('a disconnect that fails for another reason stays in the plan and is tried 
     {
       mesh: {
         async disconnect() {
-          if (broken) throw new AnyCodeError('node_down', '[test] expected an answer, got none')
+          if (broken) throw new AnyCodeError('node_down', 'The node is down.')
         },
       },
     },
@@ -534,7 +534,7 @@ test('a failed leave rejects, and is tried again until it succeeds', async (t) =
     {
       mesh: {
         async leave() {
-          if (broken) throw new AnyCodeError('node_down', '[test] expected an answer, got none')
+          if (broken) throw new AnyCodeError('node_down', 'The node is down.')
         },
       },
     },
@@ -551,7 +551,7 @@ test('a failed leave rejects, and is tried again until it succeeds', async (t) =
   assert.equal(count(mesh.calls, 'leave'), tries)
 })
 
-// This happened with real nodes: peers that do not know yet that a node has left connect to it again.
+// Peers that do not know yet that a node has left connect to it again.
 test('a node that has left closes the connections that members open again', async (t) => {
   let nodes = [SELF, B, C, D]
   const { agent, clock, mesh } = setUp(t, { s: listing(() => nodes) })
@@ -561,7 +561,11 @@ test('a node that has left closes the connections that members open again', asyn
   for (let left = 600; left > 0 && count(mesh.calls, 'leave') === 0; left--) await clock.advance(1_000)
   mesh.links.add('shell@10.0.0.9')
   await clock.advance(10_000)
-  assert.equal(count(mesh.calls, 'leave'), 1, 'a link that no source listed is nobody to leave')
+  assert.equal(
+    count(mesh.calls, 'leave'),
+    1,
+    'a connection to a node that no source has listed is no reason to leave again',
+  )
   mesh.links.add(B)
   await clock.advance(20_000)
   assert.deepEqual([count(mesh.calls, 'leave'), [...mesh.links]], [2, []])
@@ -588,7 +592,7 @@ test('a node that has left closes the connection of a dial that ends late, howev
   assert.deepEqual([count(mesh.calls, 'leave'), [...mesh.links]], [2, []])
 })
 
-test('stop leaves the mesh if the agent is the node itself', async (t) => {
+test('stop leaves the cluster if the agent is the node itself', async (t) => {
   const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { mesh: { isNode: true } })
   await agent.start()
   await clock.advance(100)
@@ -597,7 +601,7 @@ test('stop leaves the mesh if the agent is the node itself', async (t) => {
   assert.deepEqual(mesh.calls.filter((call) => call !== 'list').slice(-2), ['leave', 'close'])
 })
 
-test('stop keeps the node in the mesh, unless leaveOnExit is set', async (t) => {
+test('stop keeps the node in the cluster, unless leaveOnExit is set', async (t) => {
   for (const leaveOnExit of [false, true]) {
     const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { agent: { leaveOnExit } })
     await agent.start()
@@ -630,7 +634,7 @@ test('a node that does not leave within 10 s is an error', async (t) => {
   assert.equal(count(seen, 'leave_failed'), 1)
 })
 
-test('a single round of an agent that was not started never leaves the mesh', async (t) => {
+test('a single round of an agent that was not started never leaves the cluster', async (t) => {
   const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { agent: { leaveOnExit: true } })
   const round = agent.discover()
   await clock.advance(100)
@@ -699,7 +703,7 @@ test('discover queries every source, dials, and returns the connections and the 
     intervalMs: 0,
     mesh: {
       async connect(node) {
-        if (node === C) throw new AnyCodeError('refused', '[test] expected a link, got refused')
+        if (node === C) throw new AnyCodeError('refused', 'The connection was refused.')
       },
     },
   })
@@ -716,7 +720,7 @@ test('discover queries every source, dials, and returns the connections and the 
   )
 })
 
-test('discover ends in time, and lists the sources that did not answer', async (t) => {
+test('discover ends in time, and lists the sources that did not respond', async (t) => {
   const { agent, clock } = setUp(t, { hangs: silent(), s: listing(() => [SELF, B]) })
   const round = agent.discover({ timeoutMs: 2_000 })
   await clock.advance(2_000)
@@ -740,7 +744,7 @@ test('discover ends after one dial of every peer, even if failed dials are repea
       mesh: {
         async connect(node) {
           await clock.sleep(node === B ? 5_000 : 100, new AbortController().signal)
-          if (node !== B) throw new AnyCodeError('refused', '[test] expected a link, got refused')
+          if (node !== B) throw new AnyCodeError('refused', 'The connection was refused.')
         },
       },
     },
@@ -761,7 +765,7 @@ test('discover waits for a node that boots, but not for one that refuses its age
     ['not_registered', 30_000],
   ] as const) {
     const list = async () => {
-      throw new AnyCodeError(code, `[test] expected the links, got ${code}`)
+      throw new AnyCodeError(code, `Cannot list the connections (${code}).`)
     }
     const { agent, clock } = setUp(t, { s: listing(() => [SELF, B]) }, { mesh: { list } })
     const startedAt = clock.now()
@@ -794,17 +798,17 @@ test('discover waits for the dial of a peer whose connection was lost', async (t
 })
 
 test('with interval never, sources are queried only on demand', async (t) => {
-  let looks = 0
-  const source = looking(async (_options, { now }) => (looks++, complete('s', now(), [SELF, B])))
+  let lookups = 0
+  const source = looking(async (_options, { now }) => (lookups++, complete('s', now(), [SELF, B])))
   const { agent, clock, mesh } = setUp(t, { s: source }, { intervalMs: 0 })
   await agent.start()
   await clock.advance(3_600_000)
-  assert.equal(looks, 0)
+  assert.equal(lookups, 0)
   assert.equal(agent.hasRun, false)
   const round = agent.discover()
   await clock.advance(100)
   await round
-  assert.equal(looks, 1)
+  assert.equal(lookups, 1)
   assert.deepEqual([...mesh.links], [B])
   assert.equal(agent.hasRun, true)
 })
@@ -833,7 +837,7 @@ test('many changes within 20 ms need one plan', async (t) => {
 
 test('only a paused agent can resume', async (t) => {
   const { agent, seen } = setUp(t, { s: listing(() => [SELF]) })
-  for (const order of ['resume', 'pause', 'pause', 'resume', 'resume'] as const) agent[order]()
+  for (const command of ['resume', 'pause', 'pause', 'resume', 'resume'] as const) agent[command]()
   assert.deepEqual(seen, ['paused', 'resumed'])
 })
 
@@ -868,10 +872,10 @@ test('a listener that throws or rejects is logged and stops nothing', async (t) 
   await agent.start()
   await clock.advance(100)
   assert.deepEqual([...mesh.links], [B])
-  assert.equal(log.lines.filter((line) => line.includes('a listener threw')).length, 2)
+  assert.equal(log.lines.filter((line) => line.includes('listener threw')).length, 2)
 })
 
-test('events gives every event from now on, and ends with the agent', async (t) => {
+test('events yields every event from now on, and ends with the agent', async (t) => {
   const { agent, clock } = setUp(t, { s: listing(() => [SELF, B]) })
   const heard: string[] = []
   const events = agent.events()
@@ -903,7 +907,7 @@ test('a function that throws instead of rejecting fails like any other', async (
     throw new TypeError('broken')
   }
   const iterator = { [Symbol.asyncIterator]: () => ({ next: thrower, return: thrower }) }
-  const sources = { looks: looking(thrower), watches: { options: z.unknown(), watch: () => iterator } }
+  const sources = { lookups: looking(thrower), watches: { options: z.unknown(), watch: () => iterator } }
   const { agent, clock, seen } = setUp(
     t,
     { ...sources, s: listing(() => [SELF, B]) },
@@ -959,7 +963,7 @@ test('two topologies with a source of the same name keep them apart', async (t) 
   assert.deepEqual(topologies?.jobs?.sources.s?.listed, [SELF, C])
 })
 
-test('a failed dial is no error of a round if the node is connected now', async (t) => {
+test('a failed dial is not an error of the round if the node is connected now', async (t) => {
   let nodes = [SELF, B, C, D]
   const { agent, clock, mesh } = setUp(
     t,
@@ -967,7 +971,7 @@ test('a failed dial is no error of a round if the node is connected now', async 
     {
       mesh: {
         async connect(node) {
-          if (node === B) throw new AnyCodeError('refused', '[test] expected a link, got refused')
+          if (node === B) throw new AnyCodeError('refused', 'The connection was refused.')
         },
       },
     },
@@ -1011,7 +1015,7 @@ test('the name of the node comes from the environment if the config has none, an
 
 test('an agent whose node is down says over HTTP why there is no plan', async (t) => {
   const list = async () => {
-    throw new RollcallError('epmd_unreachable', '[test] expected an epmd, got ECONNREFUSED')
+    throw new RollcallError('epmd_unreachable', 'Cannot reach epmd (ECONNREFUSED).')
   }
   const port = await freePort()
   const options = { mesh: { list }, agent: { listen: `127.0.0.1:${port}` } }
@@ -1021,7 +1025,7 @@ test('an agent whose node is down says over HTTP why there is no plan', async (t
   for (const path of ['v1/plan', 'readyz']) {
     const answer = await fetch(`http://127.0.0.1:${port}/${path}`)
     assert.equal(answer.status, 503)
-    assert.match(((await answer.json()) as { detail: string }).detail, /expected an epmd, got ECONNREFUSED/)
+    assert.match(((await answer.json()) as { detail: string }).detail, /Cannot reach epmd \(ECONNREFUSED\)/)
   }
 })
 
@@ -1033,7 +1037,7 @@ test('if the state file cannot be written, the agent emits an event and continue
   agent.on('state_not_written', resolve)
   await clock.advance(INTERVAL)
   const { message } = await promise
-  assert.match(message, /expected to write \/proc\/rollcall\/state\.json, got ENOENT: is there room/)
+  assert.match(message, /write .*\/proc\/rollcall\/state\.json.*ENOENT.*free space/)
   await clock.advance(10 * INTERVAL)
   assert.equal(count(seen, 'state_not_written'), 1)
   assert.deepEqual([...mesh.links], [B])
@@ -1059,16 +1063,16 @@ test('a plugin can emit the events of sources by logging their type, and no othe
   assert.equal(count(log.lines, 'warn registration_failed not registered'), 1)
 })
 
-const ODD_NAMES = ['b#{1+1}@h', B, 'vpn@10.0.0.6:51820']
+const UNUSUAL_NAMES = ['b#{1+1}@h', B, 'vpn@10.0.0.6:51820']
 const program = ['true']
 for (const [kind, distribution, dialled] of [
   ['a sidecar', { beam: { mode: 'sidecar', cookie: 'c' } }, [B]],
-  ['an exec distribution', { exec: { connect: program, disconnect: program, list: program } }, ODD_NAMES.slice(1)],
-  ["a program's own distribution", undefined, ODD_NAMES],
+  ['an exec distribution', { exec: { connect: program, disconnect: program, list: program } }, UNUSUAL_NAMES.slice(1)],
+  ["a program's own distribution", undefined, UNUSUAL_NAMES],
 ] satisfies [string, Config['distribution'], string[]][]) {
   test(`${kind} is given only the names that it can take, and misses none of the others`, async (t) => {
     const [clock, mesh] = [createManualClock(), createFakeMesh(SELF)]
-    const { config, loadSource } = configOf({ s: listing(() => [SELF, ...ODD_NAMES]) })
+    const { config, loadSource } = configOf({ s: listing(() => [SELF, ...UNUSUAL_NAMES]) })
     const agent = createAgent(
       { ...config, distribution },
       { log: createFakeLog(), clock, distribution: mesh, loadSource },

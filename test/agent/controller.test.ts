@@ -11,13 +11,13 @@ import { createManualClock } from '../support/manual-clock.ts'
 const SELF = 'rollcall@ops'
 const [B, C, D] = ['b@10.0.0.2', 'c@10.0.0.3', 'd@10.0.0.4'] as const
 
-/** A controller that has started, with the test's clock and mesh. Nobody accepts the cookie of `refused`. */
+/** A controller that has started, with the test's clock and mesh. The nodes in `refused` reject its cookie. */
 async function setUp(t: TestContext, { refused = [] as string[] } = {}) {
   const clock = createManualClock()
   const distribution = createFakeMesh(SELF, {
     isController: true,
     async connect(node) {
-      if (refused.includes(node)) throw new RollcallError('cookie_rejected', '[test] expected this cookie, got another')
+      if (refused.includes(node)) throw new RollcallError('cookie_rejected', 'The cookie was rejected.')
     },
   })
   const { config, loadSource } = configOf({ dns: listing(() => [B, C, D]) })
@@ -30,33 +30,33 @@ async function setUp(t: TestContext, { refused = [] as string[] } = {}) {
   return { agent, clock, mesh: distribution, events }
 }
 
-test('a controller says of the mesh what an agent says of its node', async (t) => {
+test('the events and the readiness of a controller are about the whole cluster', async (t) => {
   const { agent, clock, mesh, events } = await setUp(t, { refused: [D] })
   assert.deepEqual(agent.missing(), [])
   const messages = () => events.map(({ type, node = '', message }) => `${type} ${node} ${message}`)
-  assert.ok(messages().includes(`nodeup ${B} in the mesh`), messages().join('\n'))
+  assert.ok(messages().includes(`nodeup ${B} node connected to all others`), messages().join('\n'))
   assert.ok(!messages().some((message) => message.startsWith('self_not_listed')))
 
   mesh.links.delete(C)
   refuseAll(mesh)
   await clock.advance(10_000)
-  assert.ok(messages().includes(`nodedown ${C} not connected to all others any more`), messages().join('\n'))
-  // One node alone is no mesh, also if there was one before.
-  assert.match(agent.missing()[0] ?? '', /^web: 1 of 3 members are connected, expected at least 2; /)
+  assert.ok(messages().includes(`nodedown ${C} node no longer connected to all others`), messages().join('\n'))
+  // A single node is not a cluster, even if there was one before.
+  assert.match(agent.missing()[0] ?? '', /^web: 1 of 3 members .*at least 2\b/)
 })
 
 function refuseAll(mesh: { connect: unknown }): void {
-  mesh.connect = () => Promise.reject(new RollcallError('not_registered', '[test] expected a node, got none'))
+  mesh.connect = () => Promise.reject(new RollcallError('not_registered', 'The node is not registered.'))
 }
 
 test('a controller cannot leave, and says what to do instead', async (t) => {
   const { agent, mesh } = await setUp(t)
-  await assert.rejects(agent.leave(), { code: 'config', message: /it is no node\. Take the node out of its source/ })
+  await assert.rejects(agent.leave(), { code: 'config', message: /controller cannot leave.* its source/ })
   await agent.stop()
   assert.equal(mesh.calls.includes('leave'), false)
 })
 
-test('the status of a controller is about its mesh', () => {
+test('the status of a controller is about its cluster', () => {
   const view = createFakeView({ self: SELF, isController: true, missing: () => ['web: 1 of 3 members'] })
   const status = statusOf(view)
   assert.equal(status.controller, true)

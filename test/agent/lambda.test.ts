@@ -17,10 +17,13 @@ describe('the handler of a controller on Lambda', () => {
   const handlerOf = (config: object) => createHandler({ ROLLCALL_CONFIG: JSON.stringify(config) })
 
   it('does not start without the config of a controller', async () => {
-    await assert.rejects(createHandler({}), { code: 'config', message: /got no such variable/ })
+    await assert.rejects(createHandler({}), {
+      code: 'config',
+      message: /ROLLCALL_CONFIG.*(no such variable|not set)/,
+    })
     await assert.rejects(handlerOf(configOf(STATIC, 'sidecar')), {
       code: 'config',
-      message: /mode: controller.* got another/,
+      message: /mode: controller/,
     })
   })
 

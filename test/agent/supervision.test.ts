@@ -45,7 +45,7 @@ function setUp(t: TestContext, topologies: Topologies) {
   return { agent, clock, log, mesh, outcomes }
 }
 
-/** A source that can only listen: it hears these nodes once, and then nothing more. */
+/** A passive source: it hears these nodes once, and then nothing more. */
 function hearing(nodes: readonly string[]): Source<unknown> {
   return {
     options: z.unknown(),
@@ -106,15 +106,15 @@ describe('several topologies with several sources each', () => {
   })
 
   it('have their own intervals, and with never they are queried only on demand', async (t) => {
-    const looks: string[] = []
+    const lookups: string[] = []
     const counted = (name: string, nodes: readonly string[]) =>
-      looking(async (_options, { source, now }) => (looks.push(name), complete(source, now(), nodes)))
+      looking(async (_options, { source, now }) => (lookups.push(name), complete(source, now(), nodes)))
     const { agent, clock, mesh } = setUp(t, {
       often: { intervalMs: 1_000, sources: { s: counted('often', [SELF, B]) } },
       seldom: { intervalMs: 10_000, sources: { s: counted('seldom', [SELF, C]) } },
       never: { intervalMs: 0, sources: { s: counted('never', [SELF, D]) } },
     })
-    const count = (name: string) => looks.filter((look) => look === name).length
+    const count = (name: string) => lookups.filter((lookup) => lookup === name).length
     await agent.start()
     await clock.advance(20_000)
     assert.deepEqual([count('often'), count('seldom'), count('never')], [21, 3, 0])
@@ -181,10 +181,15 @@ describe('a source that cannot work', () => {
       up(C),
       up(C),
     ]
-    const answers = [members, [up(C), null], [null], [null, null, up(C), up(C)], [up(C), undefined], [null, up(C)]]
-    let looks = 0
+    const responses = [members, [up(C), null], [null], [null, null, up(C), up(C)], [up(C), undefined], [null, up(C)]]
+    let lookups = 0
     const odd = looking(async (_options, { source, now }) => {
-      const given: unknown = { source, at: now(), outcome: 'complete', members: answers[looks++ % answers.length] }
+      const given: unknown = {
+        source,
+        at: now(),
+        outcome: 'complete',
+        members: responses[lookups++ % responses.length],
+      }
       return given as Observation
     })
     const { agent, clock, mesh, log } = setUp(t, { web: { sources: { odd, good: listing(() => [SELF, B]) } } })

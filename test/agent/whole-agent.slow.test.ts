@@ -7,10 +7,10 @@ import { freePort } from '../support/free-ports.ts'
 import { text } from 'node:stream/consumers'
 
 test('a real agent dials, logs JSON lines, and leaves nothing open when it stops', async (t) => {
-  const folder = await mkdtemp('/tmp/rollcall-agent-')
-  t.after(() => rm(folder, { recursive: true }))
+  const directory = await mkdtemp('/tmp/rollcall-agent-')
+  t.after(() => rm(directory, { recursive: true }))
   const program = new URL('whole-agent.ts', import.meta.url).pathname
-  const child = spawn(process.execPath, [program, folder, String(await freePort())], {
+  const child = spawn(process.execPath, [program, directory, String(await freePort())], {
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   t.after(() => child.kill('SIGKILL'))
@@ -32,6 +32,6 @@ test('a real agent dials, logs JSON lines, and leaves nothing open when it stops
     lines.some(({ type, node }) => type === 'nodeup' && node === 'b@10.0.0.2'),
     stderr,
   )
-  const state = JSON.parse(await readFile(`${folder}/state.json`, 'utf8'))
+  const state = JSON.parse(await readFile(`${directory}/state.json`, 'utf8'))
   assert.deepEqual(state.topologies.web.sources.exec.listed, ['b@10.0.0.2'])
 })

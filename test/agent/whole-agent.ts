@@ -5,10 +5,10 @@ import { createAgent } from '../../agent/index.ts'
 import { parseConfig } from '../../core/config/config.ts'
 
 // A program that runs an agent with every resource an agent can open, stops it, and prints the resources that are still open.
-const [folder = '', port = ''] = process.argv.slice(2)
+const [directory = '', port = ''] = process.argv.slice(2)
 const B = 'b@10.0.0.2'
-const sh = (script: string) => ['sh', '-c', script, folder]
-await writeFile(`${folder}/links`, '')
+const sh = (script: string) => ['sh', '-c', script, directory]
+await writeFile(`${directory}/links`, '')
 const raw = {
   node: 'a@10.0.0.1',
   distribution: {
@@ -20,7 +20,7 @@ const raw = {
       sources: [{ exec: { command: sh(`echo ${B}`) } }, { exec: { name: 'slow', command: ['sleep', '100'] } }],
     },
   },
-  agent: { listen: `127.0.0.1:${port}`, state: `${folder}/state.json` },
+  agent: { listen: `127.0.0.1:${port}`, state: `${directory}/state.json` },
 }
 const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }))
 const events = agent.events()

@@ -48,7 +48,7 @@ describe('the scheduled handler of a controller on a Worker', () => {
   it('does not run without a config, or without its binding', async () => {
     const { ROLLCALL_CONFIG, NETWORK } = envOf()
     for (const [env, message] of [
-      [{ NETWORK }, /ROLLCALL_CONFIG, got no such variable/],
+      [{ NETWORK }, /ROLLCALL_CONFIG.*(no such variable|not set)/],
       [{ ROLLCALL_CONFIG }, /no binding NETWORK\. Write binding = "NETWORK" under \[\[vpc_networks\]\]/],
       [{ ROLLCALL_CONFIG, NETWORK: 'cf1:network' }, /NETWORK is not a VPC Network binding\. Write/],
       [{ ROLLCALL_CONFIG, VPC: NETWORK, UNSET: null }, /Bindings with connect\(\): VPC\. Write/],
@@ -66,7 +66,7 @@ describe('the scheduled handler of a controller on a Worker', () => {
     assert.deepEqual(namesOf({ node: 'rollcall@two' }), ['rollcall@two', false])
   })
 
-  it('ends before the next minute if nothing answers, and leaves the next call six connections of its own', async (t) => {
+  it('ends before the next minute if nothing responds, and leaves the next call six connections of its own', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
     const hosts = Array.from({ length: 7 }, (_, index) => `host${index}.test`)
     t.mock.method(globalThis, 'fetch', () => new Promise(() => {}))

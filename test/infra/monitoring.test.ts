@@ -12,7 +12,7 @@ import { temporaryFolder } from '../support/cli-process.ts'
 import { createFakeView } from '../support/fakes.ts'
 import { missingPrograms } from '../support/programs.ts'
 
-const FOLDER = join(import.meta.dirname, '../../infra/monitoring')
+const DIRECTORY = join(import.meta.dirname, '../../infra/monitoring')
 const run = promisify(execFile)
 const skip = missingPrograms('promtool')
 
@@ -23,13 +23,13 @@ interface Panel {
 }
 
 async function panels(): Promise<readonly Panel[]> {
-  return (JSON.parse(await readFile(join(FOLDER, 'dashboard.json'), 'utf8')) as { panels: Panel[] }).panels
+  return (JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8')) as { panels: Panel[] }).panels
 }
 
 describe('the alert rules and the dashboard', () => {
-  test('use only metrics that an agent or a function serves', async () => {
+  test('use only metrics that an agent or a discovery function serves', async () => {
     const texts = await Promise.all(
-      ['rules.yaml', 'dashboard.json'].map((file) => readFile(join(FOLDER, file), 'utf8')),
+      ['rules.yaml', 'dashboard.json'].map((file) => readFile(join(DIRECTORY, file), 'utf8')),
     )
     const used = new Set(texts.join('\n').match(/\brollcall_\w+/g))
     const served = describeMetrics(createFakeView()) + renderMetrics(functionMetrics({ requests: {}, topologies: [] }))
@@ -41,13 +41,13 @@ describe('the alert rules and the dashboard', () => {
   })
 
   test('fire for every fault, and not for a healthy mesh', { skip }, async () => {
-    await run('promtool', ['check', 'rules', 'rules.yaml'], { cwd: FOLDER })
-    await run('promtool', ['test', 'rules', 'rules.test.yaml'], { cwd: FOLDER })
+    await run('promtool', ['check', 'rules', 'rules.yaml'], { cwd: DIRECTORY })
+    await run('promtool', ['test', 'rules', 'rules.test.yaml'], { cwd: DIRECTORY })
   })
 
-  test('are in the operations guide, each with a next step', async () => {
-    const guide = await readFile(join(FOLDER, '../../docs/guides/operations.md'), 'utf8')
-    const { groups } = parse(await readFile(join(FOLDER, 'rules.yaml'), 'utf8')) as {
+  test('are in the monitoring reference, each with a next step', async () => {
+    const guide = await readFile(join(DIRECTORY, '../../docs/reference/monitoring.md'), 'utf8')
+    const { groups } = parse(await readFile(join(DIRECTORY, 'rules.yaml'), 'utf8')) as {
       groups: { rules: { alert: string }[] }[]
     }
     const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert))

@@ -12,13 +12,13 @@ import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
 
-const FOLDER = join(import.meta.dirname, '../../infra/monitoring')
+const DIRECTORY = join(import.meta.dirname, '../../infra/monitoring')
 
 interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets: readonly { readonly expr: string }[] }[]
 }
 
-test('each panel shows data of real agents or a function, and Prometheus raises an alert when the only source of that fails', {
+test('each panel shows data from real agents or a discovery function, and Prometheus raises an alert when the only source of the function fails', {
   skip: missingPrograms('erl', 'prometheus'),
   timeout: 300_000,
 }, async (t) => {
@@ -49,13 +49,15 @@ test('each panel shows data of real agents or a function, and Prometheus raises 
   const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(status).end('[]'))
   const served = { topologies: { web: { sources: [{ http: { url, node: '{name}' } }] } } }
   await writeFile(join(folder.path, 'rollcall.json'), JSON.stringify(served))
-  const [, host = ''] = await startCli(['serve', '--port', '0'], { cwd: folder.path }).says(/on http:..(\S+)\. Try/)
+  const [, host = ''] = await startCli(['serve', '--port', '0'], { cwd: folder.path }).says(
+    /on http:..(127\.0\.0\.1:\d+)\D/,
+  )
   targets.push(host)
 
   const address = `127.0.0.1:${await freePort()}`
   const settings = {
     global: { scrape_interval: '1s', evaluation_interval: '1s' },
-    rule_files: [join(FOLDER, 'rules.yaml')],
+    rule_files: [join(DIRECTORY, 'rules.yaml')],
     scrape_configs: [{ job_name: 'rollcall', static_configs: [{ targets }] }],
   }
   await writeFile(join(folder.path, 'prometheus.yml'), stringify(settings))
@@ -73,7 +75,7 @@ test('each panel shows data of real agents or a function, and Prometheus raises 
     return data
   }
 
-  const { panels } = JSON.parse(await readFile(join(FOLDER, 'dashboard.json'), 'utf8')) as Dashboard
+  const { panels } = JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8')) as Dashboard
   for (const { title, targets } of panels) {
     for (const { expr } of targets) {
       // A healthy mesh has only zeros in some panels, which `> 0` hides.

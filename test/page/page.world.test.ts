@@ -89,8 +89,8 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
 
   const shows = (page: Page, part: string) =>
     page.waitForFunction(`document.querySelector("main").innerText.includes("${part}")`)
-  /** Lets the page renew itself now, as when the reader comes back to it. */
-  const renew = (page: Page) => page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
+  /** Makes the page refresh itself now, as when the reader comes back to it. */
+  const refresh = (page: Page) => page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
 
   async function checkScreens(page: Page): Promise<void> {
     for (const [theme, width] of [
@@ -132,12 +132,12 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     const page = await open(t, await showFunction({ topologies, auth: 'none' }))
     await checkScreens(page)
     await promisify(exec)((await page.evaluate('document.querySelector("pre").innerText')) as string)
-    await renew(page)
+    await refresh(page)
     await shows(page, '1 member,')
     assert.doesNotMatch(await text(page), /curl/)
   })
 
-  it('keeps the focus, the place on the screen and the open lists when faults appear above them', async (t) => {
+  it('keeps the focus, the scroll position and the open lists when faults appear above them', async (t) => {
     const view = { ...controllerOf({ count: 300, down: [1] }) }
     const url = await showAgent(view)
     const page = await open(t, url)
@@ -150,7 +150,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     page.on('response', (response) => types.push(response.headers()['content-type']))
     for (const apart of [[2, 3], [], [4]]) {
       Object.assign(view, controllerOf({ count: 300, down: [1], apart }))
-      await renew(page)
+      await refresh(page)
       await shows(page, `${299 - apart.length} of 300`)
       assert.deepEqual(await page.evaluate(place), ['connected', true, false, true, false])
     }
@@ -208,7 +208,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     assert.equal(await page.evaluate('window.hit ?? document.querySelectorAll("img, main script").length'), 0)
   })
 
-  it('renews itself, and keeps what the reader has opened', async (t) => {
+  it('refreshes itself, and keeps what the reader has opened', async (t) => {
     const view = viewOf({ count: 150 })
     let missing: string[] = []
     const page = await open(t, await showAgent({ ...view, missing: () => missing }))
@@ -219,10 +219,10 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     assert.match(await page.title(), /^✕ /)
   })
 
-  it('says when the agent no longer answers, and goes on when it does', async (t) => {
+  it('says when the agent no longer responds, and continues when it does', async (t) => {
     const page = await open(t, await showAgent(viewOf({ count: 3 })), { expected: /ERR_INTERNET_DISCONNECTED/ })
     await page.setOfflineMode(true)
-    await page.waitForFunction('document.getElementById("live").innerText.startsWith("No answer since")')
+    await page.waitForFunction('document.getElementById("live").innerText.match(/^No \\w+ since/)')
     await page.setOfflineMode(false)
     await page.waitForFunction('document.getElementById("live").innerText === "Live"')
   })

@@ -15,32 +15,32 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
   const [self = '', ...others] = nodes
   const lost = new Set(broken ? others.filter((_, index) => index % 7 === 1) : [])
   const links = new Set(others.filter((node) => !lost.has(node)))
-  const answer = (at: number): Observation => ({ source: 'dns', at, outcome: 'complete', members: nodes.map(up) })
+  const response = (at: number): Observation => ({ source: 'dns', at, outcome: 'complete', members: nodes.map(up) })
   const failure = {
     code: 'unreachable',
-    message: '[consul] expected an answer from http://127.0.0.1:8500, got ECONNREFUSED: is the Consul agent running?',
+    message: 'Cannot reach http://127.0.0.1:8500 (ECONNREFUSED). Check that the Consul agent is running.',
   }
   const consul = (at: number): Observation =>
     broken && at > 0
       ? { source: 'consul', at: NOW + at, outcome: 'failed', error: failure }
-      : { ...answer(NOW + at), source: 'consul' }
+      : { ...response(NOW + at), source: 'consul' }
   const web = { sources: ['dns', 'consul'], intervalMs: 5_000, policy: { ...defaultPolicy } }
   const first = plan(undefined, {
     self,
     now: NOW,
     links: [...links],
-    topologies: { shop: { ...web, observations: [answer(NOW), consul(0)] } },
+    topologies: { shop: { ...web, observations: [response(NOW), consul(0)] } },
   })
   const at = 240_000
-  const topologies = { shop: { ...web, observations: [answer(NOW + at - 2_000), consul(at - 4_000)] } }
+  const topologies = { shop: { ...web, observations: [response(NOW + at - 2_000), consul(at - 4_000)] } }
   const outcomes = [...lost].map((node) => ({ node, ok: false, code: 'cookie_rejected' }))
   const decided = plan(first.state, { self, now: NOW + at, links: [...links], topologies, outcomes })
   const errors = [
     {
       code: 'cookie_rejected',
-      message: 'expected the same cookie as this node, got another: set RELEASE_COOKIE to the same value on both',
+      message: 'The cookie was rejected. Set RELEASE_COOKIE to the same value on both nodes.',
     },
-    { code: 'timeout', message: 'expected a connection within 10 s, got no answer: does a firewall drop the packets?' },
+    { code: 'timeout', message: 'No connection within 10 s. Check whether a firewall drops the packets.' },
   ]
   const explain = <Entry extends { node: string }>(entry: Entry, index: number) => {
     const error = errors[index % 2] ?? { code: '', message: '' }
@@ -48,7 +48,7 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
       ...entry,
       lastError: {
         ...error,
-        message: `[beam] ${entry.node}: ${error.message}`,
+        message: `${entry.node}: ${error.message}`,
         at: NOW + at - 3_000 * (index + 1),
         attempt: index + 1,
         since: NOW,
@@ -58,7 +58,7 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
   const shown = { ...decided, connect: decided.connect.map(explain), hold: decided.hold.map(explain) }
   const events = createEvents(createFakeLog, () => NOW + time)
   let time = 0
-  for (const node of links) events.emit({ type: 'nodeup', node, message: 'linked' })
+  for (const node of links) events.emit({ type: 'nodeup', node, message: 'node connected' })
   events.emit({ type: 'formed', topology: 'shop', message: 'shop is formed, after 412 ms' })
   time = 200_000
   for (const event of broken ? first.events : []) if (event.type !== 'member_listed') events.emit(event)
@@ -81,7 +81,7 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
   })
 }
 
-/** A controller of `count` nodes. Those at the places `down` do not answer, and those at `apart` cannot connect to the first one. */
+/** A controller of `count` nodes. Those at the indexes `down` do not respond, and those at `apart` cannot connect to the first one. */
 export function controllerOf({
   count,
   down = [],
@@ -93,8 +93,8 @@ export function controllerOf({
 }): HealthView {
   const self = 'rollcall@ops'
   const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`)
-  const [dead = [], outside = []] = [down, [...down, ...apart]].map((places) =>
-    nodes.filter((_, index) => places.includes(index)),
+  const [dead = [], outside = []] = [down, [...down, ...apart]].map((indexes) =>
+    nodes.filter((_, index) => indexes.includes(index)),
   )
   const links = new Set(nodes.filter((node) => !outside.includes(node)))
   const observations: Observation[] = [{ source: 'dns', at: NOW, outcome: 'complete', members: nodes.map(up) }]
@@ -103,10 +103,10 @@ export function controllerOf({
   const events = createEvents(createFakeLog, () => NOW - 180_000)
   const hold = outside.map((node, index) => {
     const error = dead.includes(node)
-      ? { code: 'timeout', message: `[mesh] expected an answer from ${node}, got none in time` }
+      ? { code: 'timeout', message: `${node} did not respond in time.` }
       : {
           code: 'pair_apart',
-          message: `[mesh] ${node} and ${nodes[0]} cannot connect to each other. ${explainStep('port', node, nodes[0] ?? '')}`,
+          message: `${node} and ${nodes[0]} cannot connect to each other. ${explainStep('port', node, nodes[0] ?? '')}`,
         }
     events.emit({ type: 'dial_failed', node, ...error })
     return {
@@ -142,14 +142,14 @@ function reportOf(
     if (lost.has(node))
       return {
         node,
-        error: { code: 'not_connected', message: `[agent] expected a connection from ${by} to ${node}, got none` },
+        error: { code: 'not_connected', message: `${by} is not connected to ${node}.` },
       }
     if (broken && index === 5)
       return {
         node,
         error: {
           code: 'rpc_timeout',
-          message: `[beam] expected ${node} to list its connections, got {error,{erpc,timeout}}`,
+          message: `${node} did not list its connections: {error,{erpc,timeout}}.`,
         },
       }
     return {

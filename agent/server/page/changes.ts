@@ -1,19 +1,21 @@
-/** A page in terms of an earlier one: new text, or the start and the end of a part of the earlier page. */
+// Delta encoding for the status page. The page of a large cluster is big and changes little, so a browser that already has one version gets the
+// next as references into it.
+/** A page as a delta: each entry is new text, or a range to copy from the earlier page. */
 export type PageChanges = (string | [start: number, end: number])[]
 
-/** Notes that a reader gets `page`. Gives its version, and the changes since the version `had`, unless that is forgotten. */
-export type PageHistory = (page: string, had: string) => { version: string; changes: PageChanges | undefined }
+/** Records that a browser gets `page`. Returns its version, and the changes since the browser's `base` version if that is still cached. */
+export type PageHistory = (page: string, base: string) => { version: string; changes: PageChanges | undefined }
 
-// One page for each open browser. Further readers get whole pages.
+// One page for each open browser. Further browsers get whole pages.
 const MAX_READERS = 16
 const BEFORE_TAG = /(?=<[a-z])/
 
-/** Creates the memory of the pages that the readers of one agent have. */
+/** Creates the cache of the page versions that the browsers have. */
 export function createHistory(): PageHistory {
   const pages = new Map<string, string>()
-  return (page, had) => {
-    const before = pages.get(had)
-    pages.delete(had)
+  return (page, base) => {
+    const before = pages.get(base)
+    pages.delete(base)
     // A counter would give the same versions again after a restart.
     const version = crypto.randomUUID()
     pages.set(version, page)

@@ -1,3 +1,4 @@
+// The adjacency matrix of a mesh that is too large for a ring. Each row is one small SVG, with runs of cells merged into one rectangle.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import type { MeshFaults } from '../../status/mesh-faults.ts'
@@ -6,13 +7,13 @@ import type { MeshFaults } from '../../status/mesh-faults.ts'
 const MAX_ROWS = 50
 const MAX_GROUPS = 25
 
-/** Draws who is connected to whom, with a column for each member. */
+/** Draws which nodes are connected to each other, with a column for each member. */
 export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): Html {
   const { missing, gaps } = faults
   const names = [...missing.keys()]
-  const places = new Map(names.map((node, index) => [node, index]))
+  const columnOf = new Map(names.map((node, index) => [node, index]))
   const isDense = names.length > MAX_ROWS
-  const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => places.get(node) ?? 0))
+  const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => columnOf.get(node) ?? 0))
   const kindOf = (node: NodeName) =>
     faults.alone.has(node) ? 'alone' : `${faults.refusing.has(node)}${unasked.has(node)}${cells(missing.get(node))}`
   const groups = isDense
@@ -30,7 +31,7 @@ export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): 
       missing: cells(missing.get(node)),
     }
     const whole = `M0 0h${names.length}v1H0z`
-    return html`<li><i>${!isDense && (places.get(node) ?? 0) + 1}</i><span>${others.length > 0 ? `${others.length + 1} nodes` : label(node)}</span><svg viewBox="0 0 ${names.length} 1" preserveAspectRatio="none" aria-hidden="true"><path class="there" d="${whole}"/>${Object.entries(
+    return html`<li><i>${!isDense && (columnOf.get(node) ?? 0) + 1}</i><span>${others.length > 0 ? `${others.length + 1} nodes` : label(node)}</span><svg viewBox="0 0 ${names.length} 1" preserveAspectRatio="none" aria-hidden="true"><path class="there" d="${whole}"/>${Object.entries(
       paths,
     ).map(
       ([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`,
@@ -42,13 +43,13 @@ export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): 
   // A drawing can use the pattern of another one in the page.
   return html`<svg class="cells" aria-hidden="true"><pattern id="cell" width="1" height="1" patternUnits="userSpaceOnUse"><path d="M.88 0H1v1H.88z"/></pattern></svg>
 <ol class="matrix${isDense && ' dense'}">${shown.map(drawRow)}</ol>
-<p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">not known</span>`}</p>
-${more > 0 && html`<p class="soft">The search finds the ${describeCount(more, 'member')} without a row.</p>`}`
+<p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">unknown</span>`}</p>
+${more > 0 && html`<p class="soft">Use the search for the ${describeCount(more, 'member')} without a row.</p>`}`
 }
 
 function labelFault(node: NodeName, { refusing, silent, alone }: MeshFaults): string | undefined {
   if (refusing.has(node)) return 'refuses'
-  if (silent.has(node)) return 'no answer'
+  if (silent.has(node)) return 'no response'
   return alone.has(node) ? 'alone' : undefined
 }
 

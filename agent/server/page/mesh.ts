@@ -2,7 +2,7 @@ import { describeDuration } from '../../../core/schema/duration.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Html, html } from '../../../runtime/page/html.ts'
 import { faultsOf, type MeshFaults, splitByGroup, summarizeMesh } from '../../status/mesh-faults.ts'
-import { isWhole, type MeshReport, type NodeReport } from '../../loop/survey.ts'
+import { isFullyConnected, type MeshReport, type NodeReport } from '../../loop/survey.ts'
 import { drawMatrix } from './matrix.ts'
 
 // In a ring of more nodes, the lines can no longer be told apart.
@@ -12,7 +12,7 @@ const MAX_NAMES = 5
 // The size of the ring, in the units of its drawing. The circles of the nodes have room for a number.
 const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
 
-/** The report of one group with all that the page makes of it. */
+/** The report of one group with its faults and its drawing. */
 export interface DrawnGroup {
   /** Undefined if all members are one group. */
   readonly group: string | undefined
@@ -27,7 +27,7 @@ export interface DrawnMesh {
   readonly groups: readonly DrawnGroup[]
 }
 
-// A netsplit of 2,000 nodes has a million missing connections, and each letter in the search asks for the page.
+// A netsplit of 2,000 nodes has a million missing connections, and each keystroke in the search requests the page.
 const drawn = new WeakMap<MeshReport, DrawnMesh>()
 
 /** Draws the connections between the members of each group: a ring of up to 12 nodes, or a matrix. Names what is missing. */
@@ -47,13 +47,13 @@ export function drawMesh(whole: MeshReport): DrawnMesh {
 
 /** Says in one paragraph whether the members of a group are connected to each other. */
 export function summarizeGroup({ group, report, faults }: DrawnGroup): Html {
-  return html`<p class="${isWhole(report) ? 'ok' : 'bad'}">${group !== undefined && `${group}: `}${summarizeMesh(report, faults)}.</p>`
+  return html`<p class="${isFullyConnected(report) ? 'ok' : 'bad'}">${group !== undefined && `${group}: `}${summarizeMesh(report, faults)}.</p>`
 }
 
 /** Puts each drawing below its summary, and the age of the report below all. */
 export function describeDrawn({ report, groups }: DrawnMesh, { self, now }: { self: string; now: number }): Html {
   if (report.nodes.length === 0)
-    return html`<p class="wait">No source lists a node. <code>rollcall look</code> prints the answer of each source.</p>`
+    return html`<p class="wait">No source lists a node. <code>rollcall look</code> prints each source's response.</p>`
   return html`${groups.map(
     (each) => html`${summarizeGroup(each)}
 ${each.drawing}`,
@@ -61,7 +61,7 @@ ${each.drawing}`,
 <p class="soft">${report.by === self ? 'This agent' : report.by} asked the members ${describeDuration(now - report.at)} ago.</p>`
 }
 
-/** Says whom one node is connected to. Undefined if it is not in the report. */
+/** Says which nodes one node is connected to. Undefined if it is not in the report. */
 export function describeLinks(node: NodeName, { groups }: DrawnMesh): Html | undefined {
   const own = groups.find(({ faults }) => faults.missing.has(node))
   const row = own?.report.nodes.find((each) => each.node === node)
@@ -74,7 +74,7 @@ export function describeLinks(node: NodeName, { groups }: DrawnMesh): Html | und
 
 function drawRing(nodes: readonly NodeReport[], faults: MeshFaults): Html {
   const { missing } = faults
-  const places = nodes.map((_, index) => {
+  const points = nodes.map((_, index) => {
     const angle = (2 * Math.PI * index) / nodes.length - Math.PI / 2
     return [CENTRE + RADIUS * Math.cos(angle), CENTRE + RADIUS * Math.sin(angle)].map((value) => value.toFixed(1))
   })
@@ -83,15 +83,15 @@ function drawRing(nodes: readonly NodeReport[], faults: MeshFaults): Html {
     for (const [to, other] of nodes.entries()) {
       const isUnknown = 'error' in row && 'error' in other
       const kind = missing.get(row.node)?.has(other.node) ? 'missing' : isUnknown ? 'unknown' : 'there'
-      if (to > from) lines[kind] += `M${places[from]?.join()}L${places[to]?.join()}`
+      if (to > from) lines[kind] += `M${points[from]?.join()}L${points[to]?.join()}`
     }
   })
-  const height = Math.max(...places.map(([, y]) => Number(y))) + CENTRE - RADIUS
+  const height = Math.max(...points.map(([, y]) => Number(y))) + CENTRE - RADIUS
   // The list beside the drawing says the same in words.
   return html`<div class="ring"><svg viewBox="0 0 ${2 * CENTRE} ${height}" aria-hidden="true">
 ${Object.entries(lines).map(([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`)}
 ${nodes.map((row, index) => {
-  const [x, y] = places[index] ?? []
+  const [x, y] = points[index] ?? []
   return html`<g${'error' in row && html` class="silent"`}><circle cx="${x}" cy="${y}" r="${CIRCLE}"/><text x="${x}" y="${y}">${index + 1}</text></g>`
 })}</svg>
 <ol>${nodes.map((row, index) => html`<li><i>${index + 1}</i><div>${row.node}${describeRow(row, faults)}</div></li>`)}</ol></div>`
@@ -101,7 +101,7 @@ function describeRow(row: NodeReport, { silent, refusing, alone, missing, gaps }
   if (refusing.has(row.node)) return html`<p class="bad">Refuses the connection</p>`
   if (alone.has(row.node)) return html`<p class="bad">Connected to no other node</p>`
   if (silent.has(row.node)) {
-    return html`<p class="bad">Does not answer${'error' in row && row.error.code !== 'not_connected' && `: ${row.error.message}`}</p>`
+    return html`<p class="bad">Does not respond${'error' in row && row.error.code !== 'not_connected' && `: ${row.error.message}`}</p>`
   }
   const names = [...(missing.get(row.node) ?? [])].filter((other) => gaps.has(other))
   return html`${names.length > 0 && html`<p class="bad">Not connected to ${nameSome(names)}</p>`}`
@@ -120,7 +120,7 @@ function drawMany(nodes: readonly NodeReport[], faults: MeshFaults): Html {
   return html`${drawMatrix(faults, new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : []))))}
 ${
   rows.length > 0 &&
-  html`<details data-key="faults"><summary>What is missing, by name</summary><ul class="rows">${rows}</ul>
-${more > 0 && html`<p class="soft">The search finds ${more} more.</p>`}</details>`
+  html`<details data-key="faults"><summary>Missing connections by node</summary><ul class="rows">${rows}</ul>
+${more > 0 && html`<p class="soft">${more} more: use the search.</p>`}</details>`
 }`
 }

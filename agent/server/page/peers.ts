@@ -5,16 +5,16 @@ import { isApart, type PeerCondition, type PeerReport } from '../../loop/peer-st
 import { describeRemoval } from '../../status/plan-reasons.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
 
-// What needs a person comes first.
+// What needs an operator comes first.
 const GROUPS: readonly (readonly [PeerCondition, kind: string, title: string])[] = [
   ['refused', 'bad', 'Refused until the configuration changes'],
   ['backoff', 'wait', 'Waiting for the next dial'],
   ['dialling', 'wait', 'Being dialled'],
   ['queued', 'wait', 'Waiting until other dials end'],
   ['lost', 'wait', 'Lost, and not dialled again'],
-  ['leaving', 'wait', 'Not dialled, because one side leaves or stays out'],
+  ['leaving', 'wait', 'Not dialled, because one side is leaving or stays out'],
   ['connected', 'ok', 'Connected'],
-  ['not_chosen', 'soft', 'Reached over others, because the mesh is not full'],
+  ['not_chosen', 'soft', 'Reached through other nodes (partial mesh)'],
 ]
 const MAX_OPEN = 20
 const MAX_FOUND = 50
@@ -23,12 +23,12 @@ const MAX_FOUND = 50
 export function listPairs(peers: readonly PeerReport[], now: number): Html | undefined {
   const apart = peers.filter(isApart)
   if (apart.length === 0) return undefined
-  return html`<section data-key="pairs"><h2>Pairs that cannot meet</h2>
+  return html`<section data-key="pairs"><h2>Unreachable pairs</h2>
 <ul class="rows">${apart.slice(0, MAX_OPEN).map((peer) => html`<li data-key="${peer.node}"><b class="bad">${peer.node}</b>${describeAbsence(peer, now)}<p>${peer.lastError?.message}</p></li>`)}</ul>
 ${apart.length > MAX_OPEN && html`<p class="soft">${apart.length - MAX_OPEN} more: search for a name and <code>pair_apart</code>.</p>`}</section>`
 }
 
-/** Names the connected peers that their sources omit or report as leaving. Undefined if there is none. */
+/** Names the connected peers that are missing from their sources, or reported as leaving. Undefined if there is none. */
 export function listRemovals(peers: readonly PeerReport[], now: number): Html | undefined {
   const pending = peers.filter(({ removal }) => removal !== undefined)
   if (pending.length === 0) return undefined
@@ -57,7 +57,7 @@ export function listFound(
 
 /** Lists the members other than this node by their state, with the error of the last dial. */
 export function listPeers(peers: readonly PeerReport[], now: number): Html {
-  if (peers.length === 0) return html`<p class="soft">No node to connect to is listed.</p>`
+  if (peers.length === 0) return html`<p class="soft">The sources list no node to connect to.</p>`
   return html`${GROUPS.map(([condition, kind, title]) => {
     const group = peers.filter(({ state }) => state === condition)
     if (group.length === 0) return undefined
@@ -86,7 +86,7 @@ function listNames(peers: readonly PeerReport[], now: number): Html {
   return html`<ul class="names">${peers.map((peer) => html`<li data-key="${peer.node}">${peer.node}${describeAbsence(peer, now)}</li>`)}</ul>`
 }
 
-/** Says since when the dials of a peer fail. */
+/** Says how long the dials of a peer have been failing. */
 function describeAbsence({ lastError }: PeerReport, now: number): Html | undefined {
   if (lastError === undefined) return undefined
   return html` <time datetime="${new Date(lastError.since).toISOString()}">missing for ${describeDuration(now - lastError.since)}</time>`

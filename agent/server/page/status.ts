@@ -9,18 +9,18 @@ import { describeUnexpectedNodes } from '../../status/unexpected-nodes.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import { describeConnected, describeTopology } from '../../loop/formation.ts'
 import { isExpected, isMissing, type PeerReport } from '../../loop/peer-states.ts'
-import { describeLookup, isAnswering } from '../../status/describe-source.ts'
+import { describeLookup, isResponding } from '../../status/describe-source.ts'
 import { type AgentStatus, statusOf } from '../../status/status.ts'
-import { isWhole } from '../../loop/survey.ts'
+import { isFullyConnected } from '../../loop/survey.ts'
 import { describeDrawn, type DrawnMesh, summarizeGroup } from './mesh.ts'
 import { listFound, listPairs, listPeers, listRemovals } from './peers.ts'
 
-// A page is for the last minutes. The log has the rest.
+// The page covers the last few minutes. The log has the rest.
 const MAX_EVENTS = 20
 const MAX_NAMES = 3
 
-// A controller is no node, so its page is about the mesh.
-const [NODE_WORDS, MESH_WORDS] = [
+// A controller is not a node, so its page is about the cluster.
+const [NODE_LABELS, CLUSTER_LABELS] = [
   {
     peers: 'Peers of this node',
     connected: 'Peers connected',
@@ -29,9 +29,9 @@ const [NODE_WORDS, MESH_WORDS] = [
   },
   {
     peers: 'Nodes',
-    connected: 'Nodes in the mesh',
-    unready: 'The mesh is not formed.',
-    ready: 'The mesh is formed',
+    connected: 'Nodes connected',
+    unready: 'The cluster is not formed.',
+    ready: 'The cluster is formed',
   },
 ]
 
@@ -50,21 +50,21 @@ export interface StatusOptions {
 export function renderStatus({ view, mesh, search, now }: StatusOptions): Html {
   const status = statusOf(view)
   const { peers } = status
-  const words = view.isController ? MESH_WORDS : NODE_WORDS
-  return html`${summarize(view, words, { mesh, status })}
+  const labels = view.isController ? CLUSTER_LABELS : NODE_LABELS
+  return html`${summarize(view, labels, { mesh, status })}
 <div class="columns"><div>
 ${listPairs(peers, now)}${listRemovals(peers, now)}
-<section data-key="peers"><h2>${words.peers}</h2>${searchField('Search by name or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
+<section data-key="peers"><h2>${labels.peers}</h2>${searchField('Search by name or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
 <section data-key="mesh"><h2>Mesh</h2>${typeof mesh === 'string' ? html`<p class="soft">${mesh}</p>` : describeDrawn(mesh, { self: view.self, now })}</section>
 </div><div>
 <section><h2>Sources</h2>${Object.keys(view.topologies).map((topology) => listSources(topology, view, { peers, now }))}</section>
-<section><h2>Last events</h2>${listEvents(view.events.recent(), now)}</section>
+<section><h2>Recent events</h2>${listEvents(view.events.recent(), now)}</section>
 </div></div>`
 }
 
 function summarize(
   view: HealthView,
-  words: typeof NODE_WORDS,
+  labels: typeof NODE_LABELS,
   { mesh, status }: { mesh: DrawnMesh | string; status: AgentStatus },
 ): Html {
   const plan = view.plan()
@@ -72,38 +72,38 @@ function summarize(
   const connected = wanted.filter(({ state }) => state === 'connected').length
   const reports = Object.values(plan?.topologies ?? {})
   const all = Object.values(view.topologies).flat().length
-  const answering = reports.flatMap(({ sources }) => Object.values(sources)).filter(isAnswering).length
+  const responding = reports.flatMap(({ sources }) => Object.values(sources)).filter(isResponding).length
   const kept = reports.reduce((sum, { guard }) => sum + (guard?.absent ?? 0), 0)
   const silent =
     typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, 0)
   const groups = plan?.groups ?? []
   return html`<section class="summary"><h1>${view.self}</h1>
-${describeHealth(view, words, status.peers)}
+${describeHealth(view, labels, status.peers)}
 ${groups.length > 1 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
-${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isWhole(report)).map(summarizeGroup)}
+${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isFullyConnected(report)).map(summarizeGroup)}
 ${describeUnexpectedNodes(status).map(({ message }) => html`<p class="wait">${message}</p>`)}
-<dl>${view.isUp() ? fact(words.connected, `${connected} of ${wanted.length}`, connected < wanted.length) : fact(words.connected, 'unknown', true)}
-${fact('Sources that answer', `${answering} of ${all}`, answering < all)}
-${fact('Nodes that do not answer', silent ?? 'unknown', (silent ?? 0) > 0)}
-${fact('Unlisted nodes kept by the guard', kept, kept > 0)}</dl></section>`
+<dl>${view.isUp() ? fact(labels.connected, `${connected} of ${wanted.length}`, connected < wanted.length) : fact(labels.connected, 'unknown', true)}
+${fact('Sources responding', `${responding} of ${all}`, responding < all)}
+${fact('Nodes not responding', silent ?? 'unknown', (silent ?? 0) > 0)}
+${fact('Kept by mass-removal protection', kept, kept > 0)}</dl></section>`
 }
 
 function fact(term: string, value: string | number, isBad: boolean): Html {
   return html`<div><dt>${term}</dt><dd${isBad && html` class="bad"`}>${value}</dd></div>`
 }
 
-function describeHealth(view: HealthView, words: typeof NODE_WORDS, peers: readonly PeerReport[]): Html {
+function describeHealth(view: HealthView, labels: typeof NODE_LABELS, peers: readonly PeerReport[]): Html {
   const causes = view.missing()
   if (causes.length > 0) {
-    return html`<p class="bad">${words.unready}</p><ul class="causes">${causes.map((cause) => html`<li>${cause}</li>`)}</ul>`
+    return html`<p class="bad">${labels.unready}</p><ul class="causes">${causes.map((cause) => html`<li>${cause}</li>`)}</ul>`
   }
   const error = view.trouble()
   if (error !== undefined) return html`<p class="bad">The plan is out of date: ${error.message}</p>`
   if (view.plan()?.paused) {
-    return html`<p class="wait">The agent is paused. It changes no connection until you run <code>rollcall resume</code>.</p>`
+    return html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`
   }
   const groups = view.plan()?.groups?.length ?? 0
-  const state = groups > 1 ? `There are ${groups} groups, each a cluster of its own` : words.ready
+  const state = groups > 1 ? `There are ${groups} groups, each a cluster of its own` : labels.ready
   return html`<p class="${peers.some(isMissing) ? 'wait' : 'ok'}">${state}: ${describeConnected(peers, view.isController === true)}.</p>`
 }
 
@@ -115,23 +115,23 @@ function listSources(
   const { formed = false, guard, sources = {} } = view.plan()?.topologies[topology] ?? {}
   const formation = describeTopology(topology, { formed, peers, isController: view.isController === true })
   const until = guard?.limited
-    ? 'while there are so many'
+    ? 'while that many are missing'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`
   return html`<h3>${topology}</h3><p class="${formed && view.isUp() ? 'ok' : 'wait'}">${!view.isUp() && 'last known: '}${formation}</p>
 ${
   guard !== undefined &&
-  html`<p class="wait">The sources omit ${guard.absent} of ${guard.members} members at once. The guard keeps them connected ${until}.</p>`
+  html`<p class="wait">${guard.absent} of ${guard.members} members are missing from the sources at once. Mass-removal protection keeps them connected ${until}.</p>`
 }
 <ul class="rows">${view.topologies[topology]?.map((id) => describeSource(id, ownEntry(sources, id) ?? { members: 0 }, now))}</ul>`
 }
 
 function describeSource(id: string, report: SourceReport, now: number): Html {
   const { error, reason, doubted } = report
-  const kind = error === undefined ? (isAnswering(report) && !doubted ? 'ok' : 'wait') : 'bad'
+  const kind = error === undefined ? (isResponding(report) && !doubted ? 'ok' : 'wait') : 'bad'
   return html`<li><b class="${kind}">${id}</b> <span class="soft">${describeLookup(report, now)}</span>
 ${error !== undefined && html`<p>${error.message}</p>`}
 ${error === undefined && reason !== undefined && html`<p>${reason}</p>`}
-${doubted && html`<p>This answer is doubted. No node is removed because of it.</p>`}</li>`
+${doubted && html`<p>This response is suspect, so it removes no node.</p>`}</li>`
 }
 
 function listEvents(events: readonly RecentEvent[], now: number): Html {
@@ -142,7 +142,7 @@ function listEvents(events: readonly RecentEvent[], now: number): Html {
     if (isSame && event.node !== undefined) last.nodes.push(event.node)
     else groups.push({ first: event, nodes: event.node === undefined ? [] : [event.node] })
   }
-  if (groups.length === 0) return html`<p class="soft">Nothing has happened yet.</p>`
+  if (groups.length === 0) return html`<p class="soft">No events yet.</p>`
   return html`<ol class="rows">${groups.slice(0, MAX_EVENTS).map(({ first, nodes }, index) => {
     // The oldest events are forgotten, so the last group may lack some.
     const rest = index === groups.length - 1 ? 'others' : `${nodes.length - MAX_NAMES} more`

@@ -48,11 +48,11 @@ describe('opening sockets through a binding', () => {
     assert.equal((await all).filter(({ status }) => status === 'fulfilled').length, 8)
   })
 
-  it('does not count the wait behind six hosts that are off against a healthy node', async (t) => {
+  it('does not count the wait behind six offline hosts against a healthy node', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const network = createFakeNetwork()
     const open = openerOf(network)
-    const off = Array.from({ length: 6 }, () => assert.rejects(open('off'), /no answer within 7000 ms/))
+    const off = Array.from({ length: 6 }, () => assert.rejects(open('off'), /7000 ms/))
     const healthy = open('healthy')
     t.mock.timers.tick(TIMEOUT_MS)
     await Promise.all(off)
@@ -104,7 +104,7 @@ describe('opening sockets through a binding', () => {
         },
       })
       await assert.rejects(open(), (error: Error) => {
-        assert.match(error.message, new RegExp(`got ${code} \\(from the binding NETWORK\\)`))
+        assert.match(error.message, new RegExp(`${code} \\(from the binding NETWORK\\)`))
         assert.equal(isRefusal(error), code === 'connection_refused')
         return true
       })

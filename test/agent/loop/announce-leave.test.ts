@@ -49,10 +49,10 @@ test('a source that hangs or fails delays a leave by at most 2 s', async (t) => 
   await left
   assert.ok(mesh.calls.includes('leave'))
   assert.equal(ended, true)
-  assert.equal(log.lines.filter((line) => line.includes('could not tell')).length, 2)
+  assert.equal(log.lines.filter((line) => line.includes('leave_not_announced')).length, 2)
 })
 
-test('a node that announces its leave has given up its dials', async (t) => {
+test('a node that announces its leave has cancelled its dials', async (t) => {
   const never = () => new Promise<never>(() => undefined)
   const sources = { gossip: { ...listing(() => ['a@10.0.0.1', 'b@10.0.0.2']), leave: never } }
   const { agent, mesh, clock } = agentOf(t, { sources })

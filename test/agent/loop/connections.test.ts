@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createMesh } from '../../../agent/loop/connections.ts'
+import { createConnectionTracker } from '../../../agent/loop/connections.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
@@ -16,11 +16,11 @@ async function leaveFor(totalMs: number, isBack: (ms: number) => boolean, areSou
   const left: number[] = []
   const { signal } = new AbortController()
   const emit = ({ type }: { type: string }) => void (type === 'left' && left.push((clock.now() - begin) / MINUTE))
-  const mesh = createMesh({ distribution, clock, signal, emit, isMember: () => true })
+  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember: () => true })
   while (clock.now() - begin < totalMs) {
     if (isBack(clock.now() - begin)) distribution.links.add(PEER)
-    await mesh.look()
-    mesh.ensureLeft({ mustLeave: true, forMs: MINUTE, areSourcesTrusted })
+    await connections.list()
+    connections.ensureLeft({ mustLeave: true, forMs: MINUTE, areSourcesTrusted })
     await clock.advance(10_000)
   }
   return left

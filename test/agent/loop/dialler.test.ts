@@ -25,15 +25,15 @@ function setUp(t: TestContext, behaviour: Partial<Distribution> = {}) {
   return { clock, mesh, dialler: createDialler(given) }
 }
 
-test('a peer whose dial is under way is not dialled again, whatever the next plan orders', async (t) => {
-  const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
-  const { clock, mesh, dialler } = setUp(t, { connect: () => answered })
+test('a peer whose dial is in progress is not dialled again, whatever the next plan says', async (t) => {
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>()
+  const { clock, mesh, dialler } = setUp(t, { connect: () => finished })
   const plan: Plan = { ...planOf(clock.now()), connect: [{ node: B, attempt: 1, reason: 'new' }] }
   dialler.apply(plan, new Set())
   dialler.apply(plan, new Set())
   await clock.advance(1)
   assert.deepEqual(mesh.calls, [`connect ${B}`])
-  answer()
+  finish()
   await clock.advance(1)
   dialler.apply(plan, new Set())
   await clock.advance(1)

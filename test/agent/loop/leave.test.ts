@@ -25,7 +25,7 @@ async function start(t: TestContext, nodes: () => readonly NodeName[], behaviour
   return { agent, clock, mesh, dials }
 }
 
-test('a node that said that it leaves is not dialled, though its source still lists it', async (t) => {
+test('a node that sent a leave notice is not dialled, though its source still lists it', async (t) => {
   let farewells = {}
   const { clock, mesh, dials } = await start(t, () => [SELF, B], { farewells: () => farewells })
   assert.deepEqual(dials(), [`connect ${B}`])
@@ -38,7 +38,7 @@ test('a node that said that it leaves is not dialled, though its source still li
   assert.deepEqual(dials(), [`connect ${B}`])
 })
 
-test('an order to leave is over when the node starts again beside the same agent', async (t) => {
+test('a request to leave ends when the node restarts next to the same agent', async (t) => {
   let life = 1
   const { agent, clock, mesh, dials } = await start(t, () => [SELF, B], { life: () => life })
   const left = agent.leave()
@@ -52,7 +52,7 @@ test('an order to leave is over when the node starts again beside the same agent
   assert.deepEqual([dials(), [...mesh.links]], [[`connect ${B}`], [B]])
 })
 
-test('an order that comes before the first connection to the node counts', async (t) => {
+test('a request to leave that comes before the first connection to the node counts', async (t) => {
   let life: number | undefined
   const { agent, clock, mesh } = await start(t, () => [SELF, B], { life: () => life })
   const left = agent.leave()
@@ -79,7 +79,7 @@ test('a node lets its peers connect again when a source lists it again', async (
   assert.ok(stays.length > 0)
 })
 
-test('a node that starts again after it has left is announced by its sources as another start', async (t) => {
+test('a node that restarts after it has left is announced by its sources as a new incarnation', async (t) => {
   const clock = createManualClock()
   let life = 1
   let loads = 0

@@ -36,25 +36,24 @@ async function setUp(t: TestContext, nodes: string[], { self = SELF, mesh = {}, 
 }
 
 async function refuse(node: string): Promise<void> {
-  throw new RollcallError('cookie_rejected', `[test] expected ${node} to take the cookie, got a refusal`)
+  throw new RollcallError('cookie_rejected', `${node} rejected the cookie.`)
 }
 
 test('a node without a connected member is not ready and says why, also an hour later', async (t) => {
   const { agent, clock, events } = await setUp(t, [SELF, B, C], { intervalMs: 30_000, mesh: { connect: refuse } })
-  const why = `web: 0 of 2 other members are connected, expected at least 1; [test] expected ${B} to take the cookie, got a refusal; expected ${C} to take the cookie, got a refusal`
-  assert.deepEqual(agent.missing(), [why])
+  const [why = '', ...others] = agent.missing()
+  assert.match(why, /^web: 0 of 2 other members .*at least 1\b/)
+  assert.ok(why.includes(`${B} rejected the cookie. ${C} rejected the cookie.`), why)
+  assert.deepEqual(others, [])
   await clock.advance(60 * MINUTE)
   assert.deepEqual(agent.missing(), [why])
   assert.deepEqual(
-    events.map(({ type, topology, message }) => [type, topology, message]),
-    [
-      [
-        'not_formed',
-        'web',
-        `web has not been formed for 2 min: ${why.slice(5)}. A node that may serve alone needs policy.minPeers: 0`,
-      ],
-    ],
+    events.map(({ type, topology }) => [type, topology]),
+    [['not_formed', 'web']],
   )
+  const message = events[0]?.message ?? ''
+  for (const fact of ['2 min', why.slice('web: '.length), 'policy.minPeers: 0'])
+    assert.ok(message.includes(fact), message)
 })
 
 test('not_formed comes after two minutes, even if the sources are queried every hour', async (t) => {
@@ -69,7 +68,7 @@ test('the first pod of a StatefulSet says why the next one does not start', asyn
   const pod = (ordinal: number) => `app@web-${ordinal}.web.default.svc.cluster.local`
   const { clock, events } = await setUp(t, [pod(0), pod(1)], { self: pod(0), mesh: { connect: refuse } })
   await clock.advance(2 * MINUTE)
-  assert.match(events[0]?.message ?? '', /minPeers: 0\. .*podManagementPolicy: Parallel$/)
+  assert.match(events[0]?.message ?? '', /minPeers: 0\. .*podManagementPolicy: Parallel/)
 })
 
 for (const host of ['ip-10-0-0-N.ec2.internal', 'web-N.example.com', '10-0-0-N.web.default.svc.cluster.local']) {
@@ -77,7 +76,7 @@ for (const host of ['ip-10-0-0-N.ec2.internal', 'web-N.example.com', '10-0-0-N.w
     const [first = '', second = ''] = [5, 7].map((number) => `app@${host.replace('N', String(number))}`)
     const { clock, events } = await setUp(t, [first, second], { self: first, mesh: { connect: refuse } })
     await clock.advance(2 * MINUTE)
-    assert.match(events[0]?.message ?? '', /minPeers: 0$/)
+    assert.match(events[0]?.message ?? '', /minPeers: 0\.$/)
   })
 }
 
@@ -96,11 +95,13 @@ test('a node that is the only one listed is ready at once', async (t) => {
   assert.deepEqual([agent.missing(), types()], [[], ['formed']])
 })
 
-test('a source that never answered is reported, and with minPeers 0 the node is ready without it', async (t) => {
+test('a source that never responded is reported, and with minPeers 0 the node is ready without it', async (t) => {
   const { agent } = await setUp(t, [], { source: failing('dns_timeout') })
-  assert.deepEqual(agent.missing(), [
-    'web: dns has never answered: [test] expected an answer, got dns_timeout; 0 of 0 other members are connected, expected at least 1',
-  ])
+  assert.equal(agent.missing().length, 1)
+  assert.match(
+    agent.missing().join(),
+    /^web: .*dns source has never responded.*dns_timeout.* 0 of 0 other members .*at least 1\b/,
+  )
   const alone = await setUp(t, [], { source: failing('dns_timeout'), policy: { minPeers: 0 } })
   assert.deepEqual(alone.agent.missing(), [])
 })
@@ -135,20 +136,21 @@ test('a node that has left is not ready, and its lost peers cause no event', asy
   const { agent, clock, types } = await setUp(t, [SELF, B])
   await agent.leave()
   await clock.advance(10 * MINUTE)
-  assert.deepEqual([agent.missing(), types()], [['this node has left its mesh, or is about to'], ['formed']])
+  assert.match(agent.missing().join('\n'), /^This node has left.*$/)
+  assert.deepEqual(types(), ['formed'])
 })
 
-test('a node that does not answer is not ready, and must connect again first', async (t) => {
+test('a node that does not respond is not ready, and must connect again first', async (t) => {
   let isUp = true
   const list = async () => {
-    if (!isUp) throw new RollcallError('port_unreachable', '[test] expected the node to answer, got nothing')
+    if (!isUp) throw new RollcallError('port_unreachable', 'The node does not respond.')
     return [...mesh.links]
   }
   const connect = (node: string) => (isUp ? Promise.resolve() : refuse(node))
   const { agent, clock, mesh } = await setUp(t, [SELF, B], { mesh: { connect, list } })
   isUp = false
   await clock.advance(MINUTE)
-  assert.deepEqual(agent.missing(), ['port_unreachable: [test] expected the node to answer, got nothing'])
+  assert.deepEqual(agent.missing(), ['port_unreachable: The node does not respond.'])
   mesh.links.clear()
   mesh.connect = refuse
   isUp = true

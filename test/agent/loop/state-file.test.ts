@@ -14,10 +14,10 @@ import { createManualClock } from '../../support/manual-clock.ts'
 const SELF = 'a@10.0.0.1'
 const B = 'b@10.0.0.2'
 
-async function folderOf(t: TestContext): Promise<string> {
-  const folder = await mkdtemp('/tmp/rollcall-state-')
-  t.after(() => rm(folder, { recursive: true }))
-  return folder
+async function directoryOf(t: TestContext): Promise<string> {
+  const directory = await mkdtemp('/tmp/rollcall-state-')
+  t.after(() => rm(directory, { recursive: true }))
+  return directory
 }
 
 function stateOf(now = 1_000): State {
@@ -27,7 +27,7 @@ function stateOf(now = 1_000): State {
 }
 
 test('a written state can be read again, and only its owner may read it', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   const log = createFakeLog()
   await writeState(file, emptyState(SELF, 1))
   await writeState(file, stateOf())
@@ -37,7 +37,7 @@ test('a written state can be read again, and only its owner may read it', async 
 })
 
 test('a file that others can read is replaced by a private one', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   await writeFile(file, '{}', { mode: 0o644 })
   await writeState(file, stateOf())
   assert.equal((await stat(file)).mode & 0o777, 0o600)
@@ -45,13 +45,13 @@ test('a file that others can read is replaced by a private one', async (t) => {
 
 test('a missing file means no state, without a warning', async (t) => {
   const log = createFakeLog()
-  assert.equal(await readState(`${await folderOf(t)}/none.json`, log), undefined)
+  assert.equal(await readState(`${await directoryOf(t)}/none.json`, log), undefined)
   assert.deepEqual(log.lines, [])
 })
 
 for (const text of ['', '{"version":1', '[]', '"state"', '{"version":1,"self":"a@h"}', 'null']) {
   test(`a file with ${JSON.stringify(text)} gives a warning and no state`, async (t) => {
-    const file = `${await folderOf(t)}/state.json`
+    const file = `${await directoryOf(t)}/state.json`
     const log = createFakeLog()
     await writeFile(file, text)
     assert.equal(await readState(file, log), undefined)
@@ -61,7 +61,7 @@ for (const text of ['', '{"version":1', '[]', '"state"', '{"version":1,"self":"a
 }
 
 test('a state of another version is returned, because the plan discards it', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   await writeFile(file, JSON.stringify({ ...stateOf(), version: 7 }))
   const state = await readState(file, createFakeLog())
   const { events } = plan(state, { self: SELF, now: 2_000, links: [], topologies: {} })
@@ -72,35 +72,35 @@ test('a state of another version is returned, because the plan discards it', asy
 })
 
 test('a file that cannot be read is an error, so that it is not overwritten', async (t) => {
-  await assert.rejects(readState(await folderOf(t), createFakeLog()), { code: 'state_unreadable' })
+  await assert.rejects(readState(await directoryOf(t), createFakeLog()), { code: 'state_unreadable' })
 })
 
 test('a pipe or a device is refused: it may never end, and the first write would replace it', async (t) => {
-  const pipe = join(await folderOf(t), 'pipe')
+  const pipe = join(await directoryOf(t), 'pipe')
   execFileSync('mkfifo', [pipe])
   for (const file of [pipe, '/dev/zero']) {
-    const expected = { code: 'state_unreadable', message: /expected a regular file or nothing at/ }
+    const expected = { code: 'state_unreadable', message: new RegExp(`${file} .*a pipe or a device`) }
     await assert.rejects(readState(file, createFakeLog()), expected)
   }
 })
 
 test('a file that is too large for a state is refused, because the first write would replace it', async (t) => {
-  const file = join(await folderOf(t), 'backup.tar')
+  const file = join(await directoryOf(t), 'backup.tar')
   await writeFile(file, '')
   await truncate(file, 64 * 1024 * 1024 + 1)
-  const message = `[state] expected a regular file or nothing at ${file}, got 67108865 bytes, too many for a state: choose another path`
+  const message = /backup\.tar .*too large.*67108865 bytes.*another path/
   await assert.rejects(readState(file, createFakeLog()), { code: 'state_unreadable', message })
 })
 
 test('a failed write leaves the old file, and no other file beside it', async (t) => {
-  const folder = await folderOf(t)
-  await mkdir(`${folder}/state.json`)
-  await assert.rejects(writeState(`${folder}/state.json`, stateOf()), { code: 'state_not_written' })
-  assert.deepEqual(await readdir(folder), ['state.json'])
+  const directory = await directoryOf(t)
+  await mkdir(`${directory}/state.json`)
+  await assert.rejects(writeState(`${directory}/state.json`, stateOf()), { code: 'state_not_written' })
+  assert.deepEqual(await readdir(directory), ['state.json'])
 })
 
 test('of many states the first and the last are written, one each second', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   const clock = createManualClock()
   const ended = new AbortController()
   t.after(() => ended.abort())
@@ -112,7 +112,7 @@ test('of many states the first and the last are written, one each second', async
 })
 
 test('flush writes the last state', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   const ended = new AbortController()
   const writer = createStateWriter(file, { signal: ended.signal, clock: createManualClock(), log: createFakeLog() })
   writer.offer(emptyState(SELF, 1))
@@ -123,11 +123,11 @@ test('flush writes the last state', async (t) => {
 })
 
 test('a full disk causes one warning until a write succeeds again', async (t) => {
-  const folder = await folderOf(t)
+  const directory = await directoryOf(t)
   const log = createFakeLog()
   const ended = new AbortController()
   ended.abort()
-  const writer = createStateWriter(`${folder}/later/state.json`, {
+  const writer = createStateWriter(`${directory}/later/state.json`, {
     signal: ended.signal,
     clock: createManualClock(),
     log,
@@ -137,16 +137,16 @@ test('a full disk causes one warning until a write succeeds again', async (t) =>
     await writer.flush()
   }
   assert.equal(log.lines.length, 1)
-  assert.match(log.lines[0] ?? '', /^warn state_not_written .*expected to write .*, got ENOENT: is there room/)
-  await mkdir(`${folder}/later`)
+  assert.match(log.lines[0] ?? '', /^warn state_not_written .*later\/state\.json.*ENOENT.*free space/)
+  await mkdir(`${directory}/later`)
   writer.offer(emptyState(SELF, 4))
   await writer.flush()
-  assert.deepEqual(log.lines.slice(1), ['info state_written the state can be written again'])
-  assert.deepEqual(await readdir(`${folder}/later`), ['state.json'])
+  assert.match(log.lines.slice(1).join('\n'), /^info state_written .*$/)
+  assert.deepEqual(await readdir(`${directory}/later`), ['state.json'])
 })
 
 test('an agent continues with the state of an earlier agent', async (t) => {
-  const file = `${await folderOf(t)}/state.json`
+  const file = `${await directoryOf(t)}/state.json`
   const mesh = createFakeMesh(SELF)
   for (const expected of [
     ['formed', 'member_listed', 'member_listed', 'nodeup'],

@@ -7,7 +7,7 @@ import { createManualClock, type ManualClock } from '../../support/manual-clock.
 function setUp(
   t: TestContext,
   open: (signal: AbortSignal, clock: ManualClock) => AsyncIterable<number>,
-  { silenceMs = Infinity, restMs = (): number => 0 } = {},
+  { silenceMs = Infinity, extraSilenceMs = (): number => 0 } = {},
 ) {
   const clock = createManualClock()
   const ended = new AbortController()
@@ -26,7 +26,7 @@ function setUp(
       signal: ended.signal,
       clock,
       silenceMs,
-      restMs,
+      extraSilenceMs,
       onItem: (item) => void items.push(item),
       onEnd: (error) => errors.push(error),
     },
@@ -36,14 +36,14 @@ function setUp(
 
 const codes = (errors: unknown[]) => errors.map((error) => (error as { code?: string }).code)
 
-test('a stream that ends is opened again, after waits that grow to 30 s', async (t) => {
+test('a stream that ends is opened again, with a backoff that grows to 30 s', async (t) => {
   const { clock, opened, errors } = setUp(t, async function* () {})
   await clock.advance(180_000)
   assert.deepEqual(opened, [0, 2_000, 6_000, 14_000, 30_000, 60_000, 90_000, 120_000, 150_000, 180_000])
   assert.ok(codes(errors).every((code) => code === 'watch_ended'))
 })
 
-test('a stream that gives one item and then fails each time also waits longer', async (t) => {
+test('a stream that gives one item and then fails each time backs off too', async (t) => {
   const { clock, opened, items } = setUp(t, async function* () {
     yield 1
     throw new Error('broken')
@@ -84,7 +84,7 @@ test('a stream may be silent for longer after an item that says so', async (t) =
       await clock.sleep(60_000, signal)
     }
   }
-  const { clock, items, errors } = setUp(t, open, { silenceMs: 10_000, restMs: () => 50_001 })
+  const { clock, items, errors } = setUp(t, open, { silenceMs: 10_000, extraSilenceMs: () => 50_001 })
   await clock.advance(120_000)
   assert.deepEqual([items, errors], [[0, 1, 2], []])
 })

@@ -73,7 +73,7 @@ test('a complete mesh misses no connection, whatever else is connected to it', a
 })
 
 test('a controller asks each minute, and has no row for itself', async (t) => {
-  // Of members, the one with the first name asks.
+  // Among sidecars, only the one whose name sorts first would ask.
   const self = 'z@h'
   const { survey, clock } = setUp(t, {
     self,
@@ -102,8 +102,8 @@ test('each pair without a connection counts once, whether one node misses it or 
   assert.equal(missingConnections, 2)
 })
 
-test('a node that does not answer, or is not connected, has an error in place of its connections', async (t) => {
-  const error = { code: 'rpc_timeout', message: 'no answer' }
+test('a node that does not respond, or is not connected, has an error in place of its connections', async (t) => {
+  const error = { code: 'rpc_timeout', message: 'no response' }
   const { survey, away } = setUp(t, { views: { [B]: error, [C]: [A, B] } })
   const { missingConnections, nodes } = await survey.report()
   assert.deepEqual(nodes, [

@@ -16,18 +16,18 @@ import { soon, until } from '../../support/until.ts'
 import { configOf, createFakeMesh, createFakeLog, listing } from '../../support/fakes.ts'
 
 const LIMIT = { timeoutMs: 10_000 }
-const ORDERS = ['leave', 'discover', 'pause', 'resume'] as const satisfies readonly ControlCommand[]
+const COMMANDS = ['leave', 'discover', 'pause', 'resume'] as const satisfies readonly ControlCommand[]
 
-function folderOf(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-control-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  return folder
+function directoryOf(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-control-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  return directory
 }
 
-/** Serves a control socket whose orders are only noted. */
+/** Serves a control socket that only records its commands. */
 async function serve(t: TestContext, path: string, given: Partial<Controls> = {}) {
   const [ended, asked] = [new AbortController(), [] as string[]]
-  const note = (order: string) => () => void asked.push(order)
+  const note = (command: string) => () => void asked.push(command)
   const controls: Controls = {
     leave: async () => note('leave')(),
     discover: async () => {
@@ -46,28 +46,28 @@ async function serve(t: TestContext, path: string, given: Partial<Controls> = {}
   return { asked, closed, ended }
 }
 
-test('each order reaches the agent, and its answer comes back', async (t) => {
-  const path = join(folderOf(t), 'control.sock')
+test('each command reaches the agent, and its result comes back', async (t) => {
+  const path = join(directoryOf(t), 'control.sock')
   const { asked } = await serve(t, path)
-  for (const order of ORDERS) {
-    const answer = await sendCommand(path, order)
-    assert.deepEqual(answer, order === 'discover' ? { connected: ['b@h'], errors: [] } : {})
+  for (const command of COMMANDS) {
+    const result = await sendCommand(path, command)
+    assert.deepEqual(result, command === 'discover' ? { connected: ['b@h'], errors: [] } : {})
   }
-  assert.deepEqual(asked, ORDERS)
+  assert.deepEqual(asked, COMMANDS)
 })
 
-test('an order that the agent cannot carry out is an error with its code', async (t) => {
-  const path = join(folderOf(t), 'control.sock')
+test('a command that the agent cannot carry out is an error with its code', async (t) => {
+  const path = join(directoryOf(t), 'control.sock')
   const leave = async () => {
-    throw new AnyCodeError('node_down', '[test] expected a node, got none')
+    throw new AnyCodeError('node_down', 'The node is down.')
   }
   await serve(t, path, { leave })
-  await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /to leave, got 503: .* got none/ })
+  await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /leave.*503.*The node is down/ })
 })
 
 test('the socket is for its user only from its first instant, and so is a folder that is made for it', async (t) => {
-  const folder = join(folderOf(t), 'made')
-  const path = join(folder, 'control.sock')
+  const directory = join(directoryOf(t), 'made')
+  const path = join(directory, 'control.sock')
   const before = process.umask(0)
   try {
     const serving = serve(t, path)
@@ -82,13 +82,13 @@ test('the socket is for its user only from its first instant, and so is a folder
   } finally {
     process.umask(before)
   }
-  assert.equal((statSync(folder).mode & 0o777).toString(8), '700')
+  assert.equal((statSync(directory).mode & 0o777).toString(8), '700')
 })
 
 test('a live socket is agent_running, a dead one is replaced, and the file goes with the agent', async (t) => {
-  const path = join(folderOf(t), 'control.sock')
+  const path = join(directoryOf(t), 'control.sock')
   const first = await serve(t, path)
-  await assert.rejects(serve(t, path), { code: 'agent_running', message: /stop it, or give this one/ })
+  await assert.rejects(serve(t, path), { code: 'agent_running', message: /control\.sock.*agent\.control/ })
   assert.deepEqual(await sendCommand(path, 'pause'), {})
   first.ended.abort()
   await first.closed
@@ -109,14 +109,14 @@ test('a live socket is agent_running, a dead one is replaced, and the file goes 
   assert.deepEqual(asked, ['resume'])
 })
 
-test('a file that is no socket is left alone', async (t) => {
-  const path = join(folderOf(t), 'notes.txt')
+test('a file that is not a socket is left alone', async (t) => {
+  const path = join(directoryOf(t), 'notes.txt')
   writeFileSync(path, 'mine')
-  await assert.rejects(serve(t, path), { code: 'control_failed', message: /got another file/ })
+  await assert.rejects(serve(t, path), { code: 'control_failed', message: /notes\.txt .*not a socket/ })
   assert.equal(statSync(path).size, 4)
 })
 
-test('the socket is beside the state file, and two states in one folder have two sockets', () => {
+test('the socket is beside the state file, and two states in one directory have two sockets', () => {
   for (const [state, path] of [
     ['state.json', 'control.sock'],
     ['/var/lib/rollcall/state.json', '/var/lib/rollcall/control.sock'],
@@ -135,7 +135,7 @@ test('on Windows the socket is a pipe that is named after the path', () => {
 })
 
 test('a second agent with the same state stops before it touches the node, and the first continues', async (t) => {
-  const state = join(folderOf(t), 'state.json')
+  const state = join(directoryOf(t), 'state.json')
   const { config, loadSource } = configOf({ s: listing(() => ['a@10.0.0.1']) }, { agent: { state } })
   const [one, other] = [createFakeMesh('a@10.0.0.1'), createFakeMesh('a@10.0.0.1')]
   const first = createAgent(config, { loadSource, log: createFakeLog(), distribution: one })
@@ -148,7 +148,7 @@ test('a second agent with the same state stops before it touches the node, and t
 })
 
 test('a paused agent observes and changes nothing, and catches up when it resumes', async (t) => {
-  const state = join(folderOf(t), 'state.json')
+  const state = join(directoryOf(t), 'state.json')
   const nodes = ['a@10.0.0.1']
   const { config, loadSource } = configOf({ s: listing(() => nodes) }, { agent: { state }, intervalMs: 100 })
   const mesh = createFakeMesh('a@10.0.0.1')
@@ -164,7 +164,7 @@ test('a paused agent observes and changes nothing, and catches up when it resume
     LIMIT,
   )
   assert.equal(agent.plan()?.paused, true)
-  await assert.rejects(sendCommand(control, 'discover'), { code: 'paused', message: /run rollcall resume/ })
+  await assert.rejects(sendCommand(control, 'discover'), { code: 'paused', message: /rollcall resume/ })
   assert.ok(!mesh.calls.some((call) => call.startsWith('connect')), mesh.calls.join())
   await sendCommand(control, 'resume')
   await until('the new node to be connected', () => mesh.links.has('b@10.0.0.2'), LIMIT)
@@ -172,16 +172,16 @@ test('a paused agent observes and changes nothing, and catches up when it resume
 })
 
 test('discover prints each node, and each failure with what it is about', () => {
-  const error = { code: 'x', message: 'no answer' }
+  const error = { code: 'x', message: 'no response' }
   const about = [{ topology: 'web', node: 'c@h' }, { topology: 'web', source: 'dns' }, { topology: 'web' }, {}]
   const errors = about.map((each) => ({ ...each, ...error }))
   assert.deepEqual(describeDiscovery({ connected: ['b@h'], errors }), [
     '1 node is connected',
     '  b@h',
-    'c@h: no answer',
-    'web dns: no answer',
-    'web: no answer',
-    'no answer',
+    'c@h: no response',
+    'web dns: no response',
+    'web: no response',
+    'no response',
   ])
   assert.deepEqual(describeDiscovery({ connected: [], errors: [] }), ['0 nodes are connected'])
 })
@@ -190,9 +190,15 @@ test('an unexpected error is a bug, with its stack on demand', (t) => {
   const written: string[] = []
   t.mock.method(process.stderr, 'write', (text: string) => written.push(text) > 0)
   const said = (error: unknown, options = {}) => [explain(error, options), written.splice(0).join('')]
-  const hint = '; --debug shows where, please report it\n'
-  assert.deepEqual(said(new TypeError('x is not y')), [1, `[rollcall] a bug: x is not y${hint}`])
-  assert.deepEqual(said('a word'), [1, `[rollcall] a bug: a word${hint}`])
+  for (const [thrown, fact] of [
+    [new TypeError('x is not y'), /x is not y/],
+    ['a word', /a word/],
+  ] as const) {
+    const [code, text] = said(thrown)
+    assert.equal(code, 1)
+    for (const part of [fact, /bug|internal error/i, /--debug/, /report/i]) assert.match(String(text), part)
+    assert.doesNotMatch(String(text), /\n {4}at /)
+  }
   assert.match(String(said(new TypeError('x is not y'), { debug: true })[1]), /^TypeError: x is not y\n {4}at /)
-  assert.deepEqual(said(new RollcallError('config', '[config] expected a, got b')), [2, '[config] expected a, got b\n'])
+  assert.deepEqual(said(new RollcallError('config', 'a: expected b, got c')), [2, 'a: expected b, got c\n'])
 })

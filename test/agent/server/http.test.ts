@@ -81,13 +81,13 @@ test('readyz is 503 and says what is missing', async (t) => {
   assert.equal(type, 'application/problem+json')
   const { code, missing, detail } = JSON.parse(body)
   assert.deepEqual({ code, missing }, { code: 'not_ready', missing: ['topology: web', 'topology: jobs'] })
-  assert.match(detail, /web; topology: jobs/)
+  assert.match(detail, /topology: web.* topology: jobs/)
 })
 
-test('readyz with a node says whether it is in the mesh, and else why', async (t) => {
+test('readyz with a node says whether it is in the cluster, and if not, why', async (t) => {
   const lastError = {
     code: 'pair_apart',
-    message: `[mesh] expected ${C} and ${D} to connect`,
+    message: `${C} and ${D} cannot connect to each other.`,
     at: 0,
     attempt: 1,
     since: 0,
@@ -109,21 +109,21 @@ test('readyz with a node says whether it is in the mesh, and else why', async (t
   assert.deepEqual(
     await readiness(C, 'http://elsewhere'),
     [503, 'pair_apart', false],
-    'who may not read, hears of no other',
+    'an unauthorized caller learns no other name',
   )
   assert.deepEqual(await readiness('nobody@10.0.0.9'), [503, 'not_listed', false])
-  assert.deepEqual(await readiness(SELF), [503, 'not_listed', false], 'a controller is no node')
+  assert.deepEqual(await readiness(SELF), [503, 'not_listed', false], 'a controller is not a node')
   for (const path of ['', 'nobody', '%zz']) assert.equal((await readiness(path))[0], 404)
 })
 
-test('beside a node, readyz with its name is its readiness', async (t) => {
+test('at a sidecar, readyz with the name of its node is the readiness of that node', async (t) => {
   const { url } = await setUp(t, { missing: () => ['web: 0 of 2'] })
   assert.match((await ask(`${url}/readyz/${SELF}`)).body, /"status":503,"code":"not_ready",.*web: 0 of 2/)
   assert.equal((await ask(`${url}/readyz/${B}`)).status, 200)
   const leaving = { ...planOf(), disconnect: [{ node: B, reason: 'leaving' as const }] }
   const other = await setUp(t, { plan: () => leaving })
   assert.match((await ask(`${other.url}/readyz/${B}`)).body, /"code":"leaving"/)
-  // A node that leaves dials nobody.
+  // A node that is leaving dials no peer.
   const gone = await setUp(t, { plan: () => ({ ...planOf(), connect: [], hold: [] }) })
   assert.match((await ask(`${gone.url}/readyz/${C}`)).body, /"code":"leaving"/)
   const young = await setUp(t, { plan: () => undefined })
@@ -154,7 +154,7 @@ test('/v1/mesh gives the connections of all members, and fresh ones on request',
 })
 
 test('/v1/mesh says why there is no report', async (t) => {
-  const error = new RollcallError('survey_unsupported', '[agent] expected a distribution that can ask, got another')
+  const error = new RollcallError('survey_unsupported', 'This distribution cannot ask other nodes.')
   const survey = {
     ...createFakeSurvey({ at: 0, by: SELF, missingConnections: 0, nodes: [] }),
     report: () => Promise.reject(error),
@@ -168,9 +168,9 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
   const first = await setUp(t, { plan: () => undefined })
   const { status, body } = await ask(`${first.url}/v1/plan`)
   assert.deepEqual([status, JSON.parse(body).code], [503, 'no_plan_yet'])
-  assert.match(JSON.parse(body).detail, /still asking for the connections/)
+  assert.match(JSON.parse(body).detail, /not listed the connections yet/)
 
-  const error = { code: 'epmd_unreachable', message: '[beam] expected an epmd at 127.0.0.1, got ECONNREFUSED' }
+  const error = { code: 'epmd_unreachable', message: 'Cannot reach epmd at 127.0.0.1 (ECONNREFUSED).' }
   const { url } = await setUp(t, { plan: () => undefined, trouble: () => error })
   const told = JSON.parse((await ask(`${url}/v1/plan`)).body)
   assert.deepEqual([told.code, told.error], ['no_plan_yet', error])
@@ -178,7 +178,7 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
 })
 
 test('an outdated plan says why it is outdated', async (t) => {
-  const error = { code: 'closed', message: '[beam] expected the node, got the end of its connection' }
+  const error = { code: 'closed', message: 'The node closed the connection.' }
   const { url } = await setUp(t, { trouble: () => error })
   const { status, body } = await ask(`${url}/v1/plan`)
   assert.deepEqual([status, JSON.parse(body).error], [200, error])
@@ -218,7 +218,7 @@ test('a port in use is an error that says what to do', async (t) => {
   const { signal } = new AbortController()
   await assert.rejects(serveHealth(new URL(url).host, { view: createFakeView(), signal }), {
     code: 'port_in_use',
-    message: /expected to listen on 127\.0\.0\.1:\d+, got EADDRINUSE: stop the other program/,
+    message: /127\.0\.0\.1:\d+.*EADDRINUSE.*another port in agent\.listen/,
   })
 })
 
@@ -240,17 +240,17 @@ test('the signal closes the server and every connection', async (t) => {
   await assert.rejects(ask(`${url}/healthz`), { code: 'ECONNREFUSED' })
 })
 
-test('the port takes no orders, and says which way they go', async (t) => {
+test('the port accepts no commands, and points to the control socket', async (t) => {
   const { url } = await setUp(t)
   for (const path of ['/v1/leave', '/v1/discover', '/v1/pause', '/v1/resume', '/v1/plan', '/']) {
     const { status, body } = await ask(`${url}${path}`, { method: 'POST' })
     assert.deepEqual([path, status], [path, 405])
-    assert.match(JSON.parse(body).detail, /read-only\. leave, discover, pause and resume use the socket agent\.control/)
+    assert.match(JSON.parse(body).detail, /read-only.*leave, discover, pause and resume.*agent\.control/)
   }
 })
 
-const EVERYWHERE = ['/healthz', '/readyz', '/metrics']
-const HERE = ['/v1/plan', '/v1/mesh', '/v1/status', '/v1/events']
+const PUBLIC_PATHS = ['/healthz', '/readyz', '/metrics']
+const PRIVATE_PATHS = ['/v1/plan', '/v1/mesh', '/v1/status', '/v1/events']
 
 // The address of a network card, as another machine would use it. The request itself stays on this machine.
 const [outward] = Object.values(networkInterfaces()).flatMap((addresses = []) =>
@@ -267,8 +267,8 @@ for (const [from, to] of [
   test(`a request from ${who} gets the health of the node, and nothing else without the token`, { skip }, async (t) => {
     const { url } = await setUp(t, { host: '0.0.0.0', token: TOKEN })
     const near = url.replace('0.0.0.0', to ?? '')
-    for (const path of EVERYWHERE) assert.equal((await ask(`${near}${path}`, { from })).status, 200, path)
-    for (const path of HERE) {
+    for (const path of PUBLIC_PATHS) assert.equal((await ask(`${near}${path}`, { from })).status, 200, path)
+    for (const path of PRIVATE_PATHS) {
       for (const given of [{}, { host: 'localhost' }, { token: 'a wrong token of 26 bytes' }]) {
         const refused = await ask(`${near}${path}`, { from, ...given })
         assert.deepEqual([path, refused.status, JSON.parse(refused.body).code], [path, 403, 'caller_forbidden'])

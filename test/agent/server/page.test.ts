@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { answerPage } from '../../../agent/server/page/route.ts'
+import { servePage } from '../../../agent/server/page/route.ts'
 import { createHistory, type PageChanges } from '../../../agent/server/page/changes.ts'
 import { controllerOf, viewOf } from '../../support/page-views.ts'
 
 const ask = async (view: ReturnType<typeof viewOf>, query: Record<string, string>) =>
-  (await answerPage('/', view, 'admitted', new URLSearchParams(query))) ?? assert.fail()
+  (await servePage('/', view, 'admitted', new URLSearchParams(query))) ?? assert.fail()
 const read = async (view: ReturnType<typeof viewOf>, q = '') => (await ask(view, { q })).body
 const textOf = (page: string) => page.replace(/(<[^>]*>|\s)+/g, ' ')
 
-test('the page of an agent tells whether its node is in the mesh, and which peers, sources and events to look at', async () => {
+test('the page of an agent tells whether its node is in the cluster, and which peers, sources and events to look at', async () => {
   const well = await read(viewOf({ count: 15 }))
   for (const part of [
     'This node is ready: 14 of 14 peers connected.',
@@ -24,9 +24,9 @@ test('the page of an agent tells whether its node is in the mesh, and which peer
   for (const part of [
     '12 of 14',
     '1 of 2',
-    '1 node does not answer. 19 connections are missing between the other 14 members.',
-    'last answered 4 min ago; 15 members remembered',
-    'expected an answer from http://127.0.0.1:8500, got ECONNREFUSED',
+    '1 node does not respond. 19 connections are missing between the other 14 members.',
+    'last responded 4 min ago; 15 members remembered',
+    'http://127.0.0.1:8500 (ECONNREFUSED)',
     'Refused until the configuration changes',
     '2 failed dials, the last 6 s ago',
     'shop is formed, after 412 ms',
@@ -34,21 +34,21 @@ test('the page of an agent tells whether its node is in the mesh, and which peer
     assert.ok(broken.includes(part), part)
 })
 
-test('the page of a controller is about the mesh, with each node once', async () => {
+test('the page of a controller is about the cluster, with each node once', async () => {
   const view = viewOf({ count: 5, broken: true })
   const page = await read({ ...view, self: 'rollcall@ops', isController: true })
   for (const part of [
-    'The mesh is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (cookie_rejected).',
-    'Nodes in the mesh</dt>',
+    'The cluster is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (cookie_rejected).',
+    'Nodes connected</dt>',
     '<h2>Nodes</h2>',
   ])
     assert.ok(page.includes(part), part)
   assert.doesNotMatch(page, /This node|Peers/)
   const unformed = await read({ ...view, isController: true, missing: () => ['shop: 1 of 5 members are connected'] })
-  assert.match(unformed, /The mesh is not formed\./)
+  assert.match(unformed, /The cluster is not formed\./)
 })
 
-test('the page does not count connections while the node does not answer', async () => {
+test('the page does not count connections while the node does not respond', async () => {
   const page = await read({ ...viewOf({ count: 5 }), isUp: () => false, missing: () => ['not_registered: it is down'] })
   assert.match(page, /Peers connected<\/dt><dd class="bad">unknown/)
   assert.match(page, /last known: formed, 4 of 4 peers connected/)
@@ -60,7 +60,7 @@ test('the page shows an error once, with the names of all peers that have it', a
   const peers = body.slice(body.indexOf('Peers of this node'), body.indexOf('<h2>Sources'))
   assert.equal(peers.match(/RELEASE_COOKIE/g)?.length, 1)
   assert.match(peers, /The same error with 10 more peers:.*shop@10\.0\.0\.26/s)
-  // Only peers that need nobody are folded, if they are many.
+  // Only lists of healthy peers are collapsed, and only long ones.
   const few = await read(viewOf({ count: 15 }))
   const isOpen = (page: string, title: string) =>
     new RegExp(`<details data-key="[a-z]+"( open)?>\\s*<summary[^>]*>${title}`).exec(page)?.[1] !== undefined
@@ -70,7 +70,7 @@ test('the page shows an error once, with the names of all peers that have it', a
   )
 })
 
-test('a peer that is reached over others counts as no fault', async () => {
+test('a peer that is reached through other nodes counts as no fault', async () => {
   const view = viewOf({ count: 15 })
   const shown = view.plan()
   assert.ok(shown !== undefined)
@@ -80,7 +80,7 @@ test('a peer that is reached over others counts as no fault', async () => {
   assert.match(body, /This node is ready: 5 of 5 peers connected\./)
 })
 
-test('the page shows how many nodes the guard keeps, and a single event', async () => {
+test('the page shows how many nodes mass-removal protection keeps, and a single event', async () => {
   const view = viewOf({ count: 3 })
   const plan = view.plan() ?? assert.fail()
   const { shop } = plan.topologies
@@ -93,12 +93,12 @@ test('the page shows how many nodes the guard keeps, and a single event', async 
     plan: () => ({ ...plan, topologies: { shop: guarded, web: guarded } }),
     events: { ...view.events, recent: () => [event] },
   })
-  assert.match(body, /kept by the guard<\/dt><dd class="bad">14</)
+  assert.match(body, /mass-removal protection<\/dt><dd class="bad">14</)
   assert.ok(body.includes(event.message))
-  assert.match(await read({ ...view, events: { ...view.events, recent: () => [] } }), /Nothing has happened yet/)
+  assert.match(await read({ ...view, events: { ...view.events, recent: () => [] } }), /No events yet/)
 })
 
-test('a ring draws each connection once, and the missing ones apart', async () => {
+test('a ring draws each connection once, and the missing ones separately', async () => {
   const body = await read(viewOf({ count: 3, broken: true }))
   const lines = (kind: string) => new RegExp(`<path class="${kind}" d="([^"]+)"`).exec(body)?.[1]?.match(/M/g)?.length
   assert.deepEqual([lines('there'), lines('missing'), lines('unknown')], [2, 1, undefined])
@@ -109,23 +109,23 @@ test('above 50 nodes, those with the same connections share a row of the matrix'
     (await read(controllerOf({ count, down: [3, 4, 9], apart: [6, 7] }))).match(/<li><i>.*?<\/li>/g) ?? []
   assert.equal((await rows(50)).length, 50)
   const shared = await rows(51)
-  assert.deepEqual(shared.map(textOf), [' 46 nodes ', ' 3 nodes no answer ', ' 2 nodes alone '])
+  assert.deepEqual(shared.map(textOf), [' 46 nodes ', ' 3 nodes no response ', ' 2 nodes alone '])
   assert.match(shared[0] ?? '', /class="missing" d="M5 0v1h-2V0zM8 0v1h-2V0zM10 0v1h-1V0z"/)
 })
 
-test('the page counts the nodes that do not answer, says since when, and names each pair that cannot meet', async () => {
+test('the page counts the nodes that do not respond, says for how long, and names each unreachable pair', async () => {
   const text = textOf(await read(controllerOf({ count: 53, down: [1, 2, 3], apart: [4, 5] })))
-  assert.match(text, /3 nodes do not answer\. 2 nodes are connected to no other\. The other 48 members are connected/)
+  assert.match(text, /3 nodes do not respond\. 2 nodes are connected to no other\. The other 48 members are connected/)
   assert.match(text, /0\.11 missing for 3 min .*0\.12 missing for 6 min .*0\.13 missing for 9 min/)
-  assert.match(text, /cannot meet .*0\.14 and shop@10\.0\.0\.10 .*0\.15 and shop@10\.0\.0\.10 .* Nodes Waiting/)
+  assert.match(text, /Unreachable pairs .*0\.14 and shop@10\.0\.0\.10 .*0\.15 and shop@10\.0\.0\.10 .* Nodes Waiting/)
   assert.doesNotMatch(text, /connections are missing|Not connected to/)
 })
 
-test('the search finds nodes by all its words, and says whom each is connected to', async () => {
+test('the search finds nodes by all its words, and shows the connections of each', async () => {
   const view = controllerOf({ count: 60, down: [1], apart: [2] })
   const found = async (q: string) => textOf(await read(view, q))
   assert.match(await found('SHOP 0.69'), / 1 of 60 found\. \S+0\.69 .*all members except \S+0\.11, \S+0\.12 Mesh/)
-  assert.match(await found('timeout'), / 1 of 60 found\. \S+0\.11 missing for 3 min Does not answer/)
+  assert.match(await found('timeout'), / 1 of 60 found\. \S+0\.11 missing for 3 min Does not respond/)
   assert.match(await found('shop'), /60 of 60 found\. These are the first 50\..*0\.59 Connected (?!.*0\.60)/)
   assert.match(await read(view, '"><b>'), /value="&#34;&#62;&#60;b&#62;".*0 of 60 found/)
 })
@@ -152,7 +152,7 @@ test('an agent remembers the pages of 16 readers', () => {
 test('the page does not wait for members that hang', async () => {
   const view = viewOf({ count: 3 })
   const survey = { ...view.survey, report: () => new Promise<never>(() => undefined), last: () => undefined }
-  assert.match(await read({ ...view, survey }), /The members are asked for their connections\./)
+  assert.match(await read({ ...view, survey }), /Asking the members for their connections\./)
 })
 
 test('the page says why the connections between the members are not known', async () => {
@@ -161,16 +161,16 @@ test('the page says why the connections between the members are not known', asyn
   assert.match(await read({ ...view, survey }), /no &#60;way&#62; to ask/)
 })
 
-test('whoever may not read the plan gets a form for the token, or advice, and no name of a node', async () => {
+test('an unauthorized caller gets a form for the token, or advice, and no node name', async () => {
   const view = viewOf({ count: 3 })
   for (const [reader, status, text] of [
     ['without-token', 401, /type="password"/],
-    ['wrong-token', 401, /role="alert">This is not the token/],
+    ['wrong-token', 401, /role="alert">This token does not match/],
     ['elsewhere', 403, /Set <code>agent\.token<\/code>/],
   ] as const) {
-    const answer = await answerPage('/', view, reader)
-    assert.equal(answer?.status, status)
-    assert.match(answer.body, text)
-    assert.doesNotMatch(answer.body, /shop/)
+    const response = await servePage('/', view, reader)
+    assert.equal(response?.status, status)
+    assert.match(response.body, text)
+    assert.doesNotMatch(response.body, /shop/)
   }
 })

@@ -62,7 +62,7 @@ test('the metrics show the plan, its sources and the connections', () => {
   assert.equal(valuesOf(text, 'source_answered_timestamp_seconds')[0], '{topology="web",source="dns"} 1')
 })
 
-test('the times of a source also have their names of the first release, where an unknown time has no value', () => {
+test('the times of a source also have their deprecated names, where an unknown time has no value', () => {
   const sources = [complete('dns', 1_000, [SELF]), { ...complete('ec2', 0, []), ...failed }]
   const text = describeMetrics(createFakeView({ plan: () => plan(undefined, inputOf(sources)) }))
   assert.deepEqual(valuesOf(text, 'source_asked_seconds'), [
@@ -131,7 +131,7 @@ test('after a restart a source is not up before its first lookup, and keeps the 
   assert.equal(valuesOf(text, 'source_answered_timestamp_seconds')[0], '{topology="web",source="dns"} 1')
 })
 
-test('while the node does not answer, no metric claims that it is connected', () => {
+test('while the node does not respond, no metric claims that it is connected', () => {
   const decided = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B]), complete('ec2', 1_000, [B])]))
   const valuesWith = (isUp: boolean) => {
     const text = describeMetrics(createFakeView({ plan: () => decided, links: () => new Set([B]), isUp: () => isUp }))
@@ -140,7 +140,7 @@ test('while the node does not answer, no metric claims that it is connected', ()
   assert.deepEqual([valuesWith(true), valuesWith(false)], ['1,1,1,1', '0,0,0,1'])
 })
 
-test('source_doubted is 1 for a doubted source', () => {
+test('source_doubted is 1 for a suspect response', () => {
   const alone = plan(undefined, inputOf([complete('dns', 1_000, [SELF])]))
   const text = describeMetrics(createFakeView({ plan: () => alone }))
   assert.equal(alone.topologies.web?.sources['dns']?.doubted, true)
@@ -175,21 +175,21 @@ test('each member except this node has one state', () => {
   assert.deepEqual(countPeers(leaving, new Set([B])), { ...first, dialling: 0, queued: 0, leaving: 3 })
 })
 
-test('a trouble counts from its event to the event that ends it, once for each source', () => {
+test('rollcall_trouble counts a problem from its event to the event that ends it, once for each source', () => {
   const events = createEvents(createFakeLog)
   const [web, jobs] = [events.logFor({ topology: 'web' }), events.logFor({ topology: 'jobs' })]
   const trouble = () => valuesOf(describeMetrics(createFakeView({ events })), 'trouble')
-  const lasting = (count: number) =>
+  const ongoing = (count: number) =>
     ['plan_failed', 'paused', 'registration_failed', 'state_not_written'].map((type) => {
       return `{type="${type}"} ${type === 'registration_failed' ? count : 0}`
     })
-  assert.deepEqual(trouble(), lasting(0))
+  assert.deepEqual(trouble(), ongoing(0))
   for (const code of ['timeout', 'unreachable'])
     emitEvent(web, { type: 'registration_failed', source: 'f', code }, 'refused')
   emitEvent(jobs, { type: 'registration_failed', source: 'f' }, 'refused')
-  assert.deepEqual(trouble(), lasting(2))
+  assert.deepEqual(trouble(), ongoing(2))
   emitEvent(web, { type: 'registration_recovered', source: 'f' }, 'registered')
-  assert.deepEqual(trouble(), lasting(1))
+  assert.deepEqual(trouble(), ongoing(1))
   assert.ok(
     valuesOf(describeMetrics(createFakeView({ events })), 'events_total').includes('{type="registration_failed"} 3'),
   )

@@ -6,7 +6,7 @@ import { type AddressInfo, connect } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TestContext } from 'node:test'
 
-/** The local port at which an address is reached, or why it is not. A host that is `off` never answers. */
+/** The local port at which an address is reached, or why it is not. A host that is `off` never responds. */
 export type Route = number | 'refused' | 'off'
 
 export interface Gateway {

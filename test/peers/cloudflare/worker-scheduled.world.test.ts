@@ -86,21 +86,21 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
       networkPort: network.port,
       internetPort: internet.port,
     })
-    /** The different answers of the nodes. */
-    const answers = async (code: string) =>
+    /** The distinct results of evaluating the code on each node. */
+    const evaluateAll = async (code: string) =>
       [...new Set(await Promise.all(peers.map((peer) => peer.evaluate(code))))].join()
     /** Runs one round, after which all nodes must be connected, and no socket may have avoided the binding. */
     async function connects(): Promise<void> {
       assert.equal(await worker.trigger(), 'ok', worker.logs())
-      assert.equal(await answers('length(nodes())'), String(peers.length - 1), worker.logs())
+      assert.equal(await evaluateAll('length(nodes())'), String(peers.length - 1), worker.logs())
       assert.deepEqual(internet.addresses, [])
     }
-    return { worker, network, peers, answers, connects, startNode }
+    return { worker, network, peers, evaluateAll, connects, startNode }
   }
 
   it('connects five nodes in one call, through the binding', async (t) => {
-    const { worker, network, peers, answers, connects } = await start(t, NODES)
-    assert.equal(await answers('nodes(connected)'), '[]')
+    const { worker, network, peers, evaluateAll, connects } = await start(t, NODES)
+    assert.equal(await evaluateAll('nodes(connected)'), '[]')
     const [startedAt, cpuMs] = [performance.now(), await worker.cpuMs()]
     await connects()
     t.diagnostic(
@@ -110,39 +110,42 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const ports = await Promise.all(peers.map((peer) => peer.evaluate(own)))
     const expected = HOSTS.flatMap((host, index) => [`${host}:4369`, `${host}:${ports[index]}`])
     assert.deepEqual(new Set(network.addresses), new Set(expected))
-    assert.equal(await answers('persistent_term:get(rollcall_joined)'), 'true')
+    assert.equal(await evaluateAll('persistent_term:get(rollcall_joined)'), 'true')
     await worker.logged(/web is formed/)
   })
 
   it('has a fixed name, leaves no connection of its own, and connects a restarted node at the next call', async (t) => {
-    const { network, peers, answers, connects, startNode } = await start(t, NODES)
+    const { network, peers, evaluateAll, connects, startNode } = await start(t, NODES)
     await connects()
-    assert.equal(await answers('is_atom(list_to_existing_atom("remsh-rollcall@worker"))'), 'true')
-    await until('no hidden connection', async () => (await answers('nodes(hidden)')) === '[]' && network.open() === 0)
+    assert.equal(await evaluateAll('is_atom(list_to_existing_atom("remsh-rollcall@worker"))'), 'true')
+    await until(
+      'no hidden connection',
+      async () => (await evaluateAll('nodes(hidden)')) === '[]' && network.open() === 0,
+    )
     await peers.pop()?.kill()
-    await until('the node to be down', async () => (await answers('length(nodes())')) === '3')
+    await until('the node to be down', async () => (await evaluateAll('length(nodes())')) === '3')
     await until(
       'epmd to drop it',
-      async () => (await answers('length(element(2, erl_epmd:names({127,0,0,1})))')) === '4',
+      async () => (await evaluateAll('length(element(2, erl_epmd:names({127,0,0,1})))')) === '4',
     )
     peers.push(await startNode(NODES[4]))
     await connects()
   })
 
   it('connects the nodes when two calls overlap in one isolate', async (t) => {
-    const { worker, answers } = await start(t, NODES)
+    const { worker, evaluateAll } = await start(t, NODES)
     assert.deepEqual(await Promise.all([worker.trigger(), worker.trigger()]), ['ok', 'ok'], worker.logs())
-    assert.equal(await answers('length(nodes())'), '4')
+    assert.equal(await evaluateAll('length(nodes())'), '4')
     assert.doesNotMatch(worker.logs(), /different request/)
   })
 
-  it('connects the others if a node is down, a host refuses, and another is off', async (t) => {
+  it('connects the others if a node is down, a host refuses, and another is offline', async (t) => {
     const routes: Record<string, Route> = { '127.0.0.4': 'refused', '127.0.0.5': 'off' }
     const { worker, connects } = await start(t, NODES.slice(0, 2), { routeOf: (host) => routes[host] })
     await connects()
-    await worker.logged(/expected c to be registered/)
-    await worker.logged(/epmd at 127\.0\.0\.4:4369, got .* \(from the binding NETWORK\)/)
-    await worker.logged(/epmd at 127\.0\.0\.5:4369, got no answer within/)
+    await worker.logged(/c@127\.0\.0\.3.*not_registered/)
+    await worker.logged(/127\.0\.0\.4:4369.* \(from the binding NETWORK\)/)
+    await worker.logged(/127\.0\.0\.5:4369.*\d+ ms/)
   })
 
   it('reaches the nodes behind more hosts than it may open connections to at once', async (t) => {
@@ -156,16 +159,16 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const source = { static: { nodes: ['a@127.0.0.1', 'b@fd00::2'] } }
     const { worker, network } = await start(t, [], { source, routeOf: () => 'refused' })
     assert.equal(await worker.trigger(), 'exception')
-    await worker.logged(/\[once\] .*from the binding NETWORK/)
+    await worker.logged(/Not all running nodes .*from the binding NETWORK/)
     assert.deepEqual(new Set(network.addresses), new Set(['127.0.0.1:4369', '[fd00::2]:4369']))
   })
 
   it('fails with the cause if a node has another cookie, connects the others, and logs no cookie', async (t) => {
-    const { worker, answers, startNode } = await start(t, NODES.slice(0, 2))
+    const { worker, evaluateAll, startNode } = await start(t, NODES.slice(0, 2))
     await startNode(NODES[2], 'another')
     assert.equal(await worker.trigger(), 'exception')
-    await worker.logged(/\[once\] .*c@127\.0\.0\.3 to accept the cookie/)
-    assert.equal(await answers('length(nodes())'), '1')
+    await worker.logged(/Not all running nodes .*c@127\.0\.0\.3 .*cookie/)
+    assert.equal(await evaluateAll('length(nodes())'), '1')
     assert.ok(!worker.logs().includes(COOKIE))
   })
 

@@ -41,7 +41,7 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
 }, async (t) => {
   const received = Promise.withResolvers<{ path: string | undefined; token: string | undefined; body: Uint8Array }>()
   let [isFormed, accepts] = [false, false]
-  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await buffer(request)
     // A collector that is not ready yet must not end the agent.
     response.writeHead(accepts ? 200 : 400).end()
@@ -49,7 +49,7 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
     // The first request after the mesh has formed may still have older metrics, so it is refused too.
     accepts = isFormed
   }
-  const collector = createServer((request, response) => void answer(request, response)).listen(0, '127.0.0.1')
+  const collector = createServer((request, response) => void respond(request, response)).listen(0, '127.0.0.1')
   await once(collector, 'listening')
   const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
   t.after(async () => {
@@ -67,9 +67,9 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
   const agent = startCli(['agent'], { cwd: folder.path, env })
   await agent.says(/web is formed/)
   isFormed = true
-  await agent.says(/expected the collector to take the metrics, got/)
+  await agent.says(/OTLP export failed/)
   const { path, token, body } = await received.promise
-  await agent.says(/the collector takes the metrics again/)
+  await agent.says(/OTLP export works again/)
   agent.child.kill('SIGTERM')
   assert.equal((await agent.ended).code, 0)
   assert.deepEqual([path, token], ['/v1/metrics', 'hidden'])
@@ -98,7 +98,7 @@ test('a failed export names the proxy that it went through, without its password
     OTEL_METRIC_EXPORT_INTERVAL: '500',
     HTTP_PROXY: `http://me:correct-horse@${proxy.host}`,
   }
-  const [line] = await startCli(['agent'], { cwd: folder.path, env }).says(/expected the collector to take .*\n/)
+  const [line] = await startCli(['agent'], { cwd: folder.path, env }).says(/OTLP export failed.*\n/)
   assert.ok(line.includes(`through the proxy ${proxy.host} (HTTP_PROXY)`) && !line.includes('correct-horse'), line)
   assert.match(String(proxy.requests[0]), /^POST http:\/\/collector\.test:4318\/v1\/metrics/)
 })

@@ -63,12 +63,12 @@ describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () 
   /** Resolves when every node is connected to every other, in both directions, and each agent sees that. */
   async function whole(): Promise<void> {
     let missing: string[] = []
-    const isWhole = async () => {
+    const isFullyConnected = async () => {
       missing = await watch.look()
       return missing.length === 0 && mesh.nodes.every((node) => node.told.size === mesh.nodes.length - 1)
     }
     const hint = () => [...missing, ...mesh.nodes.map((node) => `${node.name}\n${node.log()}`)].join('\n')
-    await until('the mesh to be whole', isWhole, { hint })
+    await until('the mesh to be whole', isFullyConnected, { hint })
   }
 
   /** Resolves when each of these agents has logged a matching event since that time. */
@@ -196,7 +196,7 @@ describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () 
     for (const kind of ['SIGSTOP of erl', 'SIGSTOP of member', 'link down']) assert.ok(lost[kind], JSON.stringify(lost))
   })
 
-  test('at the end each agent has all its connections, doubts no source and uses no more memory than before', async () => {
+  test('at the end each agent has all its connections, has no suspect source and uses no more memory than before', async () => {
     const observer = mesh.network.hosts.at(-1) ?? assert.fail('expected a host')
     const urls = mesh.nodes.map(({ host }) => `http://${host.address}:${AGENT_PORT}/v1/plan`)
     let restless: string[] = []

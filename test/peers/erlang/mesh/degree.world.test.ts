@@ -34,7 +34,7 @@ test('200 JavaScript members with degree 8 form one mesh, lose three of ten, and
   }
 
   /** Whether each node reaches every other one, and has between 6 and 12 connections. */
-  async function isWhole(count: number): Promise<boolean> {
+  async function isConnectedGraph(count: number): Promise<boolean> {
     const all = await links()
     const found = new Set([...all.keys()].slice(0, 1))
     for (const node of found) for (const peer of all.get(node) ?? []) found.add(peer)
@@ -45,13 +45,13 @@ test('200 JavaScript members with degree 8 form one mesh, lose three of ten, and
   let state = ''
   const hint = () => state
 
-  await until('all nodes to be connected', () => isWhole(PROCESSES * EACH), { hint })
+  await until('all nodes to be connected', () => isConnectedGraph(PROCESSES * EACH), { hint })
   t.diagnostic(state)
   const killed = children.slice(0, 3)
   const ended = killed.map((child) => once(child, 'exit'))
   for (const child of killed) child.kill('SIGKILL')
   await Promise.all(ended)
-  await until('the others to be connected again', () => isWhole(7 * EACH), { hint })
+  await until('the others to be connected again', () => isConnectedGraph(7 * EACH), { hint })
   t.diagnostic(state)
   assert.equal((await links()).size, 7 * EACH)
 })

@@ -79,7 +79,7 @@ suite('The epmd source beside a real epmd', { skip: missingPrograms('erl'), time
     assert.equal(none.outcome === 'failed' && none.error.code, 'epmd_unreachable')
   })
 
-  test('finds the same nodes by .hosts.erlang as net_adm, from the working directory and from the home folder', async (t) => {
+  test('finds the same nodes by .hosts.erlang as net_adm, from the working directory and from the home directory', async (t) => {
     const folder = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
     t.after(() => rm(folder, { recursive: true }))
     await app.evaluate(`ok = file:set_cwd("${folder}")`)

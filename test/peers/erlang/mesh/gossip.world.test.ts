@@ -150,7 +150,7 @@ describe('gossip between three hosts', { skip: missingNamespaces() }, () => {
     assert.ok(one && plain && other)
     await linkedAt([one], [other])
     const lines = await Promise.all(nodes.map(({ saw }) => saw('warning')))
-    for (const { message } of lines) assert.match(message ?? '', /a node gossips with(out)? a secret/)
+    for (const { message } of lines) assert.match(message ?? '', /with(out)? a secret/)
     assert.ok(!plain.happenings.some(({ type }) => type === 'nodeup'))
   })
 })

@@ -1,6 +1,6 @@
 /**
  * Runs some members of a mesh with `degree: 8`, each with its own agent. The argument is JSON: the port of all nodes, the names of all nodes and
- * those of this process. To any message it answers with the connections of each node.
+ * those of this process. It replies to any message with the connections of each node.
  */
 import { createAgent, distributionOf } from '../../../../agent/index.ts'
 import { startMember } from '../../../../beam/member.ts'

@@ -177,7 +177,7 @@ agent: { listen: "${listen}" }
     assert.equal(await lossesOf(11, 12, 13, 14), lost)
   })
 
-  test('a DNS server that does not answer removes no node', async () => {
+  test('a DNS server that does not respond removes no node', async () => {
     const lost = await lossesOf(11, 12, 13, 14)
     await named.pause()
     await observe('failed', 8_000)
@@ -187,7 +187,7 @@ agent: { listen: "${listen}" }
     assert.equal(await lossesOf(11, 12, 13, 14), lost)
   })
 
-  /** Waits until every agent has an answer that it trusts again. */
+  /** Waits until every agent has a response that it trusts again. */
   async function recovered(): Promise<void> {
     for (const agent of agents.values()) {
       await until('a believed answer', async () => {
@@ -197,7 +197,7 @@ agent: { listen: "${listen}" }
     }
   }
 
-  /** Waits until every agent has made a plan with a new answer from DNS. */
+  /** Waits until every agent has made a plan with a new DNS response. */
   async function heard(): Promise<void> {
     const from = Date.now()
     for (const agent of agents.values()) {
@@ -225,7 +225,7 @@ agent: { listen: "${listen}" }
     await named.update(`update add ${record(last)}`)
     await heard()
     await meshOf(...others, last)
-    // Until an agent has a new answer from DNS, it regards the node as removed, and may disconnect it again. That is not counted.
+    // Until an agent has a new DNS response, it regards the node as removed, and may disconnect it again. That is not counted.
     assert.deepEqual(await lossesAmong(others, last), losses)
   }
 

@@ -239,7 +239,7 @@ agent: { listen: "${listen}" }
       }
     })
 
-    test('a function that is away for longer than a lease removes no node, and no node leaves afterwards', async () => {
+    test('a discovery function that is down for longer than a lease removes no node, and no node leaves afterwards', async () => {
       await host.pause()
       await observe('failed', 1.5 * TTL_MS)
       await host.resume()
@@ -282,7 +282,7 @@ agent: { listen: "${listen}" }
       }
     })
 
-    test('a node that stops normally is shown as leaving at once, and comes back as another start', async () => {
+    test('a node that stops normally is shown as leaving at once, and comes back as a new incarnation', async () => {
       const { program } = nodes.get('dee') ?? assert.fail('expected dee')
       nodes.delete('dee')
       await program.stop()

@@ -108,7 +108,7 @@ for (const otp of releases) {
     async function retire(pod: Pod): Promise<void> {
       await pod.agent.leave()
       const asked = dns.answers.length + 2 * pods.length
-      await until('more answers of DNS', () => dns.answers.length >= asked)
+      await until('more DNS responses', () => dns.answers.length >= asked)
       pods = pods.filter((other) => other !== pod)
     }
 
@@ -146,7 +146,7 @@ for (const otp of releases) {
         await remove(pod)
         all.push(...(await notes(pods)))
       }
-      // A word can get lost when two nodes have just connected. Then one connection is made again, for some milliseconds.
+      // A leave notice can get lost when two nodes have just connected. Then one connection is made again, for some milliseconds.
       const { down, up } = tell(t, all)
       assert.ok(down <= REPLICAS * REPLICAS + 2 && up <= 2, all.join('\n'))
     })

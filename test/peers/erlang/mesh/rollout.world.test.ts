@@ -83,7 +83,7 @@ async function deploy(t: TestContext, first: Version) {
     await list([...pods.map((pod) => pod.node.node), name])
     const agent = startCli(['agent', '--config', file], { cwd: folder.path })
     pods.push({ version, node, agent, probe: () => fetch(`http://${listen}${path}`) })
-    await agent.says(/answers \/healthz/)
+    await agent.says(/http server listening/)
   }
 
   async function remove(pod: Pod): Promise<void> {
@@ -140,7 +140,7 @@ test('a rollout with a wrong cookie stops at its first pod, and loses none of th
   assert.ok(newest)
   await until('the new pod to say why it is not ready', async () => {
     const { missing } = (await (await newest.probe()).json()) as { missing?: string[] }
-    return missing?.join().match(/accept the cookie/g)?.length === replicas
+    return missing?.join().match(/app@[\d.]+\D(?:(?!app@).)*cookie/g)?.length === replicas
   })
   for (let time = 0; time < 10; time++) assert.equal(await step(after), 'wait')
   assert.deepEqual(await readyPods(), old)

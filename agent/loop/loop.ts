@@ -1,0 +1,63 @@
+// The reconcile loop, as in a Kubernetes controller. Each round lists the connections and has reconciler.ts compare them with the wanted ones. A
+// round only starts dials and disconnects and never waits for them, so a peer that hangs delays no other. Every change wakes the loop: an
+// observation, a dial that ends, a connection that comes or goes.
+//
+// The other files in this directory are the parts that a round uses. Each owns its state and takes its clock as an argument, so the simulator runs
+// the real loop.
+import type { Config } from '../../core/config/config.ts'
+import { type Clock, yieldToLoop } from '../../runtime/clock.ts'
+import type { DialOutcome } from './dialler.ts'
+import type { LoopParts, Reconciler } from './reconciler.ts'
+
+/** Decides when the rounds run. */
+export interface ReconcileLoop {
+  /** Runs rounds until the signal aborts. */
+  run(reconciler: Reconciler, parts: LoopParts): Promise<void>
+  /** Requests a round. Requests that arrive together share one. */
+  readonly wake: () => void
+  /** Resolves at the end of the next round. */
+  readonly nextRound: () => Promise<void>
+  /** Resolves the callers of `nextRound` once the loop has ended. */
+  releaseWaiters(): void
+}
+
+// At most 50 plans a second: the many changes of a mesh that forms or falls apart then need only a few plans.
+const ROUND_SPACING_MS = 20
+// The agent lists the connections this often if no source has an interval.
+const LIST_INTERVAL_MS = 60_000
+
+/** Creates the loop of one agent. It lists the connections at least at the shortest polling interval of the config. */
+export function createLoop(config: Config, { clock, signal }: { clock: Clock; signal: AbortSignal }): ReconcileLoop {
+  const intervals = Object.values(config.topologies).flatMap(({ intervalMs }) => (intervalMs > 0 ? [intervalMs] : []))
+  const listIntervalMs = intervals.length > 0 ? Math.min(...intervals) : LIST_INTERVAL_MS
+  let wakeUp = new AbortController()
+  let round = Promise.withResolvers<void>()
+
+  return {
+    wake: () => wakeUp.abort(),
+    nextRound: () => round.promise,
+    releaseWaiters: () => round.resolve(),
+
+    async run(reconciler, parts) {
+      const { dialler, connections, readiness } = parts
+      // They accumulate while no plan can be made.
+      const outcomes: DialOutcome[] = []
+      while (!signal.aborted) {
+        // Changes that arrive together share one round. Changes during a round wake the next one.
+        await yieldToLoop()
+        wakeUp = new AbortController()
+        // Take the outcomes before listing the connections: if a successful dial is not in the list, its connection was lost again.
+        outcomes.push(...dialler.takeOutcomes())
+        const links = await connections.list()
+        if (links === undefined) readiness.reset()
+        // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
+        const dueAt = links === undefined ? Infinity : reconciler.reconcile(links, outcomes.splice(0), parts)
+        round.resolve()
+        round = Promise.withResolvers()
+        await clock.sleep(ROUND_SPACING_MS, signal)
+        const nextAt = Math.min(dueAt, connections.retryAt(), clock.now() + listIntervalMs)
+        if (!signal.aborted) await clock.sleep(nextAt - clock.now(), wakeUp.signal)
+      }
+    },
+  }
+}

@@ -1,0 +1,196 @@
+// One round of the loop: build the input of `plan()`, call it, and apply the result. `plan()` is pure and decides every connect and disconnect.
+// The reconciler keeps its state from one round to the next, and withholds what must not be applied: everything while the agent is paused, and
+// removals that rest only on the state of an earlier run.
+import type { Config } from '../../core/config/config.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
+import type { NameRule } from '../../core/model/allowlist.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { longestGrace } from '../../core/plan/node-status.ts'
+import type { plan } from '../../core/plan/plan.ts'
+import { areSourcesTrusted } from '../../core/plan/report.ts'
+import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
+import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Distribution } from '../distributions/distribution.ts'
+import { type AgentBootRules, createBootRules } from './boot-rules.ts'
+import type { ConnectionTracker } from './connections.ts'
+import type { AgentPlan, Dialler, DialOutcome } from './dialler.ts'
+import type { Events } from './events.ts'
+import { type GroupOf, withGroups } from './groups.ts'
+import type { ObservationInbox, QueuedObservation } from './inbox.ts'
+import type { GracefulLeave } from './leave.ts'
+import type { PairPartition } from './pair-partition.ts'
+import { createPendingSources } from './pending-sources.ts'
+import { plannedMembers } from './planned-members.ts'
+import type { Readiness } from './readiness.ts'
+import type { StateWriter } from './state-file.ts'
+
+/** The parts that a round reads from and acts through. */
+export interface LoopParts {
+  readonly distribution: Distribution
+  /** Undefined unless the agent is a controller. */
+  readonly groupOf: GroupOf | undefined
+  readonly connections: ConnectionTracker
+  readonly dialler: Dialler
+  readonly gracefulLeave: GracefulLeave
+  readonly pairPartition: PairPartition
+  readonly readiness: Readiness
+  /** Undefined without a state file. */
+  readonly writer: StateWriter | undefined
+}
+
+/** What {@link createReconciler} needs. */
+export interface ReconcilerOptions {
+  readonly plan: typeof plan
+  /** The names that the distribution accepts. */
+  readonly names: NameRule | undefined
+  readonly inbox: ObservationInbox
+  readonly clock: Clock
+  readonly emit: Events['emit']
+  readonly wake: () => void
+}
+
+type GroupedPlan = Plan & Pick<AgentPlan, 'groups'>
+
+/** Makes and applies plans. It owns their state, and the pause switch. */
+export interface Reconciler {
+  /** Sets the state of an earlier run, before the first round. */
+  restore(state: State | undefined): void
+  /** Makes a plan and starts its dials and disconnects. Returns when the next plan is due if nothing changes, in ms since the Unix epoch. */
+  reconcile(links: NodeName[], outcomes: DialOutcome[], parts: LoopParts): number
+  /** Undefined before the first plan. */
+  readonly lastPlan: () => GroupedPlan | undefined
+  /** What `plan()` threw in the last round. Undefined if it succeeded. */
+  planError(): ErrorInfo | undefined
+  /** Whether every source has responded or failed at least once before the last plan. */
+  hasRun(): boolean
+  /** Whether a source lists the node, or listed it before. */
+  readonly isMember: (node: NodeName) => boolean
+  isPaused(): boolean
+  readonly pause: () => void
+  readonly resume: () => void
+  /** Undefined if the config has no `boot`. */
+  readonly bootRules: AgentBootRules | undefined
+}
+
+/** Creates the reconciler of one agent. */
+export function createReconciler(config: Config, options: ReconcilerOptions): Reconciler {
+  const { plan, names, inbox, clock, emit, wake } = options
+  const pending = createPendingSources(config)
+  let state: State | undefined
+  let lastPlan: GroupedPlan | undefined
+  let planError: ErrorInfo | undefined
+  let isPaused = false
+  // The state of an earlier run may say that this node is leaving, but the node may have restarted since. A source must respond first.
+  let hasResponse = false
+  const bootRules = createBootRules(config, { state: () => state, isPaused: () => isPaused, emit, now: clock.now })
+
+  function reconcile(links: NodeName[], outcomes: DialOutcome[], parts: LoopParts): number {
+    const queued = inbox.take()
+    const input = inputOf(links, queued, parts)
+    const planned = makePlan({ ...input, outcomes }, queued)
+    if (planned === undefined) return Infinity
+    const applied = applyPlan(planned, parts)
+    hasResponse ||= queued.some(({ observation }) => observation.outcome !== 'failed')
+    if (!isPaused) leaveIfDue(applied, input, parts)
+    parts.readiness.update(applied)
+    parts.writer?.offer(applied.state)
+    return Math.min(applied.recheckAt, parts.dialler.retryAt(), parts.readiness.dueAt())
+  }
+
+  function inputOf(links: NodeName[], queued: readonly QueuedObservation[], parts: LoopParts): PlanInput {
+    const { distribution, gracefulLeave, pairPartition } = parts
+    const topologies = Object.entries(config.topologies).map(
+      ([name, { sources, intervalMs, hosts, allow, mesh, policy }]): [string, PlanTopology] => {
+        const observations = queued.filter(({ topology }) => topology === name).map(({ observation }) => observation)
+        // A dial that is planned but never made would count as failed.
+        const rules = isPaused ? { ...policy, dialsPerRound: 0 } : policy
+        const ids = sources.map(({ id }) => id)
+        return [name, { sources: ids, intervalMs, hosts, allow, names, mesh, policy: rules, observations }]
+      },
+    )
+    const leaving = gracefulLeave.isRequested() || pairPartition.isOut()
+    return {
+      self: distribution.self,
+      isController: distribution.isController,
+      now: clock.now(),
+      links,
+      topologies: Object.fromEntries(topologies),
+      leaving,
+      farewells: distribution.farewells?.(),
+      awake: distribution.awake?.(),
+    }
+  }
+
+  /** Calls `plan()`, keeps its state and emits its events. Undefined if it throws: the previous plan and state then stay in place. */
+  function makePlan(input: PlanInput, queued: readonly QueuedObservation[]): Plan | undefined {
+    state = bootRules?.withoutEarlierIncarnations(state) ?? state
+    try {
+      lastPlan = plan(state, input)
+    } catch (error) {
+      const { code, message } = describeError(error)
+      if (message !== planError?.message) emit({ type: 'plan_failed', code, message })
+      planError = { code, message }
+      return undefined
+    } finally {
+      for (const { acknowledge } of queued) acknowledge()
+    }
+    if (planError !== undefined) emit({ type: 'plan_recovered', message: 'planning works again' })
+    planError = undefined
+    state = lastPlan.state
+    for (const { topology, observation } of queued) pending.delete(topology, observation.source)
+    for (const event of lastPlan.events) emit(event)
+    return lastPlan
+  }
+
+  /** Starts the dials and disconnects, and tells the other parts about the plan. Returns the plan, at a controller with its groups. */
+  function applyPlan(planned: Plan, parts: LoopParts): GroupedPlan {
+    const { distribution, groupOf, connections, dialler, pairPartition } = parts
+    connections.emitChanges()
+    if (!isPaused && !planned.leave) void distribution.stay?.()
+    if (!isPaused) dialler.apply(pending.withoutDisconnects(planned), connections.links())
+    const grouping = { topologies: config.topologies, links: connections.links(), failures: dialler.failures() }
+    lastPlan = groupOf === undefined ? planned : withGroups(planned, { ...grouping, groupOf })
+    distribution.notePlan?.(plannedMembers(lastPlan, pending))
+    const members = knownNodes(...Object.values(planned.state.topologies))
+    if (!isPaused) pairPartition.review(dialler.failures(), members, connections.links())
+    return lastPlan
+  }
+
+  /** Takes this node out of the cluster if the plan says so. leave.ts explains the protocol. */
+  function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, parts: LoopParts): void {
+    parts.connections.ensureLeft({
+      mustLeave: applied.leave && (leaving || hasResponse) && !parts.gracefulLeave.isAnnouncing(),
+      forMs: longestGrace(applied.state, topologies),
+      areSourcesTrusted: leaving || areSourcesTrusted(applied),
+    })
+  }
+
+  return {
+    reconcile,
+    bootRules,
+    restore: (saved) => void (state = saved),
+    lastPlan: () => lastPlan,
+    planError: () => planError,
+    isMember: (node) => state !== undefined && isKnown(state, node),
+    isPaused: () => isPaused,
+
+    hasRun() {
+      if (lastPlan === undefined) return false
+      const reports = Object.values(lastPlan.topologies).flatMap(({ sources }) => Object.values(sources))
+      return reports.every(({ outcome }) => outcome !== undefined)
+    },
+
+    pause() {
+      if (!isPaused) emit({ type: 'paused', message: 'agent paused: no connects or disconnects until rollcall resume' })
+      isPaused = true
+      wake()
+    },
+
+    resume() {
+      if (isPaused) emit({ type: 'resumed', message: 'agent resumed' })
+      isPaused = false
+      wake()
+    },
+  }
+}
