@@ -8,7 +8,7 @@ export function isResponding({ outcome, at }: SourceReport): boolean {
 
 /** Describes the last lookup of a source and, separately, what rollcall remembers from earlier ones. */
 export function describeLookup(report: SourceReport, now: number): string {
-  // An agent of version 0.1.0 may not report `listed`.
+  // The running agent may be too old to report `listed`.
   const { outcome, at, staleSince, members, listed = members } = report
   const count = (number: number) => `${number} ${number === 1 ? 'member' : 'members'}`
   const remembered = members === 0 ? '' : `; ${count(members)} remembered`

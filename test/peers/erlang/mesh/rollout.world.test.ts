@@ -140,7 +140,8 @@ test('a rollout with a wrong cookie stops at its first pod, and loses none of th
   assert.ok(newest)
   await until('the new pod to say why it is not ready', async () => {
     const { missing } = (await (await newest.probe()).json()) as { missing?: string[] }
-    return missing?.join().match(/app@[\d.]+\D(?:(?!app@).)*cookie/g)?.length === replicas
+    const causes = missing?.join() ?? ''
+    return old.length === replicas && causes.includes('cookie') && old.every(({ node }) => causes.includes(node.node))
   })
   for (let time = 0; time < 10; time++) assert.equal(await step(after), 'wait')
   assert.deepEqual(await readyPods(), old)
