@@ -19,7 +19,7 @@ export interface AcceptorOptions {
   /** @default plain TCP */
   readonly tls?: TlsFiles | undefined
   readonly stepTimeoutMs: number
-  /** Does the handshake. Once it resolves, the socket is its own and counts against no limit. */
+  /** Does the handshake. Once it resolves, it owns the socket, which no longer counts against the limit. */
   readonly handshake: (incoming: Incoming) => Promise<void>
   /** Called if TLS or the handshake fails. The socket is closed then. */
   readonly onFailure: (error: unknown, address: string | undefined) => void
@@ -33,12 +33,12 @@ export interface Acceptor {
   dropAll(reason: unknown): void
 }
 
-// A handshake takes milliseconds. More than this many at once mean an attack or a cluster that boots; then the oldest is dropped.
+// A handshake takes milliseconds. More than this many at once mean an attack or a booting cluster, and then the oldest is dropped.
 const MAX_ARRIVING = 256
 
 /** Creates the acceptor of one listener. */
 export function createAcceptor({ tls, stepTimeoutMs, handshake, onFailure }: AcceptorOptions): Acceptor {
-  const arriving = new Set<AbortController>()
+  const pending = new Set<AbortController>()
   const startTls = tls && createTlsAcceptor(tls)
 
   async function run(raw: Socket, signal: AbortSignal): Promise<void> {
@@ -66,20 +66,23 @@ export function createAcceptor({ tls, stepTimeoutMs, handshake, onFailure }: Acc
 
   return {
     take(socket) {
-      const [oldest] = arriving
-      if (oldest !== undefined && arriving.size >= MAX_ARRIVING) {
-        arriving.delete(oldest)
+      const [oldest] = pending
+      if (oldest !== undefined && pending.size >= MAX_ARRIVING) {
+        pending.delete(oldest)
         oldest.abort(
-          new RollcallError('crowded_out', `[beam] expected at most ${MAX_ARRIVING} handshakes at once, got more`),
+          new RollcallError(
+            'crowded_out',
+            `The handshake was dropped, because ${MAX_ARRIVING} newer ones are in progress.`,
+          ),
         )
       }
       const controller = new AbortController()
-      arriving.add(controller)
-      void run(socket, controller.signal).finally(() => arriving.delete(controller))
+      pending.add(controller)
+      void run(socket, controller.signal).finally(() => pending.delete(controller))
     },
 
     dropAll(reason) {
-      for (const controller of arriving) controller.abort(reason)
+      for (const controller of pending) controller.abort(reason)
     },
   }
 }

@@ -26,7 +26,7 @@ export interface BootCaller extends Introduction {
 /** The name that nodes call, and what happens while they wait. */
 export interface BootCallOptions {
   readonly name: NodeName
-  /** The cookies of which a caller must have one. */
+  /** A caller must know one of these cookies. */
   readonly cookies: () => readonly string[]
   /** @default plain TCP */
   readonly tls?: TlsFiles | undefined
@@ -50,7 +50,7 @@ export interface BootListenerOptions extends BootCallOptions {
   readonly log: Log
 }
 
-/** Returns the function that answers the call on an accepted socket. */
+/** Returns the function that handles the boot call on an accepted socket. */
 export function answerBootCalls(options: BootCallOptions): (socket: Socket) => void {
   const { name, cookies, tls, challenges, hold, onFailure, signal } = options
   const self = introductionOf(createNode(name))
@@ -66,7 +66,7 @@ export function answerBootCalls(options: BootCallOptions): (socket: Socket) => v
 
   async function holdCaller(caller: Introduction, { socket, reader, headerBytes }: Incoming): Promise<void> {
     const gone = new AbortController()
-    // A waiting node sends nothing, so this read ends only when it gives up.
+    // A waiting node sends nothing, so this read ends only when it returns up.
     const giveUp = () => gone.abort()
     reader.next(headerBytes, 0).then(giveUp, giveUp)
     held.add(socket)
@@ -95,7 +95,7 @@ export async function listenForBootCalls(options: BootListenerOptions): Promise<
   const server = createServer(answerBootCalls(options))
   const port = await listen(server, options)
   server.on('error', (error) =>
-    emitEvent(log, { type: 'accept_failed', node: name }, `a boot call could not be accepted: ${error.message}`),
+    emitEvent(log, { type: 'accept_failed', node: name }, `cannot accept a boot call: ${error.message}`),
   )
   if (signal.aborted) server.close()
   else signal.addEventListener('abort', () => server.close())
@@ -124,5 +124,7 @@ async function listen(server: Server, { name, port, epmd }: BootListenerOptions)
     if ((cause as NodeJS.ErrnoException).code !== 'EADDRNOTAVAIL') break
   }
   const advice = 'Without epmd, the controller needs an address on which no node listens.'
-  throw new RollcallError('listen_failed', `[boot] Cannot listen as ${name}: ${causeOf(cause)}. ${advice}`, { cause })
+  throw new RollcallError('listen_failed', `Cannot listen for boot calls as ${name} (${causeOf(cause)}). ${advice}`, {
+    cause,
+  })
 }

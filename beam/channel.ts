@@ -1,3 +1,5 @@
+// The interfaces between the layers of a node: a `LocalNode` (node.ts) has mailboxes, which exchange signals with a peer over a `Channel`
+// (connection.ts, or the loopback in member.ts).
 import type { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import type { Pid, Ref, Term } from './etf/term.ts'

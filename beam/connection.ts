@@ -1,3 +1,5 @@
+// An established distribution connection: it frames control messages, applies backpressure, and sends ticks. As in OTP, the tick time is divided
+// into quarters. A node sends a tick in each quarter in which it sent nothing else, and drops a peer after four silent quarters.
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { factOf } from '../core/common/excerpt.ts'
@@ -74,7 +76,7 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
   let seen = reader.received()
   let silentQuarters = 0
   let timer = setInterval(onQuarter, quarterOf(tickTimeMs))
-  socket.on('drain', letNextSend)
+  socket.on('drain', runWaitingSends)
 
   function end(error: RollcallError, lingers = false): void {
     if (closing.signal.aborted) return
@@ -87,10 +89,10 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
     const listeners = [...endings]
     endings.clear()
     for (const listener of listeners) listener(error)
-    letNextSend()
+    runWaitingSends()
   }
 
-  function letNextSend(): void {
+  function runWaitingSends(): void {
     while (socket.writableLength < FULL_BYTES || closing.signal.aborted) {
       const next = waiting.shift()
       if (next === undefined) return
@@ -109,10 +111,7 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
     socket.write(frame)
     if (socket.writableLength > MAX_UNSENT_BYTES) {
       end(
-        new RollcallError(
-          'connection_lost',
-          `[beam] expected ${peer} to read, got ${socket.writableLength} bytes unsent`,
-        ),
+        new RollcallError('connection_lost', `${peer} has stopped reading: ${socket.writableLength} bytes are unsent.`),
       )
     }
   }
@@ -131,17 +130,12 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
     silentQuarters = reader.received() === seen ? silentQuarters + 1 : 0
     seen = reader.received()
     if (silentQuarters < 4) return
-    end(
-      new RollcallError(
-        'peer_silent',
-        `[beam] expected a tick from ${peer}, got nothing for the whole tick time: is it reachable?`,
-      ),
-    )
+    end(new RollcallError('peer_silent', `${peer} sent nothing for a whole tick time. Check that it is reachable.`))
   }
 
   function onTick(): void {
     // The peer's tick time may be shorter than ours. Replying to its ticks keeps the connection alive there. Two nodes that both
-    // reply do not go on for ever: a node does not reply if it has written since the last tick.
+    // reply do not go on forever: a node does not reply if it has written since the last tick.
     if (!wroteSinceTick) write(TICK)
     wroteSinceTick = false
   }
@@ -157,10 +151,10 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
         onTick()
         continue
       }
-      if (frame[0] !== PASS_THROUGH) throw violated(peer, 'a pass-through frame', `type ${frame[0]}`)
+      if (frame[0] !== PASS_THROUGH) throw violated(peer, `a frame of type ${frame[0]} instead of a pass-through frame`)
       const control = decodeFrom(frame, 1)
       const payload = control.next < frame.length ? decodeFrom(frame, control.next) : { term: atom('undefined') }
-      if (!isTuple(control.term)) throw violated(peer, 'a control message', 'another term')
+      if (!isTuple(control.term)) throw violated(peer, 'a control message that is not a tuple')
       self.receive(control.term.elements, payload.term, connection)
     }
   }
@@ -186,7 +180,7 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
           reject(error)
         }
       })
-      letNextSend()
+      runWaitingSends()
       return promise
     },
     setTickTime(tickTimeMs) {
@@ -195,18 +189,12 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
       timer = setInterval(onQuarter, quarterOf(tickTimeMs))
     },
     close({ lingers = false } = {}) {
-      end(
-        new RollcallError(
-          'connection_closed',
-          `[beam] expected a connection to ${peer}, got one that this node has closed`,
-        ),
-        lingers,
-      )
+      end(new RollcallError('connection_closed', `This node closed its connection to ${peer}.`), lingers)
     },
   }
   read().catch((error: unknown) => {
     if (!(error instanceof RollcallError)) return end(lost(peer, error))
-    end(error.code === 'etf' ? violated(peer, 'a term', `other bytes (${factOf(error.message)})`, error) : error)
+    end(error.code === 'etf' ? violated(peer, `data that cannot be decoded (${factOf(error.message)})`, error) : error)
   })
   return connection
 }
@@ -223,13 +211,12 @@ function quarterOf(tickTimeMs: number): number {
 }
 
 function lost(peer: NodeName, cause?: unknown): RollcallError {
-  const got = cause === undefined ? 'one that the peer has closed' : causeOf(cause)
-  return new RollcallError('connection_lost', `[beam] expected an open connection to ${peer}, got ${got}`, {
-    cause,
-  })
+  const message =
+    cause === undefined ? `${peer} closed the connection.` : `Lost the connection to ${peer} (${causeOf(cause)}).`
+  return new RollcallError('connection_lost', message, { cause })
 }
 
-function violated(peer: NodeName, expected: string, got: string, cause?: unknown): RollcallError {
-  const message = `[beam] expected ${expected} from ${peer}, got ${got}: is it an Erlang node?`
+function violated(peer: NodeName, what: string, cause?: unknown): RollcallError {
+  const message = `${peer} sent ${what}. Check that it is an Erlang node.`
   return new RollcallError('protocol_violated', message, { cause })
 }

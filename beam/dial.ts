@@ -1,3 +1,5 @@
+// Opens an outgoing connection in the same steps as `net_kernel`: look up the port in epmd, connect over TCP or TLS, and do the handshake. Each step
+// has its own timeout and its own error code, so a failed dial says where it stopped.
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
@@ -97,7 +99,7 @@ export async function identifyAt(
   }
 }
 
-/** Completes the caller's options to those of a handshake. */
+/** Builds the handshake's options from the caller's. */
 function handshakeWith<Options extends Pick<DialOptions, 'self' | 'tls'>>(
   peer: string,
   options: Options,
@@ -123,16 +125,16 @@ async function connectTo(
   return socket
 }
 
-/** The error for a port of a peer that does not answer. */
+/** The error for a peer whose distribution port cannot be reached. */
 export function portUnreachable(peer: NodeName, port: number, cause: unknown): RollcallError {
   return failure('port_unreachable', peer, port, cause)
 }
 
 function failure(code: 'port_unreachable' | 'tls_failed', peer: NodeName, port: number, cause: unknown): RollcallError {
-  const check =
+  const where = `${peer} on port ${port} (${causeOf(cause)})`
+  const message =
     code === 'tls_failed'
-      ? 'does it use TLS, is its certificate signed by the configured ca, and does the certificate contain the host?'
-      : 'does the node listen there, and does a firewall allow the connection?'
-  const message = `[beam] expected ${peer} to answer on port ${port}, got ${causeOf(cause)}: ${check}`
+      ? `Cannot establish TLS with ${where}. Check that it uses TLS, and that its certificate is signed by the configured ca and contains the host.`
+      : `Cannot reach ${where}. Check that the node listens there and that the firewall allows the connection.`
   return new RollcallError(code, message, { cause })
 }

@@ -1,7 +1,8 @@
+// Both sides of the `gen_server` protocol (call, cast and reply), plus plain sends and monitors.
 import type { Added } from '../core/common/added.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
-import { ask, type CallOptions } from './request.ts'
+import { sendRequest, type CallOptions } from './request.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Ref, type Term, tuple } from './etf/term.ts'
 import { raised } from './rpc-server.ts'
 import type { Channel, Mailbox, Signal } from './channel.ts'
@@ -57,9 +58,9 @@ export function reply({ pid, tag }: Caller, value: Term, { server, channel }: { 
  * another process kills the mailbox.
  */
 export function serve(handler: Handler, mailbox: () => Mailbox, onError: (error: unknown) => void) {
-  async function answer(from: Caller, request: Term, channel: Channel): Promise<void> {
+  async function handleCall(from: Caller, request: Term, channel: Channel): Promise<void> {
     try {
-      if (handler.call === undefined) throw new TypeError('the process at this name takes no calls')
+      if (handler.call === undefined) throw new TypeError('this process has no call handler')
       reply(from, await handler.call(request, from.pid), { server: mailbox().pid, channel })
     } catch (error) {
       const monitor = aliasOf(from.tag) ?? from.tag
@@ -67,7 +68,7 @@ export function serve(handler: Handler, mailbox: () => Mailbox, onError: (error:
     }
   }
 
-  async function take(message: Term, { peer }: Channel): Promise<void> {
+  async function handleMessage(message: Term, { peer }: Channel): Promise<void> {
     try {
       const cast = isTuple(message, 2) && isAtom(message.elements[0], '$gen_cast') ? message.elements[1] : undefined
       if (cast === undefined) await handler.info?.(message, peer)
@@ -79,9 +80,9 @@ export function serve(handler: Handler, mailbox: () => Mailbox, onError: (error:
 
   return (signal: Signal, channel: Channel): void => {
     if (signal.type === 'closed') return onError(signal.error)
-    if (signal.type === 'exit') return void take(tuple(atom('EXIT'), signal.from, signal.term), channel)
+    if (signal.type === 'exit') return void handleMessage(tuple(atom('EXIT'), signal.from, signal.term), channel)
     const called = signal.type === 'message' ? readServerCall(signal.term) : undefined
-    void (called === undefined ? take(signal.term, channel) : answer(called.from, called.request, channel))
+    void (called === undefined ? handleMessage(signal.term, channel) : handleCall(called.from, called.request, channel))
   }
 }
 
@@ -96,7 +97,7 @@ export function sendTo(channel: Channel, target: Target, message: Term, from: Pi
 
 /**
  * Calls a `gen_server` as `gen_server:call` does, and resolves with the reply. Rejects with `call_failed` if the process does not
- * exist or ends before it replies, and with the errors of {@link ask}.
+ * exist or ends before it replies, and with the errors of {@link sendRequest}.
  */
 export function callServer(
   channel: Channel,
@@ -107,7 +108,7 @@ export function callServer(
   const what = `${'type' in target ? 'a process' : target.name} at ${channel.peer}`
   const server = 'type' in target ? target : atom(target.name)
   const ref = channel.self.createRef()
-  return ask(channel, {
+  return sendRequest(channel, {
     what,
     timeoutMs,
     signal,
@@ -119,7 +120,7 @@ export function callServer(
       if (event.type === 'closed') return undefined
       if (event.type === 'down') {
         const end = showTerm(event.term)
-        return new RollcallError('call_failed', `[beam] expected a reply from ${what}, got its exit reason: ${end}`)
+        return new RollcallError('call_failed', `The call to ${what} failed with exit reason ${end}.`)
       }
       // Only the called process knows this mailbox, so any pair is a tag and a reply.
       return event.type === 'message' && isTuple(event.term, 2) ? event.term.elements[1] : undefined

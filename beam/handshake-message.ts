@@ -1,3 +1,4 @@
+// Encodes and decodes the messages of the handshake. handshake.ts explains their order.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { type ErrorCode, RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -98,7 +99,7 @@ export function decodeStatus(body: Buffer): string {
 export function decodeChallenge(body: Buffer): Introduction & { challenge: number } {
   if (body[0] !== 0x4e || body.length < 19) throw garbled('a challenge of version 6 (OTP 23 or later)', body)
   const end = 19 + body.readUInt16BE(17)
-  if (body.length < end) throw garbled('a whole name', body)
+  if (body.length < end) throw garbled('a complete name', body)
   return {
     flags: body.readBigUInt64BE(1),
     challenge: body.readUInt32BE(9),
@@ -116,7 +117,7 @@ export function digest(cookie: string, challenge: number): Buffer {
 export function decodeName(body: Buffer): Introduction {
   if (body[0] !== 0x4e || body.length < 15) throw garbled('a name of version 6 (OTP 23 or later)', body)
   const end = 15 + body.readUInt16BE(13)
-  if (body.length < end) throw garbled('a whole name', body)
+  if (body.length < end) throw garbled('a complete name', body)
   return { flags: body.readBigUInt64BE(1), creation: body.readUInt32BE(9), name: body.toString('latin1', 15, end) }
 }
 
@@ -153,11 +154,11 @@ export function garbled(expected: string, got: Buffer | string): RollcallError {
   const shown = typeof got === 'string' ? got : got.subarray(0, 16).toString('hex') || 'an empty frame'
   return failure(
     'handshake_garbled',
-    `${expected}, got ${shown}: is it an Erlang node, and do both nodes or neither use TLS?`,
+    `Invalid handshake message: expected ${expected}, got ${shown}. Check that the peer is an Erlang node, and that both nodes or neither use TLS.`,
   )
 }
 
-/** Creates a RollcallError of the handshake. The message begins with what was expected. */
+/** Creates the error for a failed handshake. */
 export function failure(code: ErrorCode, message: string, cause?: unknown): RollcallError {
-  return new RollcallError(code, `[handshake] expected ${message}`, { cause })
+  return new RollcallError(code, message, { cause })
 }

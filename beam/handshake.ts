@@ -1,3 +1,8 @@
+// The distribution handshake, version 6, for both sides. The dialling node sends its name. The accepting node replies with a status and a challenge.
+// The dialling node returns a digest of the cookie and that challenge, with a challenge of its own, and the accepting node acknowledges with its digest.
+//
+// Invariants: the cookie is never sent; nothing changes in this node before the peer has proven the cookie; and this node never computes a digest for
+// one of its own open challenges, which would let a peer without the cookie reflect it.
 import { randomBytes } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
@@ -22,7 +27,7 @@ import {
   type Introduction,
   proves,
 } from './handshake-message.ts'
-import { otherName } from './name-kind.ts'
+import { nameMismatch } from './name-kind.ts'
 import { causeOf, type FrameReader, STEP_TIMEOUT_MS } from './socket.ts'
 import { certificateRefused } from './tls-refusal.ts'
 
@@ -73,9 +78,9 @@ export async function initiate(
   }: HandshakeOptions & { readonly peer: NodeName; readonly replaces?: boolean | undefined },
 ): Promise<Handshake> {
   const { self, cookie, challenges } = options
-  return await converse(socket, reader, { ...options, peer }, async (dialogue) => {
+  return await withDialogue(socket, reader, { ...options, peer }, async (dialogue) => {
     const { status, challenged } = await introduce(dialogue, { self, peer, replaces })
-    if (challenged.name !== peer) throw otherName(peer, challenged.name)
+    if (challenged.name !== peer) throw nameMismatch(peer, challenged.name)
     await exchangeProofs(dialogue, challenged, { cookie, challenges })
     return { peer: challenged, replaced: status === 'alive' }
   })
@@ -84,14 +89,14 @@ export async function initiate(
 /** The options of {@link identify}. */
 export interface IdentifyOptions extends Omit<HandshakeOptions, 'cookie'> {
   /**
-   * The cookie that the peer must prove. Without one, it gets no answer to its challenge, and notices nothing. `isConnected`: it has a connection
-   * under this node's name, which a proof would replace.
+   * The cookie that the peer must prove. Without one, the peer's challenge is left unanswered, and it notices nothing. `isConnected` says that the peer has a
+   * connection under this node's name, which a proof would replace.
    */
   readonly cookieFor?: ((peer: Introduction, context: { isConnected: boolean }) => string | undefined) | undefined
 }
 
 /**
- * Asks the node on a new socket for its whole name: epmd knows only the part before the `@`. The caller must destroy the socket then. Rejects as
+ * Asks the node on a new socket for its full name: epmd knows only the part before the `@`. The caller must destroy the socket then. Rejects as
  * {@link initiate} does.
  */
 export async function identify(
@@ -99,7 +104,7 @@ export async function identify(
   reader: FrameReader,
   options: IdentifyOptions & { readonly peer: string },
 ): Promise<Introduction> {
-  return await converse(socket, reader, options, async (dialogue) => {
+  return await withDialogue(socket, reader, options, async (dialogue) => {
     const { status, challenged } = await introduce(dialogue, options)
     const cookie = options.cookieFor?.(challenged, { isConnected: status === 'alive' })
     if (cookie !== undefined) await exchangeProofs(dialogue, challenged, { cookie, challenges: options.challenges })
@@ -120,7 +125,7 @@ async function exchangeProofs(
   })
 }
 
-/** Sends the own name, and resolves with the status and the challenge of the peer. */
+/** Sends this node's name, and resolves with the status and the challenge of the peer. */
 async function introduce(
   { send, receive }: Dialogue,
   { self, peer, replaces = true }: { self: Introduction; peer: string; replaces?: boolean | undefined },
@@ -149,9 +154,9 @@ export interface AcceptOptions extends HandshakeOptions {
  * `digest_wrong`, `handshake_closed`, `handshake_timeout` or `handshake_garbled`.
  */
 export async function accept(socket: Duplex, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
-  return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
+  return await withDialogue(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
     const { peer, status, challenge } = await requireProof(dialogue, { ...options, cookies: [options.cookie] })
-    if (!options.admit(peer, status)) throw turnedAway(peer, status)
+    if (!options.admit(peer, status)) throw peerRefused(peer, status)
     dialogue.send(encodeAck(digest(options.cookie, challenge)))
     return { peer, replaced: status === 'alive' }
   })
@@ -166,7 +171,7 @@ export async function authenticate(
   reader: FrameReader,
   options: Omit<HandshakeOptions, 'cookie'> & { readonly cookies: readonly string[] },
 ): Promise<Introduction> {
-  return await converse(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
+  return await withDialogue(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
     return (await requireProof(dialogue, { ...options, answer: () => 'ok' })).peer
   })
 }
@@ -182,11 +187,12 @@ async function requireProof(
   }: Omit<AcceptOptions, 'admit' | 'cookie'> & { cookies: readonly string[] },
 ): Promise<{ peer: Introduction; status: Status; challenge: number }> {
   const peer = decodeName(await receive('name'))
-  if (!isErlangName(peer.name)) throw failure('handshake_garbled', `a node name, got ${JSON.stringify(peer.name)}`)
+  if (!isErlangName(peer.name))
+    throw failure('handshake_garbled', `The dialling node sent an invalid node name, ${JSON.stringify(peer.name)}.`)
   const status = areSufficient(peer.flags) ? answer(peer) : 'not_allowed'
   send(encodeStatus(status))
-  if (status === 'nok' || status === 'not_allowed') throw turnedAway(peer, status)
-  if (status === 'alive' && decodeStatus(await receive('status')) !== 'true') throw turnedAway(peer, status)
+  if (status === 'nok' || status === 'not_allowed') throw peerRefused(peer, status)
+  if (status === 'alive' && decodeStatus(await receive('status')) !== 'true') throw peerRefused(peer, status)
 
   return await challengePeer(challenges, async (challenge) => {
     send(encodeChallenge({ ...self, challenge }))
@@ -196,12 +202,12 @@ async function requireProof(
   })
 }
 
-/** Runs `ask` with a new challenge, which is in `challenges` until `ask` ends. */
-async function challengePeer<T>(challenges: Set<number>, ask: (challenge: number) => Promise<T>): Promise<T> {
+/** Runs `exchange` with a new challenge, which is in `challenges` until `exchange` ends. */
+async function challengePeer<T>(challenges: Set<number>, exchange: (challenge: number) => Promise<T>): Promise<T> {
   const challenge = randomBytes(4).readUInt32BE()
   challenges.add(challenge)
   try {
-    return await ask(challenge)
+    return await exchange(challenge)
   } finally {
     challenges.delete(challenge)
   }
@@ -215,7 +221,7 @@ interface Dialogue {
 type HandshakeStep = 'name' | 'status' | 'challenge' | 'reply' | 'ack'
 
 /** Runs `talk` with functions that send and receive frames. Each frame of the peer must arrive within `stepTimeoutMs`. */
-async function converse<Result>(
+async function withDialogue<Result>(
   socket: Duplex,
   reader: FrameReader,
   {
@@ -235,7 +241,7 @@ async function converse<Result>(
   }
 
   function receive(step: HandshakeStep): Promise<Buffer> {
-    const overdue = `${step} from ${peer} within ${stepTimeoutMs} ms, got none: is its VM overloaded?`
+    const overdue = `The handshake timed out after ${stepTimeoutMs} ms, waiting for the ${step} from ${peer}. Check whether its VM is overloaded.`
     return withTimeout({ ms: stepTimeoutMs }, (limit) => {
       limit.addEventListener('abort', () => isOverdue(limit) && socket.destroy(failure('handshake_timeout', overdue)))
       return read(step)
@@ -252,7 +258,7 @@ async function converse<Result>(
         throw certificateRefused(peer, error) ?? closed({ step, peer, isTls }, error)
       // Without TLS here, the alert of a node with TLS looks like the length of a long frame.
       throw error.code === 'frame_too_large'
-        ? garbled(`a ${step} from ${peer}`, 'something longer, as from TLS')
+        ? garbled(`the ${step} from ${peer}`, 'an oversized frame, possibly TLS')
         : error
     }
   }
@@ -270,41 +276,47 @@ async function converse<Result>(
   }
 }
 
-function turnedAway({ name }: Introduction, status: Status): RollcallError {
-  const check = status === 'not_allowed' ? ': does beam.allow contain its name?' : ''
-  return failure('handshake_refused', `${name} to be accepted, got it refused with status ${status}${check}`)
+function peerRefused({ name }: Introduction, status: Status): RollcallError {
+  const advice = status === 'not_allowed' ? ' Check that beam.allow contains its name.' : ''
+  return failure('handshake_refused', `Refused a connection from ${name} with status ${status}.${advice}`)
 }
 
 function digestWrong(peer: NodeName): RollcallError {
   return failure(
     'digest_wrong',
-    `${peer} to prove that it knows the cookie, got a wrong digest: do both nodes have the same cookie?`,
+    `${peer} sent a wrong digest in the handshake, probably a cookie mismatch. Check that both sides use the same cookie.`,
   )
 }
 
 function reflected(peer: NodeName): RollcallError {
   return failure(
     'challenge_reflected',
-    `a challenge of ${peer}, got one of this node: that host has no cookie and tries to use this node's answer; remove it from the source that lists it`,
+    `${peer} sent back this node's own challenge, in an attempt to connect without the cookie. Remove that host from the source that lists it.`,
   )
 }
 
 function refused(status: string, peer: NodeName, self: NodeName): RollcallError {
   if (status === 'nok')
-    return failure('handshake_nok', `status ok from ${peer}, got nok: that node is dialling this one at the same time`)
+    return failure(
+      'handshake_nok',
+      `${peer} refused the connection (nok), because it is dialling this node at the same time.`,
+    )
   if (status === 'not_allowed') return notAllowed(peer, [self])
   if (status === 'alive') {
-    const message = `[handshake] Another agent named ${self} is connected to ${peer}. Give each controller its own name with node: in its config.`
+    const message = `Another agent named ${self} is connected to ${peer}. Give each controller its own name with node: in its config.`
     return new RollcallError('name_in_use', message)
   }
-  return failure('handshake_refused', `status ok from ${peer}, got ${excerpt(status)}: is it an Erlang node?`)
+  return failure(
+    'handshake_refused',
+    `${peer} refused the handshake with status ${excerpt(status)}. Check that it is an Erlang node.`,
+  )
 }
 
 /** The error for a peer that allows only some names to connect, and none of these. */
 export function notAllowed(peer: NodeName, names: readonly NodeName[]): RollcallError {
   const quoted = names.map((name) => `'${name}'`).join(', ')
-  const advice = `allow the name there, by net_kernel:allow([${quoted}]) or by beam.allow of a JavaScript node`
-  return failure('not_allowed', `${peer} to let ${names.join(' and ')} connect, got not_allowed: ${advice}`)
+  const advice = `Allow the name there with net_kernel:allow([${quoted}]), or with beam.allow on a JavaScript node.`
+  return failure('not_allowed', `${peer} does not allow ${names.join(' or ')} to connect (not_allowed). ${advice}`)
 }
 
 interface Ended {
@@ -318,12 +330,16 @@ function closed({ step, peer, isTls }: Ended, cause?: unknown): RollcallError {
     // The BEAM sends no reason. It closes the connection, and writes "Invalid challenge reply" to its own log.
     return failure(
       'cookie_rejected',
-      `${peer} to accept the cookie, got a closed connection: do both nodes have the same cookie?`,
+      `${peer} closed the connection during the handshake, probably a cookie mismatch. Check that both sides use the same cookie.`,
       cause,
     )
   }
-  const got = cause === undefined ? 'a closed connection' : causeOf(cause)
-  const check = isTls ? 'does it accept the certificate of this node' : 'do both nodes or neither use TLS'
-  const advice = `is it an Erlang node, and ${check}? A service mesh closes each connection if the node does not listen`
-  return failure('handshake_closed', `${step} from ${peer}, got ${got}: ${advice}`, cause)
+  const reason = cause === undefined ? '' : ` (${causeOf(cause)})`
+  const check = isTls ? "it accepts this node's certificate" : 'both nodes or neither use TLS'
+  const advice = `Check that it is an Erlang node, and that ${check}. A service mesh also closes connections if the node is not listening.`
+  return failure(
+    'handshake_closed',
+    `The connection closed before the handshake ${step} from ${peer} arrived${reason}. ${advice}`,
+    cause,
+  )
 }

@@ -1,4 +1,7 @@
-// The package entry `rollcall/beam`: a node of an Erlang mesh in JavaScript, and its terms.
+// The package entry `rollcall/beam`: an Erlang node in JavaScript, and its terms.
+//
+// This directory implements the Erlang distribution protocol and knows nothing about discovery. The controller and the sidecar use its lower layers
+// (dial.ts, rpc.ts) to reach the nodes that they manage. README.md has a map of the files.
 export {
   atom,
   binary,

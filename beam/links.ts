@@ -1,3 +1,7 @@
+// The connection table of a JavaScript node, the counterpart of `net_kernel`.
+//
+// Invariant: there is at most one connection per peer. If two nodes dial each other at once, the dial from the greater name wins, as in OTP, and
+// callers on both sides get that connection. A new connection replaces an existing one only after the peer has proven the cookie.
 import type { Socket } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { describeError, RollcallError } from '../core/common/error.ts'
@@ -61,7 +65,7 @@ export interface Links {
   leave(): void
   /** Accepts connections again after `leave`. */
   stay(): void
-  /** Ends all connections, dials and handshakes for good. */
+  /** Ends all connections, dials and handshakes permanently. */
   close(reason: RollcallError): void
 }
 
@@ -75,9 +79,9 @@ interface Dial {
 }
 
 // The peer may have closed our dial in favour of its own, which may still be on its way.
-const CROSSING_MS = 500
+const SIMULTANEOUS_DIAL_MS = 500
 // Ends a dial when the peer's own dial was faster. All dials share it, because creating an error is expensive.
-const SETTLED = new RollcallError('aborted', '[beam] expected one connection to each peer, got a second')
+const SETTLED = new RollcallError('aborted', 'The dial was cancelled, because the peer is already connected.')
 
 /** Creates the connections of a member. There are none at first. */
 export function createLinks(options: LinksOptions): Links {
@@ -89,29 +93,29 @@ export function createLinks(options: LinksOptions): Links {
     tls,
     stepTimeoutMs,
     handshake,
-    onFailure: (error, from) => log.debug({ from, ...describeError(error) }, 'an incoming connection failed'),
+    onFailure: (error, from) => log.debug({ from, ...describeError(error) }, 'incoming connection failed'),
   })
   let closed: RollcallError | undefined
-  let away = false
+  let hasLeft = false
 
   function bringUp(connection: Connection): Connection {
     const { peer } = connection
     const before = up.get(peer)
-    if (closed !== undefined || away) connection.close()
+    if (closed !== undefined || hasLeft) connection.close()
     if (connection.closed.aborted) throw connection.closed.reason
     up.set(peer, connection)
     if (before !== undefined) {
-      log.info({ node: peer }, 'the node has restarted, or runs twice: its new connection replaces the old one')
+      log.info({ node: peer }, 'connection replaced: the peer has restarted or is running twice')
       before.close()
       onChange({ node: peer, up: false })
     }
     onChange({ node: peer, up: true })
-    // Another member in JavaScript has no such function. It answers each tick, so any tick time is right for it.
+    // A JavaScript peer cannot report its tick time. It replies to each tick, so any tick time works for it.
     adoptTickTime(connection).catch((error: unknown) => {
-      log.debug({ node: peer, ...describeError(error) }, 'the node does not tell its tick time')
+      log.debug({ node: peer, ...describeError(error) }, 'cannot read the tick time of the peer')
     })
     connection.onEnd((error) => {
-      log.debug({ node: peer, ...describeError(error) }, 'a link ended')
+      log.debug({ node: peer, ...describeError(error) }, 'connection ended')
       if (up.get(peer) !== connection) return
       up.delete(peer)
       onChange({ node: peer, up: false })
@@ -133,19 +137,19 @@ export function createLinks(options: LinksOptions): Links {
     const { promise: arrived, resolve: arrive } = Promise.withResolvers<Connection>()
     async function run(): Promise<Connection> {
       try {
-        return await Promise.race([arrived, makeOwn()])
+        return await Promise.race([arrived, dialOut()])
       } finally {
         dials.delete(peer)
         ending.abort(SETTLED)
       }
     }
-    async function makeOwn(): Promise<Connection> {
+    async function dialOut(): Promise<Connection> {
       try {
         return bringUp(await dial(peer, dialOptions))
       } catch (error) {
         started.introduced = false
         // If the peer's own dial succeeds, it ends this wait.
-        await setTimeout(patienceAfter(error), undefined, { signal: ending.signal }).catch(() => undefined)
+        await setTimeout(waitAfter(error), undefined, { signal: ending.signal }).catch(() => undefined)
         throw error
       }
     }
@@ -156,15 +160,15 @@ export function createLinks(options: LinksOptions): Links {
   }
 
   /** How long to wait for the peer's own dial after this one failed, in ms. The peer answers `nok` or only closes if it dials us itself. */
-  function patienceAfter(error: unknown): number {
+  function waitAfter(error: unknown): number {
     const { code } = describeError(error)
     if (code === 'handshake_nok') return stepTimeoutMs
-    return code === 'handshake_closed' || code === 'cookie_rejected' ? CROSSING_MS : 0
+    return code === 'handshake_closed' || code === 'cookie_rejected' ? SIMULTANEOUS_DIAL_MS : 0
   }
 
   /** The status for a peer that dials us. If both nodes dial, the dial of the greater name wins, as in OTP. */
   function answer({ name }: Introduction): Status {
-    if (away || name === self.name) return 'not_allowed'
+    if (hasLeft || name === self.name) return 'not_allowed'
     if (allow !== undefined && !allow.some((pattern) => matches(pattern, name))) return 'not_allowed'
     if (up.has(name)) return 'alive'
     if (dials.get(name)?.introduced !== true) return 'ok'
@@ -172,7 +176,7 @@ export function createLinks(options: LinksOptions): Links {
   }
 
   function admit({ name, creation }: Introduction, status: Status): boolean {
-    if (closed !== undefined || away) return false
+    if (closed !== undefined || hasLeft) return false
     if (dials.get(name)?.introduced === true && self.name > name) return false
     // Another connection may have come up during this handshake. Only a restarted peer, with a new creation, may replace it.
     return status === 'alive' || up.get(name)?.creation !== creation
@@ -197,9 +201,9 @@ export function createLinks(options: LinksOptions): Links {
 
     async connect(peer, { address, signal } = {}) {
       if (closed !== undefined) throw closed
-      if (peer === self.name) throw new RollcallError('own_name', `[beam] expected another node, got ${peer} itself`)
+      if (peer === self.name) throw new RollcallError('own_name', `${peer} cannot connect to itself.`)
       signal?.throwIfAborted()
-      away = false
+      hasLeft = false
       const present = up.get(peer)
       if (present !== undefined) return present
       const { promise } = dials.get(peer) ?? startDial(peer, address)
@@ -212,18 +216,15 @@ export function createLinks(options: LinksOptions): Links {
     },
 
     leave() {
-      away = true
-      const reason = new RollcallError(
-        'aborted',
-        `[beam] expected ${self.name} in its mesh, got a node that has left it`,
-      )
+      hasLeft = true
+      const reason = new RollcallError('aborted', `The dial was cancelled, because ${self.name} has left the cluster.`)
       for (const { end } of dials.values()) end(reason)
       // The last message is the leave notice.
       for (const connection of up.values()) connection.close({ lingers: true })
     },
 
     stay() {
-      away = false
+      hasLeft = false
     },
 
     close(reason) {

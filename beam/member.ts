@@ -1,3 +1,5 @@
+// A JavaScript node (`mode: member` in the config): this process as a full peer of an Erlang cluster. `startMember` combines a listener, an epmd
+// registration, the connection table (links.ts) and the local processes (node.ts).
 import { once } from 'node:events'
 import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
@@ -82,7 +84,7 @@ export interface MemberOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'm
 }
 
 /**
- * This process as a node of the mesh. In terms, a list is an array, a binary a `Uint8Array`, an integer a `number` or `bigint`;
+ * This process as a node of the cluster. In terms, a list is an array, a binary a `Uint8Array`, an integer a `number` or `bigint`;
  * `atom`, `tuple`, `binary` and `charlist` create the others. Sending to a node connects to it first if necessary.
  */
 export interface StartedMember {
@@ -134,7 +136,7 @@ export interface StartedMember {
   stop(): Promise<void>
 }
 
-/** A node for `distributionOf`: one from {@link startMember}, or a program's own, which needs neither `stay` nor `whereis`. */
+/** A node for `distributionOf`: one from {@link startMember}, or a custom one, which needs neither `stay` nor `whereis`. */
 export interface MemberNode extends WithAdded<StartedMember, 'stay' | 'whereis'> {}
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
@@ -142,6 +144,12 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 /**
  * Starts a node in this process. Resolves when the node listens and is registered in epmd. Rejects with `listen_failed`,
  * `name_taken`, `epmd_unreachable` or `epmd_bind`. No socket stays open then.
+ *
+ * @example
+ * const node = await startMember({ name: 'cart@127.0.0.1', cookie: 'secret' })
+ * node.expose({ cart: { count: () => 3 } }) // rpc:call('cart@127.0.0.1', cart, count, [])
+ * await node.call({ node: 'shop@127.0.0.1', name: 'stock' }, atom('count')) // gen_server:call({stock, 'shop@127.0.0.1'}, count)
+ * await node.stop()
  */
 export async function startMember(options: MemberOptions): Promise<StartedMember> {
   requireModernRuntime('rollcall/beam')
@@ -161,14 +169,14 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   })
   const { server, port } = await listen(links, options)
   server.on('error', (error) =>
-    emitEvent(log, { type: 'accept_failed', node: name }, `a connection could not be accepted: ${error.message}`),
+    emitEvent(log, { type: 'accept_failed', node: name }, `cannot accept a connection: ${error.message}`),
   )
   // As every node of the BEAM does, so that one agent can see the whole mesh.
   self.expose({ erlang: { nodes: (kind) => connectedTo(kind, links.list()) } })
   let registration: EpmdRegistration | undefined
   try {
-    registration = await enter()
-    log.info({ node: name, port, epmd: registration && epmdPort }, 'is a node of the mesh')
+    registration = await registerWithEpmd()
+    log.info({ node: name, port, epmd: registration && epmdPort }, 'node started')
   } catch (error) {
     await close()
     throw error
@@ -178,15 +186,15 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   const loopback = createLoopback(self, ending.signal)
 
   /** Logs the error of a listener. It must not end the connection that the listener is called for. */
-  function guarded(tell: () => void): void {
+  function guarded(notify: () => void): void {
     try {
-      tell()
+      notify()
     } catch (error) {
-      log.error({ err: error }, 'a listener threw')
+      log.error({ err: error }, 'event listener threw an error')
     }
   }
 
-  async function enter(): Promise<EpmdRegistration | undefined> {
+  async function registerWithEpmd(): Promise<EpmdRegistration | undefined> {
     if (options.port !== undefined) return undefined
     const family = isIPv6(hostOf(name)) ? 6 : 4
     const given = env.ERL_EPMD_ADDRESS?.split(/[ ,]+/).filter((address) => address !== '')
@@ -196,7 +204,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   }
 
   async function close(): Promise<void> {
-    ending.abort(new RollcallError('stopped', `[beam] expected ${name} to run, got a stopped node`))
+    ending.abort(new RollcallError('stopped', `${name} has been stopped.`))
     await registration?.close()
     links.close(ending.signal.reason as RollcallError)
     server.close()
@@ -204,7 +212,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   }
 
   /** Runs `action`, which sends something, with the connection to a node. Connects first if necessary. */
-  async function through<T>(
+  async function withChannel<T>(
     node: NodeName,
     signal: AbortSignal | undefined,
     action: (channel: Channel) => T | Promise<T>,
@@ -216,7 +224,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   }
 
   async function send(target: Target, message: Term): Promise<void> {
-    await through(target.node, undefined, (channel) => sendTo(channel, target, message, sender.pid))
+    await withChannel(target.node, undefined, (channel) => sendTo(channel, target, message, sender.pid))
   }
 
   let stopped: Promise<void> | undefined
@@ -236,24 +244,24 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
     async ping(node, given) {
       try {
         const request = tuple(atom('is_auth'), atom(name))
-        await through(node, given?.signal, (channel) =>
+        await withChannel(node, given?.signal, (channel) =>
           callServer(channel, { node, name: 'net_kernel' }, request, given),
         )
         return true
       } catch (error) {
         given?.signal?.throwIfAborted()
-        log.debug({ node, ...describeError(error) }, 'a ping got no answer')
+        log.debug({ node, ...describeError(error) }, 'ping failed')
         return false
       }
     },
     send,
     call: (target, request, given) =>
-      through(target.node, given?.signal, (channel) => callServer(channel, target, request, given)),
+      withChannel(target.node, given?.signal, (channel) => callServer(channel, target, request, given)),
     cast: (target, request) => send(target, tuple(atom('$gen_cast'), request)),
     rpc: (node, module, called, args, given) =>
-      through(node, given?.signal, (channel) => call(channel, module, called, args, given)),
+      withChannel(node, given?.signal, (channel) => call(channel, module, called, args, given)),
     register(given, handler) {
-      const onError = (error: unknown) => log.error({ name: given, err: error }, 'a registered process failed')
+      const onError = (error: unknown) => log.error({ name: given, err: error }, 'registered process failed')
       const mailbox: Mailbox = self.open(serve(handler, () => mailbox, onError))
       try {
         self.register(given, mailbox)
@@ -270,7 +278,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
       let over = false
       const begin = async () => {
         try {
-          await through(target.node, undefined, (channel) => {
+          await withChannel(target.node, undefined, (channel) => {
             if (!over) undo = monitor(channel, target, (reason) => guarded(() => listener(reason)))
           })
         } catch {
@@ -294,7 +302,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
 
 function connectedTo(kind: Term | undefined, nodes: readonly NodeName[]): Term {
   if (isAtom(kind, 'connected')) return nodes.map(atom)
-  throw new TypeError('expected erlang:nodes(connected), got another kind of nodes')
+  throw new TypeError('a JavaScript node supports only erlang:nodes(connected)')
 }
 
 async function listen(links: Links, { name, listen: given, port: wanted = 0 }: MemberOptions) {
@@ -304,8 +312,8 @@ async function listen(links: Links, { name, listen: given, port: wanted = 0 }: M
     server.listen({ port: wanted, ...(host !== undefined && { host }) })
     await once(server, 'listening')
   } catch (cause) {
-    const place = `${host ?? 'every interface'}, port ${wanted === 0 ? 'any' : wanted}`
-    const message = `[beam] expected to listen at ${place} as ${name}, got ${causeOf(cause)}: is the port free, and does this machine have the address? If it does not, set listen`
+    const where = `${host ?? 'every interface'}, ${wanted === 0 ? 'any port' : `port ${wanted}`}`
+    const message = `Cannot listen as ${name} on ${where} (${causeOf(cause)}). Check that the port is free. If this machine does not have the address, set listen.`
     throw new RollcallError('listen_failed', message, { cause })
   }
   const address = server.address()
@@ -325,9 +333,9 @@ function createLoopback(self: LocalNode, closed: AbortSignal): Channel {
     },
     open: (receive) => self.open(receive, channel),
     onEnd(listener) {
-      const tell = () => listener(closed.reason as RollcallError)
-      closed.addEventListener('abort', tell)
-      return () => closed.removeEventListener('abort', tell)
+      const notify = () => listener(closed.reason as RollcallError)
+      closed.addEventListener('abort', notify)
+      return () => closed.removeEventListener('abort', notify)
     },
   }
   return channel

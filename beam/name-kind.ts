@@ -12,18 +12,18 @@ export function isLongName(node: NodeName): boolean {
  * The error for a node that was dialled as `expected` but calls itself `got`, with what to change. This happens because epmd
  * registers only the part before the `@`.
  */
-export function otherName(expected: NodeName, got: string): RollcallError {
+export function nameMismatch(expected: NodeName, got: string): RollcallError {
   if (!isErlangName(got) || basenameOf(got) !== basenameOf(expected)) {
     return failure(
       'wrong_node',
-      `${expected}, got ${isErlangName(got) ? got : excerpt(got)}: another node listens on its port`,
+      `Dialled ${expected}, but ${isErlangName(got) ? got : excerpt(got)} listens on its port.`,
     )
   }
-  const itself = `${expected}, but the node calls itself ${got}`
+  const itself = `Dialled ${expected}, but the node calls itself ${got}`
   if (isLongName(got) === isLongName(expected)) {
-    return failure('wrong_node', `${itself}: use that name for it, or set RELEASE_NODE=${expected}`)
+    return failure('wrong_node', `${itself}. Use that name for it, or set RELEASE_NODE=${expected} on the node.`)
   }
   const [kind, wanted] = isLongName(got) ? ['long', 'sname'] : ['short', 'name']
-  const advice = `set RELEASE_DISTRIBUTION=${wanted} and RELEASE_NODE=${expected} (erl: -${wanted} ${expected})`
-  return failure('name_kind_mismatch', `${itself}: a ${kind} name; ${advice}`)
+  const advice = `Set RELEASE_DISTRIBUTION=${wanted} and RELEASE_NODE=${expected} (erl: -${wanted} ${expected})`
+  return failure('name_kind_mismatch', `${itself}, a ${kind} name. ${advice}.`)
 }

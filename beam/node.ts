@@ -1,3 +1,5 @@
+// The process layer of a node: pids, registered names, monitors, links and spawn requests. It dispatches the control messages of all connections to
+// mailboxes, and implements just enough of the BEAM that peers get the replies they would get from a real node.
 import { randomBytes } from 'node:crypto'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -24,7 +26,7 @@ interface ExitSignal {
 interface Watcher {
   readonly channel: Channel
   /** Sends the exit reason to the other side. */
-  readonly tell: (reason: Term) => void
+  readonly notify: (reason: Term) => void
 }
 
 // Control messages: https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html#protocol-between-connected-nodes
@@ -80,7 +82,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
   const names = new Map<string, Process>()
   const rpcServer = createRpcServer()
   // The monitors, links and running calls of each connection, with the function that removes them when the connection ends.
-  const remembered = new Map<Channel, Map<string, () => void>>()
+  const tracked = new Map<Channel, Map<string, () => void>>()
   let pids = 0
   let refs = 0
 
@@ -94,17 +96,17 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
     return { type: 'ref', node: name, creation, words: [refs % 2 ** 18, Math.floor(refs / 2 ** 18), 0] }
   }
 
-  function remember(channel: Channel, key: string, forget: () => void): void {
-    const known = remembered.get(channel) ?? new Map<string, () => void>()
-    if (!remembered.has(channel)) {
-      remembered.set(channel, known)
+  function track(channel: Channel, key: string, forget: () => void): void {
+    const known = tracked.get(channel) ?? new Map<string, () => void>()
+    if (!tracked.has(channel)) {
+      tracked.set(channel, known)
       channel.onEnd(() => {
-        remembered.delete(channel)
+        tracked.delete(channel)
         for (const undo of known.values()) undo()
       })
     }
     if (known.size >= MAX_REMEMBERED) {
-      const message = `[beam] expected at most ${MAX_REMEMBERED} monitors, links and running calls of ${channel.peer}, got more`
+      const message = `${channel.peer} has more than ${MAX_REMEMBERED} monitors, links and running calls on this node.`
       throw new RollcallError('flooded', message)
     }
     known.set(key, forget)
@@ -121,9 +123,9 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
     for (const taken of process.names) names.delete(taken)
     const watchers = [...process.watchers]
     process.watchers.clear()
-    for (const [key, { channel, tell }] of watchers) {
-      remembered.get(channel)?.delete(placeOf(process, key))
-      tell(reason)
+    for (const [key, { channel, notify }] of watchers) {
+      tracked.get(channel)?.delete(trackingKey(process, key))
+      notify(reason)
     }
   }
 
@@ -134,7 +136,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
   }
 
   function watch(process: Process, key: string, watcher: Watcher, onChannelEnd: () => void = () => undefined): void {
-    remember(watcher.channel, placeOf(process, key), () => {
+    track(watcher.channel, trackingKey(process, key), () => {
       process.watchers.delete(key)
       onChannelEnd()
     })
@@ -144,25 +146,25 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
   function unwatch(process: Process | undefined, key: string, channel: Channel): void {
     if (process === undefined) return
     process.watchers.delete(key)
-    remembered.get(channel)?.delete(placeOf(process, key))
+    tracked.get(channel)?.delete(trackingKey(process, key))
   }
 
   function onMonitor(watcher: Term, target: Term, ref: Term | undefined, channel: Channel): void {
     if (!isKind(ref, 'ref')) return
     // If the monitor was set on a name, the reply must contain the name, not the pid.
-    const tell = (reason: Term) => channel.send([PAYLOAD_MONITOR_P_EXIT, target, watcher, ref], reason)
+    const notify = (reason: Term) => channel.send([PAYLOAD_MONITOR_P_EXIT, target, watcher, ref], reason)
     const process = find(target)
-    if (process === undefined) tell(atom('noproc'))
-    else watch(process, keyOf(ref), { channel, tell })
+    if (process === undefined) notify(atom('noproc'))
+    else watch(process, keyOf(ref), { channel, notify })
   }
 
   function onLink(linked: Term, target: Term, channel: Channel): void {
     if (!isKind(linked, 'pid')) return
-    const tell = (pid: Term, reason: Term) => channel.send([PAYLOAD_EXIT, pid, linked], reason)
+    const notify = (pid: Term, reason: Term) => channel.send([PAYLOAD_EXIT, pid, linked], reason)
     const process = find(target)
-    if (process === undefined) return tell(target, atom('noproc'))
+    if (process === undefined) return notify(target, atom('noproc'))
     const noConnection = () => process.receive({ type: 'exit', from: linked, term: atom('noconnection') }, channel)
-    watch(process, keyOf(linked), { channel, tell: (reason) => tell(process.pid, reason) }, noConnection)
+    watch(process, keyOf(linked), { channel, notify: (reason) => notify(process.pid, reason) }, noConnection)
   }
 
   function onExit(process: Process, { from, reason, isSent }: ExitSignal, channel: Channel): void {
@@ -171,7 +173,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
     if (!isSent) unwatch(process, keyOf(from), channel)
     if (!isSent || !isAtom(reason, 'kill')) return process.receive({ type: 'exit', from, term: reason }, channel)
     end(process, atom('killed'))
-    const message = `[beam] expected a process that runs, got one that a process at ${from.node} has killed`
+    const message = `The process was killed by a process on ${from.node}.`
     process.receive({ type: 'closed', error: new RollcallError('killed', message) }, channel)
   }
 
@@ -191,19 +193,19 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
       // It does not trap exits. Its function cannot be stopped, but the function's result is ignored.
       if (signal.type === 'exit' && !isAtom(signal.term, 'normal')) end(process, signal.term)
     })
-    const tellDown = (reason: Term) => channel.send([PAYLOAD_MONITOR_P_EXIT, process.pid, from, request], reason)
-    const tellExit = (reason: Term) => channel.send([PAYLOAD_EXIT, process.pid, from], reason)
-    if (has('monitor')) watch(process, keyOf(request), { channel, tell: tellDown })
+    const sendDown = (reason: Term) => channel.send([PAYLOAD_MONITOR_P_EXIT, process.pid, from, request], reason)
+    const sendExit = (reason: Term) => channel.send([PAYLOAD_EXIT, process.pid, from], reason)
+    if (has('monitor')) watch(process, keyOf(request), { channel, notify: sendDown })
     const noConnection = () => end(process, atom('noconnection'))
-    if (has('link')) watch(process, keyOf(from), { channel, tell: tellExit }, noConnection)
+    if (has('link')) watch(process, keyOf(from), { channel, notify: sendExit }, noConnection)
     // Calls without a monitor or a link count towards the limit too.
-    const running = placeOf(process, 'running')
-    remember(channel, running, () => undefined)
+    const running = trackingKey(process, 'running')
+    track(channel, running, () => undefined)
     if (!isQuiet)
       channel.send([SPAWN_REPLY, request, from, (has('link') ? 1 : 0) + (has('monitor') ? 2 : 0), process.pid])
     const finish = async () => {
       const reason = await rpcServer.run(work)
-      remembered.get(channel)?.delete(running)
+      tracked.get(channel)?.delete(running)
       end(process, reason)
     }
     void finish()
@@ -228,7 +230,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
           const watcher = process.watchers.get(keyOf(monitor))
           if (watcher === undefined) return
           unwatch(process, keyOf(monitor), watcher.channel)
-          watcher.tell(reason)
+          watcher.notify(reason)
         },
         close(reason = atom('normal')) {
           undo?.()
@@ -240,8 +242,8 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
     register(given, { pid }) {
       const process = find(pid)
       if (process === undefined || names.has(given)) {
-        const got = process === undefined ? 'its mailbox is closed' : 'the name is taken'
-        throw new RollcallError('name_taken', `[beam] expected a free name for an open mailbox, got ${given}: ${got}`)
+        const reason = process === undefined ? 'its mailbox is closed' : 'the name is taken'
+        throw new RollcallError('name_taken', `Cannot register ${given}: ${reason}.`)
       }
       names.set(given, process)
       process.names.push(given)
@@ -256,9 +258,9 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
 
     receive(control, payload, channel) {
       const [op, first, second, third] = control
-      const [type, place] = DELIVERIES.get(op) ?? []
-      if (type !== undefined && place !== undefined) {
-        const term = place === 'payload' ? payload : control[place]
+      const [type, position] = DELIVERIES.get(op) ?? []
+      if (type !== undefined && position !== undefined) {
+        const term = position === 'payload' ? payload : control[position]
         const process = find(second)
         if (term === undefined || process === undefined) return
         if (type !== 'exit') return process.receive({ type, term }, channel)
@@ -304,10 +306,10 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
 }
 
 /** Replies to `net_adm:ping/1`. Without a reply, the peer would disconnect. */
-function answerPing(message: Term, place: { server: Pid; channel: Channel }): void {
+function answerPing(message: Term, via: { server: Pid; channel: Channel }): void {
   const { from, request } = readServerCall(message) ?? {}
   if (from === undefined || !isTuple(request, 2) || !isAtom(request.elements[0], 'is_auth')) return
-  reply(from, atom('yes'), place)
+  reply(from, atom('yes'), via)
 }
 
 function numberOf({ id, serial }: Pid): number {
@@ -315,7 +317,7 @@ function numberOf({ id, serial }: Pid): number {
 }
 
 /** Contains the process too, because one remote process may monitor several processes here. */
-function placeOf({ pid }: Process, key: string): string {
+function trackingKey({ pid }: Process, key: string): string {
   return `${numberOf(pid)} ${key}`
 }
 

@@ -2,12 +2,11 @@
 // host without `node:net` access to the nodes passes its own `OpenSocket`.
 import { connect } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { HostPort } from '../core/common/host-port.ts'
 import { established, type SocketWait } from './socket.ts'
 
 /** Where a node or an epmd listens. */
-export interface Endpoint {
-  readonly host: string
-  readonly port: number
+export interface Endpoint extends Readonly<HostPort> {
   /** Connects only to the host's addresses of this IP version. @default both */
   readonly family?: 4 | 6 | undefined
 }

@@ -1,3 +1,4 @@
+// One request and its reply over a temporary mailbox, with a timeout. `erpc` calls (rpc.ts) and `gen_server` calls (gen.ts) are built on it.
 import { RollcallError } from '../core/common/error.ts'
 import { MAX_TIMER_MS } from '../runtime/clock.ts'
 import type { Term } from './etf/term.ts'
@@ -14,7 +15,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-interface Request extends CallOptions {
+interface PendingRequest extends CallOptions {
   /** Describes the request in error messages. */
   readonly what: string
   readonly timeoutMs: number
@@ -25,15 +26,15 @@ interface Request extends CallOptions {
   /** Called when the request has settled, before the mailbox closes. */
   end?(mailbox: Mailbox): void
   /** Whether the mailbox stays open after the reply. */
-  readonly lasting?: boolean
+  readonly keepsMailbox?: boolean
 }
 
 /**
  * Sends a request through a mailbox of its own. Settles with the first reply or error that `receive` returns. Rejects also with
  * `rpc_timeout`, the signal's reason, or the error that ended the connection.
  */
-export function ask(channel: Channel, request: Request): Promise<Term> {
-  const { what, timeoutMs, signal, lasting = false } = request
+export function sendRequest(channel: Channel, request: PendingRequest): Promise<Term> {
+  const { what, timeoutMs, signal, keepsMailbox = false } = request
   const { promise, resolve, reject } = Promise.withResolvers<Term>()
   if (channel.closed.aborted) return Promise.reject(channel.closed.reason as RollcallError)
   if (signal?.aborted === true) return Promise.reject(signal.reason as Error)
@@ -45,21 +46,18 @@ export function ask(channel: Channel, request: Request): Promise<Term> {
     clearTimeout(timer)
     signal?.removeEventListener('abort', onAbort)
     request.end?.(mailbox)
-    if (failure || !lasting) mailbox.close()
+    if (failure || !keepsMailbox) mailbox.close()
     if (failure) reject(result)
     else resolve(result as Term)
   }
 
   const onAbort = () => settle(signal?.reason, true)
   const onTimeout = () =>
-    settle(
-      new RollcallError('rpc_timeout', `[rpc] expected an answer from ${what} within ${timeoutMs} ms, got none`),
-      true,
-    )
+    settle(new RollcallError('rpc_timeout', `The call to ${what} timed out after ${timeoutMs} ms.`), true)
   const mailbox = channel.open((event) => {
     if (event.type === 'closed') settle(event.error, true)
-    const answer = request.receive(event)
-    if (answer !== undefined) settle(answer, answer instanceof RollcallError)
+    const result = request.receive(event)
+    if (result !== undefined) settle(result, result instanceof RollcallError)
   })
   // A plain timer: withTimeout would add several promises to each of thousands of calls a second.
   const timer = setTimeout(onTimeout, Math.min(timeoutMs, MAX_TIMER_MS))

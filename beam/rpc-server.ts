@@ -1,3 +1,4 @@
+// Serves `rpc`, `erpc` and `spawn` requests from other nodes. They can call only the functions that the program has exposed.
 import { inspect } from 'node:util'
 import { encode } from './etf/codec.ts'
 import { atom, binary, isAtom, isTuple, type Term, tuple } from './etf/term.ts'
@@ -74,9 +75,9 @@ async function reasonOf(
   { module, name, args, reference }: RpcCall,
 ): Promise<Term> {
   if (exposed === undefined) {
-    const undefinedThere = [tuple(atom(module), atom(name), [...args], [])]
-    if (reference === undefined) return tuple(atom('undef'), undefinedThere)
-    return tuple(reference, atom('error'), atom('undef'), undefinedThere)
+    const stacktrace = [tuple(atom(module), atom(name), [...args], [])]
+    if (reference === undefined) return tuple(atom('undef'), stacktrace)
+    return tuple(reference, atom('error'), atom('undef'), stacktrace)
   }
   const value = (await exposed(...args)) ?? atom('ok')
   return reference === undefined ? atom('normal') : tuple(reference, atom('return'), value)

@@ -1,7 +1,9 @@
+// Runs code on another node: a function, as `erpc:call` does, or Erlang source code through `erl_eval`. Neither loads a module there, which is why a
+// managed node needs no library.
 import { setTimeout as pause } from 'node:timers/promises'
 import { RollcallError } from '../core/common/error.ts'
 import { shorten } from '../core/common/excerpt.ts'
-import { ask, type CallOptions } from './request.ts'
+import { sendRequest, type CallOptions } from './request.ts'
 import { atom, charlist, isAtom, isKind, isTuple, type Pid, type Term, textOf, tuple } from './etf/term.ts'
 import type { Channel, Signal } from './channel.ts'
 
@@ -124,15 +126,15 @@ function spawn(
   { timeoutMs = CALL_TIMEOUT_MS, signal }: CallOptions,
   receive: (signal: Signal) => Term | RollcallError | undefined,
 ): Promise<Term> {
-  return ask(channel, {
+  return sendRequest(channel, {
     what,
     timeoutMs,
     signal,
     receive,
-    lasting: option === 'link',
+    keepsMailbox: option === 'link',
     begin({ pid }) {
       // No process has pid 0. A remote process that prints gets `noproc` at once. With a live mailbox as its group leader it would
-      // wait for a reply for ever.
+      // wait for a reply forever.
       const groupLeader = { ...pid, id: 0, serial: 0 }
       const payload = args(pid)
       const target = tuple(atom(module), atom(name), payload.length)
@@ -144,11 +146,11 @@ function spawn(
 function okValue(result: Term): Term {
   const [ok, value] = isTuple(result) ? result.elements : []
   if (isAtom(ok, 'ok') && value !== undefined) return value
-  throw failed('parsing', result)
+  throw failed('the Erlang parser', result)
 }
 
 function failed(what: string, reason: Term): RollcallError {
-  return new RollcallError('rpc_failed', `[rpc] expected a result from ${what}, got ${showTerm(reason)}`)
+  return new RollcallError('rpc_failed', `The call to ${what} failed with ${showTerm(reason)}.`)
 }
 
 /** A term as readable text, at most 300 characters. */

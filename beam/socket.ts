@@ -1,3 +1,4 @@
+// Socket helpers for the whole protocol: reading length-prefixed frames, and waiting for a connection with a timeout.
 import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
@@ -34,7 +35,7 @@ export function createFrameReader(socket: Duplex): FrameReader {
     const start = first === undefined || first.length < headerBytes ? join() : first
     const length = start.readUIntBE(0, headerBytes)
     if (length > maxBytes) {
-      throw new RollcallError('frame_too_large', `[beam] expected a frame of at most ${maxBytes} bytes, got ${length}`)
+      throw new RollcallError('frame_too_large', `Received a frame of ${length} bytes, above the limit of ${maxBytes}.`)
     }
     // The chunks are joined once, when the frame is complete. Joining them at each chunk made a frame of 50 MB take 16 s.
     if (buffered < headerBytes + length) return undefined
@@ -85,7 +86,7 @@ export async function established(
     } catch (cause) {
       socket.destroy()
       signal?.throwIfAborted()
-      const overdue = Object.assign(new Error(`no answer within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
+      const overdue = Object.assign(new Error(`no response within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
       throw failure(limit.aborted ? overdue : cause)
     }
   })

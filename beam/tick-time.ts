@@ -4,7 +4,7 @@ import type { CallOptions } from './request.ts'
 import { call } from './rpc.ts'
 
 /**
- * Gives a connection the tick time of its peer. An idle peer sends only a tick in each quarter of it, so with a shorter time the peer would
+ * Sets a connection's tick time to its peer's. An idle peer sends only a tick in each quarter of it, so with a shorter time the peer would
  * seem dead. Rejects as `call` does, and the connection then keeps its tick time.
  */
 export async function adoptTickTime(connection: Connection, options?: CallOptions): Promise<void> {

@@ -1,3 +1,4 @@
+// TLS distribution, compatible with `-proto_dist inet_tls`. Both sides verify the other's certificate against the configured CA only.
 import { isIP, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from 'node:tls'
@@ -62,10 +63,11 @@ export function createTlsAcceptor(files: TlsFiles): (socket: Socket, timeoutMs: 
     const server = await serverOf(socket)
     const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()
     limit.addEventListener('abort', () => isOverdue(limit) && socket.destroy())
-    const mine = (raw: Socket) => raw.remotePort === socket.remotePort && raw.remoteAddress === socket.remoteAddress
-    const onSecure = (secure: TLSSocket) => mine(secure) && resolve(secure)
-    const onFailure = (error: Error, failed: TLSSocket) => mine(failed) && reject(error)
-    const onClose = () => reject(new Error('a connection that closed during the TLS handshake'))
+    const isThisSocket = (raw: Socket) =>
+      raw.remotePort === socket.remotePort && raw.remoteAddress === socket.remoteAddress
+    const onSecure = (secure: TLSSocket) => isThisSocket(secure) && resolve(secure)
+    const onFailure = (error: Error, failed: TLSSocket) => isThisSocket(failed) && reject(error)
+    const onClose = () => reject(new Error('connection closed'))
     server.on('secureConnection', onSecure)
     server.on('tlsClientError', onFailure)
     socket.once('close', onClose)
@@ -76,7 +78,7 @@ export function createTlsAcceptor(files: TlsFiles): (socket: Socket, timeoutMs: 
       socket.destroy()
       const refused = certificateRefused('the dialling node', cause)
       if (refused !== undefined) throw refused
-      const message = `[tls] expected a peer with a certificate of the configured ca, got ${causeOf(cause)}`
+      const message = `The TLS handshake with a dialling node failed (${causeOf(cause)}). Check that it has a certificate signed by the configured ca.`
       throw new RollcallError('tls_failed', message, { cause })
     } finally {
       server.off('secureConnection', onSecure)

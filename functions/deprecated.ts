@@ -1,3 +1,5 @@
+// The exports of `rollcall/functions`, wrapped so that they also accept the deprecated names of the first release. The hosts import the unwrapped
+// modules, so a Worker's bundle contains neither these wrappers nor the default DNS transports.
 import type { Hono } from 'hono'
 import type { Added, WithAdded } from '../core/common/added.ts'
 import { dnsTransports, hasSystemDns } from '../sources/shared/dns-transports.ts'
@@ -8,11 +10,8 @@ import type { RegistryAppOptions } from './api/registry-app.ts'
 import type { MembersSnapshot } from './cache/snapshot.ts'
 import { createTopologyCache, type TopologyCache, type TopologyCacheOptions } from './cache/topology-cache.ts'
 
-// The exports of `rollcall/functions` that also know the names of the first release. Hosts import the files above, so a Worker has none of this,
-// nor the default transports for DNS.
-
-/** The sources of one topology with their last answers, shared by all callers. */
-export interface ReleasedCache extends TopologyCache {
+/** The sources of one topology with their last responses, shared by all callers. */
+export interface CompatCache extends TopologyCache {
   /** @deprecated It is `sources`. */
   readonly askers: readonly CachedSource[]
   /** @deprecated It is `snapshot`. */
@@ -22,21 +21,21 @@ export interface ReleasedCache extends TopologyCache {
 }
 
 /**
- * The caller of a route. A program's own needs only `authorization` and `get`. Inside a `Route`, leave the parameter without an annotation:
+ * The caller of a route. A custom caller needs only `authorization` and `get`. Inside a `Route`, leave the parameter without an annotation:
  * then all members have their types.
  */
-export interface ReleasedCaller extends WithAdded<RouteCaller, 'request' | 'visible' | 'figures'> {}
+export interface CompatCaller extends WithAdded<RouteCaller, 'request' | 'visible' | 'figures'> {}
 
 /** The options of `createTopologyCache`. */
-export interface ReleasedCacheOptions extends TopologyCacheOptions {
+export interface CompatCacheOptions extends TopologyCacheOptions {
   /** @deprecated It is `freshWaitMs`. */
   patienceMs?: TopologyCacheOptions['freshWaitMs']
 }
 
-/** Answers a GET from the caches of all topologies, or from what the caller gets from this app. */
+/** The GET handler of a host-specific route. It can read the caches of all topologies, or call this app on behalf of the caller. */
 // The body of a route sees the constraints, with all members. A call sees the defaults, so it may pass a program's own cache and caller.
-export type ReleasedRoute = <
-  Cache extends ReleasedCache = Added<ReleasedCache>,
+export type CompatRoute = <
+  Cache extends CompatCache = Added<CompatCache>,
   Caller extends RouteCaller = Added<RouteCaller>,
 >(
   caches: readonly (Pick<TopologyCache, 'topology'> & Readonly<NoInfer<Cache>>)[],
@@ -44,9 +43,9 @@ export type ReleasedRoute = <
 ) => ReturnType<Route>
 
 /** The options of `createApp`. */
-export interface ReleasedAppOptions extends Omit<AppOptions, 'routes'> {
+export interface CompatAppOptions extends Omit<AppOptions, 'routes'> {
   /** Routes that only some hosts have, by path, such as `readiness`. @default none */
-  routes?: Readonly<Record<string, ReleasedRoute>> | undefined
+  routes?: Readonly<Record<string, CompatRoute>> | undefined
   /** @deprecated It is `guard`. */
   admit?: AppOptions['guard']
   /** @deprecated It is `transports`. */
@@ -59,27 +58,41 @@ export interface ReleasedAppOptions extends Omit<AppOptions, 'routes'> {
   patienceMs?: AppOptions['freshWaitMs']
 }
 
-/** Builds the HTTP API of the given topologies, for any host that speaks `fetch`. Throws `config` if this host cannot serve one of them. */
-export function createReleasedApp(options: ReleasedAppOptions): Hono<{ Bindings: Bindings }> {
-  return createApp(renamed(options))
+/**
+ * Builds the HTTP API of the given topologies, for any host that speaks `fetch`. Throws `config` if this host cannot serve one of them.
+ *
+ * @example
+ * const { topologies, auth } = parseConfig(raw, { file: 'rollcall.yaml', env: process.env })
+ * const app = createApp({ topologies, auth, loaders: portableSources, stores, log: createConsoleLog('info') })
+ * export default { fetch: (request: Request) => app.fetch(request) }
+ */
+export function createCompatApp(options: CompatAppOptions): Hono<{ Bindings: Bindings }> {
+  return createApp(toAppOptions(options))
 }
 
-/** Builds the same API without registrations. Throws `config` if a topology has a registry. */
-export function createReleasedReadOnlyApp(
-  options: Omit<ReleasedAppOptions, keyof RegistryAppOptions>,
+/**
+ * Builds the same API without registration and long polling. Throws `config` if a topology has a registry.
+ *
+ * @example
+ * const app = createReadOnlyApp({ topologies, auth, loaders: portableSources, log: createConsoleLog('info') })
+ */
+export function createCompatReadOnlyApp(
+  options: Omit<CompatAppOptions, keyof RegistryAppOptions>,
 ): Hono<{ Bindings: Bindings }> {
-  return createReadOnlyApp(renamed(options))
+  return createReadOnlyApp(toAppOptions(options))
 }
 
-/** Makes the cache of one topology. It queries sources only during `refresh`, never on its own. */
-export function createReleasedCache(options: ReleasedCacheOptions): ReleasedCache {
-  return withOldNames(createTopologyCache({ ...options, freshWaitMs: options.freshWaitMs ?? options.patienceMs }))
+/** Creates the cache of one topology. It queries sources only during `refresh`, never on its own. */
+export function createCompatCache(options: CompatCacheOptions): CompatCache {
+  return withDeprecatedNames(
+    createTopologyCache({ ...options, freshWaitMs: options.freshWaitMs ?? options.patienceMs }),
+  )
 }
 
-function renamed({ routes = {}, ...options }: ReleasedAppOptions): AppOptions {
+function toAppOptions({ routes = {}, ...options }: CompatAppOptions): AppOptions {
   const own = Object.entries(routes).map(([path, route]): [string, Route] => [
     path,
-    (caches, caller) => route(caches.map(withOldNames), caller),
+    (caches, caller) => route(caches.map(withDeprecatedNames), caller),
   ])
   return {
     ...options,
@@ -92,8 +105,8 @@ function renamed({ routes = {}, ...options }: ReleasedAppOptions): AppOptions {
   }
 }
 
-/** Adds the old names. The cache stays the same object, because a route may know it by that. */
-function withOldNames(cache: TopologyCache): ReleasedCache {
+/** Adds the old names. The cache stays the same object, because a route may compare it by identity. */
+function withDeprecatedNames(cache: TopologyCache): CompatCache {
   return Object.assign(cache, {
     askers: cache.sources,
     view: () => cache.snapshot(),

@@ -1,14 +1,18 @@
-// The package entry `rollcall/functions`: serves topologies from any host, and has a client for the HTTP API.
+// The package entry `rollcall/functions`: the discovery function for any host, and a client for its HTTP API.
+//
+// The discovery function queries the sources on behalf of many nodes, and can keep a registry where nodes register themselves. api/ has the routes,
+// http/ authentication and the formats, cache/ the cached source responses, registry/ and stores/ the leases. node.ts, lambda-host.ts and
+// worker-host.ts put these together for one platform each.
 export {
-  type ReleasedAppOptions as AppOptions,
-  type ReleasedCacheOptions as TopologyCacheOptions,
-  type ReleasedCaller as RouteCaller,
-  type ReleasedRoute as Route,
-  createReleasedApp as createApp,
-  createReleasedCache as createTopologyCache,
-  createReleasedReadOnlyApp as createReadOnlyApp,
+  type CompatAppOptions as AppOptions,
+  type CompatCacheOptions as TopologyCacheOptions,
+  type CompatCaller as RouteCaller,
+  type CompatRoute as Route,
+  createCompatApp as createApp,
+  createCompatCache as createTopologyCache,
+  createCompatReadOnlyApp as createReadOnlyApp,
 } from './deprecated.ts'
-export type { OwnCache as TopologyCache } from './cache/own-cache.ts'
+export type { CustomCache as TopologyCache } from './cache/public-types.ts'
 export { type Bindings, type Owner } from './api/context.ts'
 export type { SourceLoaders } from './cache/cached-source.ts'
 export {
@@ -35,13 +39,13 @@ export { stores } from './stores/index.ts'
 export type { StoredLeases, LeaseStore, OpenStore, StoreOptions, Stores } from './stores/store.ts'
 // Only for programs that were written for the first release.
 export {
-  /** @deprecated Use `createTopologyCache`. */ createReleasedCache as createObserver,
-  /** @deprecated Use `TopologyCacheOptions`. */ type ReleasedCacheOptions as ObserverOptions,
+  /** @deprecated Use `createTopologyCache`. */ createCompatCache as createObserver,
+  /** @deprecated Use `TopologyCacheOptions`. */ type CompatCacheOptions as ObserverOptions,
 } from './deprecated.ts'
 export type {
   /** @deprecated Use `TopologyCache`. */ Observer,
   /** @deprecated Use `MembersSnapshot`. */ View,
-} from './cache/own-cache.ts'
+} from './cache/public-types.ts'
 export type {
   /** @deprecated Use `RequestOptions`. */ RequestOptions as CallOptions,
 } from '../clients/typescript/client.ts'

@@ -13,9 +13,14 @@ import { transports } from '../sources/shared/transports.ts'
 import { openDynamodbStore } from './stores/dynamodb.ts'
 
 /**
- * Makes the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
+ * Creates the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
  * default the environment of the process. Await it when the module loads, not during a call. `basePath` is the path of an API mapping.
- * A response waits for all queries that it started, because Lambda stops the process between two calls.
+ * A response waits for all queries that it started, because Lambda freezes the process between invocations.
+ *
+ * @example
+ * import { createHandler } from 'rollcall/functions/lambda'
+ *
+ * export const handler = await createHandler()
  */
 export async function createHandler(
   env: Env = process.env,
@@ -43,8 +48,8 @@ export async function createHandler(
   // During a call Lambda gives less: a whole CPU only with 1,769 MB of memory.
   // https://serverlessland.com/content/service/lambda/guides/effectively-running-java-on-serverless/init-heavy-lifting
   await app.request(`${parseBasePath(basePath)}/healthz`)
-  const answer = handle(app)
-  return (event, context) => answer(withoutStage(event), context)
+  const handler = handle(app)
+  return (event, context) => handler(withoutStage(event), context)
 }
 
 /** Removes the stage of an HTTP API from the path, where API Gateway puts it unless the stage is `$default`. */

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { createAdaptorServer } from '@hono/node-server'
 import { RollcallError } from '../core/common/error.ts'
+import type { HostPort } from '../core/common/host-port.ts'
 import { isLoopback } from '../core/model/node-name.ts'
 import type { FunctionConfig } from '../core/config/function-config.ts'
 import { createApp } from './api/app.ts'
@@ -25,13 +26,13 @@ import { createSqliteStores, type SqliteStores } from './stores/sqlite.ts'
 export interface ServeOptions {
   /** The config that `parseConfig` gives, or the part of it that a function reads. */
   config: FunctionConfig
-  /** @default JSON lines on the console, from `log.level` of the config on */
+  /** @default JSON lines on the console, at the config's `log.level` */
   log?: Log | undefined
-  /** The TCP port; 0 takes a free one. @default 8787 */
+  /** The TCP port; 0 picks a free one. @default 8787 */
   port?: number | undefined
   /** The address to listen on. Without `auth` in the config it must be a loopback address. @default 127.0.0.1 */
   host?: string | undefined
-  /** The folder for the file of a registry, `rollcall.db`. @default the current one */
+  /** The directory for the registry's file, `rollcall.db`. @default the working directory */
   folder?: string | undefined
   /** How long a client may take to send a whole request, in ms. @default 30000 */
   requestTimeoutMs?: number | undefined
@@ -48,13 +49,19 @@ export interface Served {
 const REQUEST_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 5_000
 const SWEEP_MS = 50
-// Longer than the minute after which load balancers close an idle connection: else a request may arrive while the server closes it, and the
+// Longer than the minute after which load balancers close an idle connection. Otherwise a request may arrive while the server closes it, and the
 // caller gets a 502. By default Node closes it after 5 s.
 const KEEP_ALIVE_MS = 75_000
 
 /**
  * Starts an HTTP server for the function. Throws `auth_not_configured`, `config`, `port_in_use` or `listen`, and for the file of a registry
  * `store_locked` or `store_not_opened`.
+ *
+ * @example
+ * const raw = { topologies: { web: { sources: [{ registry: {} }] } } }
+ * const server = await serve({ config: parseConfig(raw, { file: 'inline', env: process.env }), port: 8787 })
+ * console.log(`${server.url}/v1/topologies/web/members`)
+ * await server.close()
  */
 export async function serve(options: ServeOptions): Promise<Served> {
   requireModernRuntime('rollcall/functions/node')
@@ -72,7 +79,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
   const { log = createConsoleLog(config.log.level) } = options
   const isOpen = config.auth === undefined
   if (isOpen && !isLoopback(host)) {
-    const message = `[serve] expected auth in the config to serve on ${host}, got none: add a token (rollcall token makes one) or set auth: none`
+    const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
     throw new RollcallError('auth_not_configured', message)
   }
   const ending = new AbortController()
@@ -115,7 +122,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
   return {
     url,
     async close() {
-      // Answer the callers that wait for a change (`?wait=`): otherwise they would delay the stop.
+      // End the open long polls, which would otherwise delay the shutdown.
       ending.abort()
       await close(server)
       sqlite.close()
@@ -123,13 +130,13 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
   }
 }
 
-function listen(server: Server, { port, host }: { port: number; host: string }): Promise<void> {
+function listen(server: Server, { port, host }: HostPort): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause: NodeJS.ErrnoException) => {
       const message =
         cause.code === 'EADDRINUSE'
-          ? `[serve] expected port ${port} of ${host} to be free, got EADDRINUSE: stop the other program or choose another --port`
-          : `[serve] expected to listen on port ${port} of ${host}, got ${cause.code}: --host must be an address of this machine`
+          ? `Cannot listen on port ${port} of ${host} (EADDRINUSE). Stop the program that uses it, or choose another --port.`
+          : `Cannot listen on port ${port} of ${host} (${cause.code}). Check that --host is an address of this machine.`
       reject(new RollcallError(cause.code === 'EADDRINUSE' ? 'port_in_use' : 'listen', message, { cause }))
     })
     server.listen(port, host, resolve)
@@ -164,6 +171,6 @@ function createHostCheck(): (request: Request) => void {
 
 function refuseForeignHost(host: string): void {
   if (isLoopback(host.replace(/:\d+$/, ''))) return
-  const sentence = 'a Host of this machine (localhost, 127.0.0.1, [::1]), got another: set auth to serve others'
-  throw problem('host_forbidden', sentence, 'serve')
+  const message = 'The Host header is not localhost, 127.0.0.1 or [::1]. Configure auth to serve other host names.'
+  throw problem('host_forbidden', message)
 }

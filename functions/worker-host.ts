@@ -18,18 +18,24 @@ interface Execution {
 }
 
 /**
- * Makes the Cloudflare Worker. It reads its config from the variable `ROLLCALL_CONFIG`, and sends DNS queries over HTTPS. For a topology
- * with a registry, a Durable Object answers. It needs the binding `REGISTRY` for the class {@link RegistryObject}, which your program
- * must export too.
+ * Creates the Cloudflare Worker. It reads its config from the variable `ROLLCALL_CONFIG`, and sends DNS queries over HTTPS. A Durable Object
+ * serves each topology that has a registry. That needs the `REGISTRY` binding for the class {@link RegistryObject}, which your program must also
+ * export.
+ *
+ * @example
+ * import { createWorker } from 'rollcall/functions/worker'
+ *
+ * export { RegistryObject } from 'rollcall/functions/worker'
+ * export default createWorker()
  */
 export function createWorker(): Worker {
-  // The isolate keeps one app for all requests, so that callers share the cached answers.
+  // The isolate keeps one app for all requests, so that callers share the cached responses.
   let app: Hono<{ Bindings: Bindings }> | undefined
   return {
     fetch(request, env, execution) {
       app ??= createEdgeApp(env, {
         loaders: edgeSources,
-        stores: { 'durable-object': notHere },
+        stores: { 'durable-object': refuseToOpen },
         routes: { '/': statusPage },
         ownerOf: (topology, config) => ownerOf(topology, config, env),
       })
@@ -40,6 +46,6 @@ export function createWorker(): Worker {
   }
 }
 
-function notHere(): never {
-  throw new TypeError('the Durable Object has the leases')
+function refuseToOpen(): never {
+  throw new TypeError('only the Durable Object can open this store')
 }

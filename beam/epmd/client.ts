@@ -1,3 +1,5 @@
+// The client side of the epmd protocol. epmd, Erlang's port mapper, runs on each machine and maps the part of a node name before the `@` to the node's
+// distribution port. Each request uses a new connection, and a registration lasts as long as its connection stays open.
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, listNames } from '../../core/common/excerpt.ts'
@@ -14,12 +16,12 @@ export function epmdPortIn(env: Readonly<Record<string, string | undefined>>): n
   if (!written) return EPMD_PORT
   const port = Number(written)
   if (Number.isInteger(port) && port > 0) return requirePort(port)
-  throw new RollcallError('config', `[epmd] expected a port in ERL_EPMD_PORT, got ${excerpt(written)}`)
+  throw new RollcallError('config', `ERL_EPMD_PORT: expected a port number, got ${excerpt(written)}`)
 }
 
 function requirePort(port: number): number {
   if (port <= 65_535) return port
-  throw new RollcallError('config', `[epmd] expected a port of at most 65535, got ${port}: check ERL_EPMD_PORT`)
+  throw new RollcallError('config', `The epmd port ${port} is above 65535. Check ERL_EPMD_PORT.`)
 }
 
 /** Where an epmd listens, and how long to wait for it. */
@@ -73,17 +75,17 @@ const NEWLINE = 10
  * `not_registered` or `epmd_garbled`.
  */
 export async function lookUpPort(basename: string, options: EpmdOptions): Promise<number> {
-  const reply = await ask(PORT_PLEASE2_REQ, basename, options, MAX_PORT_REPLY_BYTES)
+  const reply = await query(PORT_PLEASE2_REQ, basename, options, MAX_PORT_REPLY_BYTES)
   if (reply.length < 2 || reply[0] !== PORT2_RESP) throw garbled(options, 'a port reply', reply)
   if (reply[1] !== 0) {
     // The list of names only improves the message, so it may fail.
     const known = await registeredNames(options).catch(() => undefined)
     options.signal?.throwIfAborted()
-    const names = known?.length === 0 ? 'none' : known && listNames(known.map(({ name }) => name))
-    const got = names === undefined ? '' : ` (registered there: ${names})`
+    const names = known?.length === 0 ? 'none' : known && listNames(known.map(({ name }) => name).toSorted())
+    const others = names === undefined ? '' : ` (registered: ${names})`
     throw new RollcallError(
       'not_registered',
-      `[epmd] expected ${basename} to be registered in the epmd at ${at(options)}, got no such name${got}: is the node up, and is this the epmd it uses?`,
+      `Node "${basename}" is not registered with epmd at ${at(options)}${others}. Check that it is running and that it uses this epmd.`,
     )
   }
   if (reply.length < 4) throw garbled(options, 'a port', reply)
@@ -92,14 +94,14 @@ export async function lookUpPort(basename: string, options: EpmdOptions): Promis
 
 /** Queries all names that are registered in an epmd, with their ports. Rejects with `epmd_unreachable` or `epmd_garbled`. */
 export async function registeredNames(options: EpmdOptions): Promise<{ name: string; port: number }[]> {
-  const reply = await ask(NAMES_REQ, '', options, MAX_NAMES_REPLY_BYTES)
-  // The reply has no length: it ends with the connection. A reply that was cut off must not count as a shorter list of names.
+  const reply = await query(NAMES_REQ, '', options, MAX_NAMES_REPLY_BYTES)
+  // The reply has no length: it ends with the connection. A truncated reply must not count as a shorter list of names.
   const isWhole = reply.length === 4 || (reply.length > 4 && reply.at(-1) === NEWLINE)
-  if (!isWhole) throw garbled(options, 'names, a line each', reply)
+  if (!isWhole) throw garbled(options, 'one name per line', reply)
   const lines = reply.toString('latin1', 4).split('\n').slice(0, -1)
   return lines.map((line) => {
     const [, name, port] = /^name (.+) at port (\d+)$/.exec(line) ?? []
-    if (name === undefined) throw garbled(options, 'names, a line each', reply)
+    if (name === undefined) throw garbled(options, 'one name per line', reply)
     return { name, port: Number(port) }
   })
 }
@@ -140,16 +142,16 @@ export async function announce({ basename, port, hidden }: Announcement, options
         // The creation in the following bytes is ignored. OTP too uses only that of its first registration.
         if (reply.length >= 2) break
       }
-      if (reply.length === 0) throw closedAtOnce(options)
+      if (reply.length === 0) throw closedWithoutReply(options)
       if ((reply[0] !== ALIVE2_X_RESP && reply[0] !== ALIVE2_RESP) || reply.length < 2) {
-        throw garbled(options, 'an answer to a registration', reply)
+        throw garbled(options, 'a registration reply', reply)
       }
       if (reply[1] !== 0) throw taken(basename, options)
     } catch (error) {
       socket.destroy()
       signal?.throwIfAborted()
       if (error instanceof RollcallError) throw error
-      throw limit.aborted ? unreachable(options, timedOut(timeoutMs)) : closedAtOnce(options, error)
+      throw limit.aborted ? unreachable(options, timedOut(timeoutMs)) : closedWithoutReply(options, error)
     } finally {
       limit.removeEventListener('abort', giveUp)
     }
@@ -159,7 +161,7 @@ export async function announce({ basename, port, hidden }: Announcement, options
 }
 
 /** Sends a request and resolves with the reply. epmd closes the connection after each reply. */
-async function ask(request: number, body: string, options: EpmdOptions, maxBytes: number): Promise<Buffer> {
+async function query(request: number, body: string, options: EpmdOptions, maxBytes: number): Promise<Buffer> {
   const { signal, timeoutMs = STEP_TIMEOUT_MS } = options
   const socket = await open(options)
   const head = Buffer.from([0, 0, request])
@@ -196,24 +198,26 @@ function at({ host, port = EPMD_PORT }: EpmdOptions): string {
 }
 
 function timedOut(ms: number): Error {
-  return new Error(`no answer within ${ms} ms`)
+  return new Error(`no response within ${ms} ms`)
 }
 
 function unreachable(options: EpmdOptions, cause: unknown): RollcallError {
-  const got = causeOf(cause)
-  const check = /\b(ENOTFOUND|EAI_AGAIN)\b/.test(got)
-    ? 'use a host in the node name that this machine can resolve, or an IP address'
-    : 'does it run there, and does a firewall allow the connection?'
-  return new RollcallError('epmd_unreachable', `[epmd] expected an epmd at ${at(options)}, got ${got}: ${check}`, {
-    cause,
-  })
+  const { port = EPMD_PORT } = options
+  // Node's message is `connect ECONNREFUSED 10.0.0.5:4369`. Keep the address only if it differs, as it does for a host name.
+  const reason = causeOf(cause).replace(/^connect (\w+) (\S+)$/, (all, code: string, address: string) =>
+    address === `${options.host}:${port}` ? code : all,
+  )
+  const advice = /\b(ENOTFOUND|EAI_AGAIN)\b/.test(reason)
+    ? 'In the node name, use an IP address or a host that this machine can resolve.'
+    : `Check that the node is running and that TCP ${port} is open.`
+  return new RollcallError('epmd_unreachable', `Cannot reach epmd at ${at(options)} (${reason}). ${advice}`, { cause })
 }
 
-function closedAtOnce(options: EpmdOptions, cause?: unknown): RollcallError {
-  const got = cause === undefined ? 'a closed connection' : causeOf(cause)
+function closedWithoutReply(options: EpmdOptions, cause?: unknown): RollcallError {
+  const reason = cause === undefined ? '' : ` (${causeOf(cause)})`
   return new RollcallError(
     'epmd_closed',
-    `[epmd] expected an answer from the epmd at ${at(options)}, got ${got}: an epmd accepts registrations only from its own machine; does it run on this one?`,
+    `epmd at ${at(options)} closed the connection without a reply${reason}. It accepts registrations only from its own machine, so check that it runs on this one.`,
     { cause },
   )
 }
@@ -221,15 +225,15 @@ function closedAtOnce(options: EpmdOptions, cause?: unknown): RollcallError {
 function taken(basename: string, options: EpmdOptions): RollcallError {
   return new RollcallError(
     'name_taken',
-    `[epmd] expected the name ${basename} to be free in the epmd at ${at(options)}, got a taken name: a node with this name runs on this machine; stop it, or give this node another name`,
+    `The name "${basename}" is already registered with epmd at ${at(options)}. Stop the node that uses it on this machine, or give this node another name.`,
   )
 }
 
 function garbled(options: EpmdOptions, expected: string, got: Buffer): RollcallError {
   const bytes = got.subarray(0, 16).toString('hex') || 'nothing'
-  const mesh = got.length === 0 ? ' A service mesh accepts and closes each connection if none does.' : ''
+  const mesh = got.length === 0 ? ' If nothing does, a service mesh may accept each connection and close it.' : ''
   return new RollcallError(
     'epmd_garbled',
-    `[epmd] expected ${expected} from ${at(options)}, got ${bytes}: does an epmd listen there?${mesh}`,
+    `Invalid reply from epmd at ${at(options)}: expected ${expected}, got ${bytes}. Check that epmd listens there.${mesh}`,
   )
 }

@@ -1,3 +1,4 @@
+// The name table of the built-in epmd, and its reply to each request. It does no I/O: server.ts owns the sockets.
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import type { Log } from '../../runtime/log.ts'
@@ -19,7 +20,7 @@ const MAX_NAMES = 1_024
 const NO_CREATION = 99
 
 /** The reply to a request. If a request has none, the server closes the connection without a reply. */
-export interface EpmdAnswer {
+export interface EpmdReply {
   readonly reply: Buffer
   /** Whether the connection stays open after the reply, until the client closes it. */
   readonly stays?: boolean
@@ -38,7 +39,7 @@ export interface EpmdClient {
 /** The names that are registered in an epmd. */
 export interface EpmdNames {
   /** Replies to a complete request, given without its length prefix. Returns undefined if the server must close the connection. */
-  answer(request: Buffer, client: EpmdClient): EpmdAnswer | undefined
+  answer(request: Buffer, client: EpmdClient): EpmdReply | undefined
 }
 
 /**
@@ -53,7 +54,7 @@ export function createEpmdNames(log: Log): EpmdNames {
   let creation = randomBytes(4).readUInt32BE()
   let isFull = false
 
-  function register(request: Buffer): EpmdAnswer | undefined {
+  function register(request: Buffer): EpmdReply | undefined {
     if (request.length < 14) return undefined
     const nameEnd = 11 + request.readUInt16BE(9)
     if (nameEnd + 2 > request.length) return undefined
@@ -66,20 +67,21 @@ export function createEpmdNames(log: Log): EpmdNames {
     const isRefused = !isName(name, MAX_CHARACTERS) || end - nameEnd - 2 > MAX_NAME_BYTES || nodes.has(key)
     if (isRefused) return { reply: aliveReply(isWide, 1, NO_CREATION), stays: true }
     if (nodes.size >= MAX_NAMES) {
-      if (!isFull) emitEvent(log, { type: 'epmd_limited', names: nodes.size }, 'the epmd has no room for another name')
+      if (!isFull)
+        emitEvent(log, { type: 'epmd_limited', names: nodes.size }, 'epmd refused a registration: too many names')
       isFull = true
       return undefined
     }
     const port = request.readUInt16BE(1)
     // A port reply repeats what was registered: port, type, protocol, versions, name and extra.
     nodes.set(key, { port, reply: Buffer.concat([Buffer.from([PORT2_RESP, 0]), request.subarray(1, end)]) })
-    log.debug({ name: name.toString(), port }, 'a node has registered in the epmd')
+    log.debug({ name: name.toString(), port }, 'node registered with epmd')
     return {
       reply: aliveReply(isWide, 0, nextCreation(isWide)),
       release() {
         nodes.delete(key)
         isFull = false
-        log.debug({ name: name.toString(), port }, 'a node has left the epmd')
+        log.debug({ name: name.toString(), port }, 'node unregistered from epmd')
       },
     }
   }
@@ -90,7 +92,7 @@ export function createEpmdNames(log: Log): EpmdNames {
     return isWide ? creation : 1 + (creation % 3)
   }
 
-  function lookUp(request: Buffer): EpmdAnswer | undefined {
+  function lookUp(request: Buffer): EpmdReply | undefined {
     const name = request.subarray(1, request.at(-1) === 0 ? -1 : undefined)
     // One character less than in a registration, because epmd counts the terminating zero byte here.
     if (name.length === 0 || name.includes(0) || !isName(name, MAX_CHARACTERS - 1)) return undefined
@@ -98,7 +100,7 @@ export function createEpmdNames(log: Log): EpmdNames {
   }
 
   /** Lists the names, the newest first. */
-  function list({ epmdPort }: EpmdClient, line: (name: string, port: number) => string): EpmdAnswer {
+  function list({ epmdPort }: EpmdClient, line: (name: string, port: number) => string): EpmdReply {
     const head = Buffer.alloc(4)
     head.writeUInt32BE(epmdPort)
     const lines = [...nodes].reverse().map(([name, { port }]) => line(name, port))

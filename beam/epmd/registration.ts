@@ -1,3 +1,5 @@
+// Keeps a node registered with the local epmd. If no epmd runs, this process serves one. When an epmd stops, all JavaScript nodes of the machine
+// register again after a random delay: the first to bind the port becomes the new epmd, and the others register with it.
 import type { Duplex } from 'node:stream'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { isLoopback } from '../../core/model/node-name.ts'
@@ -47,7 +49,7 @@ const RETRY_MS = 2_000
 const SPREAD_MS = 100
 // The first registration is tried again for this long, because other members may be starting or stopping an epmd at the same time.
 // It is short, because a person may be waiting.
-const PATIENCE_MS = 2_000
+const FIRST_REGISTRATION_MS = 2_000
 
 /**
  * Registers a node and keeps it registered. If no epmd runs on this machine, this process serves one. Resolves after the first
@@ -61,7 +63,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   let server: EpmdServer | undefined
   let loggedCode: string | undefined
 
-  async function enter(): Promise<Duplex> {
+  async function registerOnce(): Promise<Duplex> {
     const where = { host: epmd.host, port: epmd.port, signal, ...(options.family && { family: options.family }) }
     try {
       return await announce(options, where)
@@ -82,7 +84,7 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
       if (codeOf(error) === 'epmd_taken') return
       throw error
     }
-    log.info({ port: epmd.port }, 'serves the epmd of this machine')
+    log.info({ port: epmd.port }, 'serving epmd for this machine')
     options.onServing?.(true)
   }
 
@@ -93,11 +95,11 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
     options.onServing?.(false)
   }
 
-  async function enterFirst(): Promise<Duplex> {
-    const until = clock.now() + PATIENCE_MS
+  async function registerFirst(): Promise<Duplex> {
+    const until = clock.now() + FIRST_REGISTRATION_MS
     for (;;) {
       try {
-        return await enter()
+        return await registerOnce()
       } catch (error) {
         signal.throwIfAborted()
         if (isFinal(error) || !isLoopback(epmd.host) || clock.now() >= until) throw error
@@ -107,12 +109,12 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
   }
 
   /** Tries until the node is registered again. Resolves with undefined only if the signal has aborted. */
-  async function enterAgain(firstWaitMs: number): Promise<Duplex | undefined> {
+  async function registerAgain(firstWaitMs: number): Promise<Duplex | undefined> {
     for (let waitMs = firstWaitMs; ; waitMs = jitter(RETRY_MS, clock)) {
       await clock.sleep(waitMs, signal)
       if (signal.aborted) return undefined
       try {
-        return await enter()
+        return await registerOnce()
       } catch (error) {
         if (signal.aborted) return undefined
         warnOnce(error)
@@ -126,45 +128,39 @@ export async function register(options: EpmdRegistrationOptions): Promise<EpmdRe
       emitEvent(
         log,
         { type: 'registration_failed', name: basename, code },
-        `${basename} cannot register in epmd, and keeps trying: ${message}`,
+        `cannot register ${basename} with epmd, retrying: ${message}`,
       )
     loggedCode = code
   }
 
   async function renew(first: Duplex | undefined): Promise<void> {
     let socket = first
-    let cameBackAt = -Infinity
+    let recoveredAt = -Infinity
     for (;;) {
       if (socket !== undefined) await closed(socket, signal)
       if (signal.aborted) break
       if (socket !== undefined)
-        log.info({ name: basename, epmd: epmd.host }, 'the epmd has stopped; this node registers again')
+        log.info({ name: basename, epmd: epmd.host }, 'epmd connection closed, registering again')
       // If the epmd ends the new registration soon, wait as long as after a refusal.
-      const isHasty = clock.now() - cameBackAt < RETRY_MS
-      const next = await enterAgain(isHasty ? jitter(RETRY_MS, clock) : SPREAD_MS * clock.random())
+      const isFlapping = clock.now() - recoveredAt < RETRY_MS
+      const next = await registerAgain(isFlapping ? jitter(RETRY_MS, clock) : SPREAD_MS * clock.random())
       if (next === undefined) break
       socket = next
-      cameBackAt = clock.now()
+      recoveredAt = clock.now()
       loggedCode = undefined
-      emitEvent(
-        log,
-        { type: 'registration_recovered', name: basename, epmd: epmd.host },
-        'this node is registered again',
-      )
+      emitEvent(log, { type: 'registration_recovered', name: basename, epmd: epmd.host }, 'registered with epmd again')
     }
     await stopServing()
   }
 
   try {
-    const renewal = renew(await (options.isOptional ? enter().catch(warnOnce) : enterFirst()))
+    const renewal = renew(await (options.isOptional ? registerOnce().catch(warnOnce) : registerFirst()))
     return {
       get serving() {
         return server !== undefined
       },
       async close() {
-        ending.abort(
-          new RollcallError('closed', `[epmd] expected ${basename} to be registered, got a closed registration`),
-        )
+        ending.abort(new RollcallError('closed', `The epmd registration of ${basename} was closed.`))
         await renewal
       },
     }
@@ -189,7 +185,7 @@ async function closed(socket: Duplex, signal: AbortSignal): Promise<void> {
 function notRunning(port: number, cause: unknown): RollcallError {
   const advice =
     'Start one with `epmd -daemon`. If no node runs on this machine, set distribution.beam.epmd.serve to true instead.'
-  return new RollcallError('epmd_unreachable', `[epmd] No epmd listens on port ${port} of this machine. ${advice}`, {
+  return new RollcallError('epmd_unreachable', `No epmd listens on port ${port} of this machine. ${advice}`, {
     cause,
   })
 }

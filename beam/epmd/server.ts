@@ -1,3 +1,4 @@
+// An epmd inside this process, for machines without Erlang. This file handles the sockets and their limits, and names.ts the requests.
 import { once } from 'node:events'
 import { createServer, isIP, type Server, type Socket } from 'node:net'
 import { RollcallError } from '../../core/common/error.ts'
@@ -43,8 +44,8 @@ const MISSING_FAMILY = new Set<unknown>(['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EPROT
  * Rejects with `epmd_taken` if another process listens on the port, else with `epmd_bind`.
  */
 export async function serveEpmd({ port, addresses, log, clock = systemClock }: ServeEpmdOptions): Promise<EpmdServer> {
-  const strange = addresses?.find((address) => isIP(address) === 0)
-  if (strange !== undefined) throw failure(strange, port, new Error('no IP address'))
+  const invalid = addresses?.find((address) => isIP(address) === 0)
+  if (invalid !== undefined) throw failure(invalid, port, new Error('not an IP address'))
   const names = createEpmdNames(log)
   const servers: Server[] = []
   const sockets = new Set<Socket>()
@@ -69,15 +70,15 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       if (length === 0 || length > MAX_REQUEST_BYTES || received.length > 2 + length) return drop()
       if (received.length < 2 + length) return
       const isLocal = isLoopback((socket.remoteAddress ?? '').replace(/^::ffff:/, ''))
-      const answer = names.answer(received.subarray(2), { isLocal, epmdPort: socket.localPort ?? port })
-      if (answer === undefined) return drop()
-      if (answer.release !== undefined) {
-        release = answer.release
+      const handled = names.answer(received.subarray(2), { isLocal, epmdPort: socket.localPort ?? port })
+      if (handled === undefined) return drop()
+      if (handled.release !== undefined) {
+        release = handled.release
         waiting.delete(socket)
         settled.abort()
       }
-      if (answer.release !== undefined || answer.stays) socket.write(answer.reply)
-      else socket.end(answer.reply)
+      if (handled.release !== undefined || handled.stays) socket.write(handled.reply)
+      else socket.end(handled.reply)
     }
 
     sockets.add(socket)
@@ -110,11 +111,7 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       await once(server, 'listening')
       // For example, there is no free file descriptor. The next connection may succeed.
       server.on('error', (error) =>
-        emitEvent(
-          log,
-          { type: 'accept_failed', port: bound },
-          `the epmd could not accept a connection: ${error.message}`,
-        ),
+        emitEvent(log, { type: 'accept_failed', port: bound }, `epmd cannot accept a connection: ${error.message}`),
       )
       servers.push(server)
       const address = server.address()
@@ -124,11 +121,11 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       const isMissing = implied.includes(host) && MISSING_FAMILY.has(code)
       if (servers.length === 0 && !isMissing) throw failure(host, port, cause)
       const note = { address: host, port: bound, error: causeOf(cause) }
-      if (isMissing) log.debug(note, 'the epmd does not listen on an address')
-      else emitEvent(log, { type: 'epmd_limited', ...note }, `the epmd does not listen on ${host}: ${note.error}`)
+      if (isMissing) log.debug(note, 'epmd skipped an unavailable address')
+      else emitEvent(log, { type: 'epmd_limited', ...note }, `epmd cannot listen on ${host}: ${note.error}`)
     }
   }
-  if (servers.length === 0) throw failure(implied.join(' and '), port, new Error('neither IPv4 nor IPv6'))
+  if (servers.length === 0) throw failure(implied.join(' and '), port, new Error('neither IPv4 nor IPv6 is available'))
 
   return {
     port: bound,
@@ -144,8 +141,8 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
 function failure(host: string, port: number, cause: unknown): RollcallError {
   const isTaken = (cause as { code?: unknown }).code === 'EADDRINUSE'
   const hint = isTaken
-    ? 'another epmd or program uses it'
-    : 'may this process use the port, and does this machine have the address?'
-  const message = `[epmd] expected to serve port ${port} of ${host}, got ${causeOf(cause)}: ${hint}`
+    ? 'Another epmd or program is using the port.'
+    : 'Check that this process may use the port, and that this machine has the address.'
+  const message = `Cannot serve epmd on port ${port} of ${host} (${causeOf(cause)}). ${hint}`
   return new RollcallError(isTaken ? 'epmd_taken' : 'epmd_bind', message, { cause })
 }

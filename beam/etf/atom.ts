@@ -27,7 +27,7 @@ export const SMALL_ATOM_EXT = 115
 // The limit of the BEAM.
 const MAX_CHARACTERS = 255
 
-/** Writes an atom in UTF-8. Throws `etf` if the name is longer than 255 characters or is no valid Unicode. */
+/** Writes an atom in UTF-8. Throws `etf` if the name is longer than 255 characters or is not valid Unicode. */
 export function writeAtom(writer: Writer, name: string): void {
   const size = name.length
   if (size > MAX_CHARACTERS) return writeUnicodeAtom(writer, name)
@@ -129,7 +129,7 @@ function shortWordAt(view: DataView, from: number, size: number): number {
 
 function unicodeName(reader: Reader, from: number, encoding: 'utf8' | 'latin1'): string {
   const bytes = reader.bytes.subarray(from, reader.at)
-  if (encoding === 'utf8' && !isUtf8(bytes)) throw malformed(from, 'an atom in UTF-8', 'other bytes')
+  if (encoding === 'utf8' && !isUtf8(bytes)) throw malformed(from, 'an atom in UTF-8', 'invalid UTF-8')
   const name = bytes.toString(encoding)
   const characters = Array.from(name).length
   if (characters <= MAX_CHARACTERS) return name

@@ -1,3 +1,4 @@
+// Bounds-checked reading and buffered writing of bytes, for the codec.
 import { RollcallError } from '../../core/common/error.ts'
 
 /** Bytes to read, and the position `at` of the next one. Integers are big-endian. Reading beyond the end throws `etf`. */
@@ -55,7 +56,7 @@ export function readBytes(reader: Reader, count: number): Uint8Array {
 
 /** The error for bytes that cannot be decoded. */
 export function malformed(at: number, expected: string, got: string, cause?: unknown): RollcallError {
-  return new RollcallError('etf', `[etf] expected ${expected} at byte ${at}, got ${got}`, { cause })
+  return new RollcallError('etf', `Invalid Erlang term at byte ${at}: expected ${expected}, got ${got}.`, { cause })
 }
 
 /** A buffer to write to, and the position `at` of the next byte. The piece being written begins at `start`. */
@@ -146,5 +147,5 @@ export function putBytes(writer: Writer, bytes: Uint8Array): void {
 
 /** The error for a value that cannot be encoded. */
 export function unencodable(expected: string, got: string): RollcallError {
-  return new RollcallError('etf', `[etf] expected ${expected} to encode, got ${got}`)
+  return new RollcallError('etf', `Cannot encode an Erlang term: expected ${expected}, got ${got}.`)
 }

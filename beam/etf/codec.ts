@@ -1,3 +1,5 @@
+// Erlang's external term format, as `term_to_binary` and `binary_to_term` use it. The decoder reads untrusted bytes, so it limits nesting and
+// decompression, and never allocates more than the input justifies.
 import { inflateSync } from 'node:zlib'
 import {
   ATOM_EXT,
@@ -97,10 +99,11 @@ export function encode(term: Term): Uint8Array {
 }
 
 function writeTerm(writer: Writer, term: Term, depth: number): void {
-  if (depth > MAX_DEPTH) throw unencodable(`at most ${MAX_DEPTH} levels`, 'more')
+  if (depth > MAX_DEPTH) throw unencodable(`at most ${MAX_DEPTH} levels`, String(depth))
   if (typeof term === 'number') return writeNumber(writer, term)
   if (typeof term === 'bigint') return writeBigint(writer, term)
-  if (term === null || typeof term !== 'object') throw unencodable('a term (text is an atom or a binary)', typeof term)
+  if (term === null || typeof term !== 'object')
+    throw unencodable('a term (wrap a string in atom() or binary())', typeof term)
   // Lists of names and the keys of maps are atoms. To check their class first takes a quarter of the time that it takes to write them.
   if ('type' in term && term.type === 'atom') return writeAtom(writer, term.name)
   if (Array.isArray(term)) return writeList(writer, term, depth)
@@ -132,7 +135,7 @@ function writeKind(writer: Writer, term: Exclude<Kind, Atom>, depth: number): vo
     case 'record':
       return putBytes(writer, term.bytes)
     default:
-      throw unencodable('a term', 'an object that is none')
+      throw unencodable('a term', 'an object of unknown type')
   }
 }
 
@@ -213,7 +216,7 @@ export function decodeFrom(bytes: Uint8Array, offset: number): { term: Term; nex
 }
 
 function readTerm(reader: Reader, depth: number): Term {
-  if (depth > MAX_DEPTH) throw malformed(reader.at, `at most ${MAX_DEPTH} levels`, 'more')
+  if (depth > MAX_DEPTH) throw malformed(reader.at, `at most ${MAX_DEPTH} levels`, String(depth))
   const tag = readByte(reader)
   // The cases are compared in this order, so the most frequent tags come first.
   switch (tag) {

@@ -1,3 +1,4 @@
+// How Erlang terms are represented in JavaScript, with constructors and type guards.
 import { isUtf8 } from 'node:buffer'
 
 /** An Erlang term. A list is an array, a binary a `Uint8Array`, an integer a `number` or `bigint`; {@link Kind} has the others. */
@@ -73,12 +74,22 @@ export interface ImproperList {
   readonly tail: Term
 }
 
-/** Creates an atom. `true`, `false`, `undefined` and `nil` are atoms too. */
+/**
+ * Creates an atom. `true`, `false`, `undefined` and `nil` are atoms too.
+ *
+ * @example
+ * atom('ok') // ok in Erlang, :ok in Elixir
+ */
 export function atom(name: string): Atom {
   return { type: 'atom', name }
 }
 
-/** Creates a tuple of these elements. */
+/**
+ * Creates a tuple of these elements.
+ *
+ * @example
+ * tuple(atom('ok'), binary('hello'), [1, 2]) // {ok, <<"hello">>, [1, 2]}
+ */
 export function tuple(...elements: Term[]): Tuple {
   return { type: 'tuple', elements }
 }
@@ -111,7 +122,12 @@ export function isKind<Type extends Kind['type']>(
   return typeof term === 'object' && 'type' in term && term.type === type
 }
 
-/** The text of a binary in UTF-8 or of a list of code points. Returns undefined for any other term. */
+/**
+ * Converts a UTF-8 binary or a list of code points to a string. Returns undefined for any other term.
+ *
+ * @example
+ * textOf(await node.rpc('shop@127.0.0.1', 'erlang', 'system_info', [atom('otp_release')])) // '27'
+ */
 export function textOf(term: Term | undefined): string | undefined {
   if (term instanceof Uint8Array) return isUtf8(term) ? textDecoder.decode(term) : undefined
   if (!Array.isArray(term) || !term.every(isCodePoint)) return undefined

@@ -1,3 +1,5 @@
+// The client of the discovery function's HTTP API, for any runtime with `fetch`. It remembers the last member list and revalidates it with its ETag,
+// supports long polling, and retries transient failures with backoff. The agent's `function` source is built on it.
 import * as z from 'zod/mini'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, factOf, firstLine } from '../../core/common/excerpt.ts'
@@ -18,22 +20,22 @@ import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/req
 
 /** Which function to call, for which topology, and how. */
 export interface ClientOptions {
-  /** The address of the function, without the path of a call. */
+  /** The base URL of the function, without `/v1`. */
   readonly url: string
   readonly topology: string
   /** @default no token: the function must have `auth: none` */
   readonly token?: string | undefined
-  /** Gives the token for each request, in place of `token`. */
+  /** Returns the token for each request, instead of `token`. */
   readonly readToken?: (() => Promise<string>) | undefined
-  /** Whether `members` asks for `since` and `ends`. They are those of the last change of the list. @default false */
+  /** Whether `members` asks for `since` and `ends`. Their values date from the last change of the list. @default false */
   readonly times?: boolean | undefined
   /**
-   * How long an answer may take, in ms, in addition to `waitMs`.
+   * How long a response may take, in ms, in addition to `waitMs`.
    * @default 5000
    */
   readonly timeoutMs?: number | undefined
   /**
-   * How many times a failed call is tried again, if the failure may pass.
+   * How many times a call is retried after a transient failure.
    * @default 2
    */
   readonly retries?: number | undefined
@@ -52,7 +54,7 @@ export interface RequestOptions {
 /** The options of `members`. */
 export interface MembersOptions extends RequestOptions {
   /**
-   * How long the function may wait for a change, in ms, at most 30 s. Some hosts cannot wait and answer at once.
+   * Long polling: how long the function may wait for a change, in ms, at most 30 s. Hosts without long polling respond at once.
    * @default 0
    */
   readonly waitMs?: number | undefined
@@ -61,19 +63,19 @@ export interface MembersOptions extends RequestOptions {
 /** The options of `register`. */
 export interface RegisterOptions extends RequestOptions {
   /**
-   * Whether the answer should include the members.
+   * Whether the response should include the members.
    * @default false
    */
   readonly members?: boolean | undefined
 }
 
-/** When the sources behind an answer were queried, by the caller's clock. It is a range, because the time on the network is unknown. */
+/** When the sources behind a response were queried, by the caller's clock. It is a range, because the time on the network is unknown. */
 export interface Asked {
   readonly earliest: number
   readonly latest: number
 }
 
-/** The members of a topology. The ages are those at the time of the answer. */
+/** The members of a topology. The ages are those at the time of the response. */
 export interface Listing extends Omit<MembersDocument, 'members'> {
   readonly members: Member[]
   /** Set if an entry could not be read, so there may be more members. */
@@ -81,7 +83,7 @@ export interface Listing extends Omit<MembersDocument, 'members'> {
   /** @deprecated It is `warning`. */
   readonly flaw?: string
   readonly asked: Asked
-  /** False if the host cannot wait for changes, and answers at once. */
+  /** False if the host has no long polling, and responds at once. */
   readonly waits: boolean
 }
 
@@ -90,7 +92,7 @@ export interface Registration {
   readonly node: NodeName
   /** Random for each start of the node, 1 to 255 printable ASCII characters. */
   readonly id: string
-  /** The wanted length of the lease, in ms. The registry may grant less. @default what the registry grants */
+  /** The requested lease duration, in ms. The registry may grant less. @default what the registry grants */
   readonly ttlMs?: number | undefined
   readonly status?: Member['status'] | undefined
   /** Where others dial the node, if its name is not enough. */
@@ -98,16 +100,16 @@ export interface Registration {
   readonly meta?: Readonly<Record<string, string>> | undefined
 }
 
-/** The answer to a registration. */
+/** The response to a registration. */
 export interface Registered {
-  /** The length of the lease, in ms. Renew it soon after a third of that time. */
+  /** The lease duration, in ms. Renew it soon after a third of that time. */
   readonly ttlMs: number
   readonly revision: string
   /** The members, if the call asked for them. */
   readonly listing?: Listing
 }
 
-/** The answer of `plan`. */
+/** The response of `plan`. */
 export type PlanDocument = z.infer<typeof planDocumentSchema>
 
 /** What a node tells the function to get a plan. */
@@ -122,13 +124,13 @@ export interface PlanCall {
 
 /** Calls a deployed function, for one topology. */
 export interface Client {
-  /** Gives the members. If nothing has changed, the function sends no list, and the client gives the last one with its new age. */
+  /** Returns the members. If nothing has changed, the function sends no list, and the client returns the last one with its new age. */
   members(options?: MembersOptions): Promise<Listing>
-  /** Gives the nodes that `self` should connect to and disconnect from. Without the `state` of the last plan, it disconnects no node. */
+  /** Returns the nodes that `self` should connect to and disconnect from. Without the `state` of the last plan, it disconnects no node. */
   plan(request: PlanCall, options?: RequestOptions): Promise<PlanDocument>
   /** Registers a node, or renews its lease. Rejects with `left` if this id has left before. */
   register(registration: Registration, options?: RegisterOptions): Promise<Registered>
-  /** Reports that a node leaves. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
+  /** Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
   leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
 }
 
@@ -143,7 +145,7 @@ interface ApiRequest {
 }
 
 /** The last listing, and its ETag. */
-interface Known {
+interface CachedListing {
   readonly etag: string
   readonly listing: Listing
 }
@@ -157,47 +159,53 @@ const MAX_RETRY_AFTER_MS = 10_000
 const MAX_WAIT_MS = 30_000
 // 10,000 members with addresses and meta are below 4 MB, and a plan carries the state of as many.
 const MAX_BYTES = 8 * 1024 * 1024
-// Failures that may pass. Each of the four calls may be repeated, because the result is the same.
-const PASSING = new Set(['unreachable', 'timeout'])
-const PASSING_STATUS = new Set([429, 500, 502, 503, 504])
-// The code `internal` means a bug in this process. That of the function must not look like one.
+// Transient failures. All four calls are idempotent, so they can be retried.
+const TRANSIENT = new Set(['unreachable', 'timeout'])
+const TRANSIENT_STATUS = new Set([429, 500, 502, 503, 504])
+// The code `internal` means a bug in this process. An internal error of the function must not look like one.
 const CODE = /^(?!internal$)[a-z][a-z0-9_]{0,63}$/
 
-// A problem of a function has one or two sentences.
+// The function's `detail` has one or two sentences.
 const MAX_DETAIL = 400
 
 const ADVICE: Readonly<Record<number, string>> = {
-  400: 'the text says what the function refuses',
-  401: 'check token: rollcall token prints a new one, and its sha256 for auth there',
-  403: 'the token is known there but may not do this: see topologies, verbs and nodes of auth there',
-  404: 'check url, and that the function has this topology',
-  409: 'the text says what the conflict is',
-  413: 'send less: the function limits what it reads',
-  429: 'the function limits requests: raise interval',
-  500: "see the function's log",
-  503: "see the function's log for the source that fails",
+  400: 'Correct the request.',
+  401: "Check token. rollcall token prints a new one, with the sha256 for the function's auth.",
+  403: "Check the token's topologies, verbs and nodes in the function's auth.",
+  404: 'Check url, and that the function has this topology.',
+  409: 'Resolve the conflict and try again.',
+  413: 'Send a smaller request.',
+  429: 'The function is rate-limiting requests. Raise interval.',
+  500: "See the function's log.",
+  503: "See the function's log for the failing source.",
 }
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
-  no_registry: 'give the topology a registry there, or leave out register here',
-  left: 'this start of the node has left: start it again to get a new id',
+  no_registry: "Add a registry to the function's topology, or remove register here.",
+  left: 'Restart the node to get a new id.',
   replaced:
-    'another start of the node holds the lease: if its agent runs, set agent.listen, and rollcall leave asks that agent',
-  registry_full: 'raise maxMembers of the topology there',
+    'Another start of the node holds the lease. If its agent is running, set agent.listen so that rollcall leave can ask that agent.',
+  registry_full: "Raise maxMembers in the function's topology.",
 }
 
 /**
- * Makes a client of a deployed function, for one topology, on any runtime with `fetch`. Its calls reject with the stable code of the
- * function's problem, or with `http_<status>`, `unreachable`, `timeout` or `bad_answer`. After a failure that may pass, it tries again, and
- * waits as long as the function asks. If that is more than 10 s, the call rejects, and the error has `retryAfterMs`.
+ * Creates a client for one topology of a deployed function. Its calls reject with the function's error code, or with `http_<status>`,
+ * `unreachable`, `timeout` or `bad_answer`. It retries transient failures and honours `Retry-After`. If that is more than 10 s, the call rejects,
+ * and the error has `retryAfterMs`.
+ *
+ * @example
+ * const client = createClient({ url: 'https://discovery.example.com', topology: 'web', token })
+ * await client.register({ node: 'app@10.0.0.5', id: crypto.randomUUID() })
+ * const { members } = await client.members()
+ * const next = await client.members({ waitMs: 25_000 }) // long polling: resolves on a change, or after 25 s
  */
 export function createClient(options: ClientOptions): Client {
   const { topology, readToken, clock = systemClock, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
   const base = `${options.url.replace(/\/+$/, '')}/v1/topologies/${encodeURIComponent(topology)}`
   const membersPath = `${base}/members`
   // A browser's fetch fails if it is called as a method of another object.
-  const own: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
-  let known: Known | undefined
-  // Only then is the token also sent in a second header: many access logs hide no header but Authorization.
+  const fetchImpl: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
+  let known: CachedListing | undefined
+  // The token is sent in a second header only after a proxy has replaced the first: many access logs redact only Authorization.
   let isAuthorizationReplaced = false
 
   async function call(
@@ -206,11 +214,11 @@ export function createClient(options: ClientOptions): Client {
   ): Promise<HttpResponse> {
     for (let failures = 0; ; failures++) {
       const outcome = await attempt(request, signal)
-      if (!('error' in outcome)) return outcome.answer
-      const { error, passes } = outcome
+      if (!('error' in outcome)) return outcome.response
+      const { error, isTransient } = outcome
       const { retryAfterMs = 0 } = error
-      if (!passes || failures >= retries || retryAfterMs > MAX_RETRY_AFTER_MS) throw error
-      // The function asks all callers to wait equally long. Without the random part, up to as long again, they would all come back together.
+      if (!isTransient || failures >= retries || retryAfterMs > MAX_RETRY_AFTER_MS) throw error
+      // Every caller gets the same Retry-After. Jitter of up to the same time keeps them from all retrying together.
       const randomMs = Math.max(backoffMs(failures, { ...BACKOFF, clock }), spread(retryAfterMs, clock))
       await clock.sleep(retryAfterMs + randomMs, signal)
       signal.throwIfAborted()
@@ -220,13 +228,13 @@ export function createClient(options: ClientOptions): Client {
   async function attempt(
     given: ApiRequest,
     signal: AbortSignal,
-  ): Promise<{ answer: HttpResponse } | { error: RollcallError; passes: boolean }> {
+  ): Promise<{ response: HttpResponse } | { error: RollcallError; isTransient: boolean }> {
     const { path, query = '', waitMs = 0, headers, ...request } = given
     try {
       const token = readToken ? await readToken() : options.token
       const authorization = token !== undefined && { Authorization: `Bearer ${token}` }
       const second = token !== undefined && isAuthorizationReplaced && { 'Rollcall-Token': token }
-      const answer = await send(
+      const response = await send(
         {
           ...request,
           part: 'function',
@@ -237,25 +245,29 @@ export function createClient(options: ClientOptions): Client {
           maxBytes: MAX_BYTES,
           clock,
         },
-        { fetch: own, signal, now: clock.now },
+        { fetch: fetchImpl, signal, now: clock.now },
       )
-      if (authorization && !second && answer.status === 401 && answer.headers.has('rollcall-token')) {
+      if (authorization && !second && response.status === 401 && response.headers.has('rollcall-token')) {
         isAuthorizationReplaced = true
         return await attempt(given, signal)
       }
-      const isAnswer = answer.status === 200 || (answer.status === 304 && headers?.['If-None-Match'] !== undefined)
-      return isAnswer ? { answer } : { error: refused(answer), passes: PASSING_STATUS.has(answer.status) }
+      const isSuccess = response.status === 200 || (response.status === 304 && headers?.['If-None-Match'] !== undefined)
+      return isSuccess ? { response } : { error: refused(response), isTransient: TRANSIENT_STATUS.has(response.status) }
     } catch (error) {
       signal.throwIfAborted()
       if (!(error instanceof RollcallError)) throw error
-      return { error, passes: PASSING.has(error.code) }
+      return { error, isTransient: TRANSIENT.has(error.code) }
     }
   }
 
-  function read(answer: HttpResponse, heldMs = 0): Listing {
-    const document = parseDocument(answer)
-    const listing = { ...document, asked: askedWhen(answer, { ageMs: document.ageMs, heldMs }), waits: waitsOf(answer) }
-    known = { etag: answer.headers.get('etag') ?? `W/"${document.revision}"`, listing }
+  function read(response: HttpResponse, heldMs = 0): Listing {
+    const document = parseDocument(response)
+    const listing = {
+      ...document,
+      asked: queryTimeRange(response, { ageMs: document.ageMs, heldMs }),
+      waits: supportsLongPolling(response),
+    }
+    known = { etag: response.headers.get('etag') ?? `W/"${document.revision}"`, listing }
     return listing
   }
 
@@ -264,7 +276,7 @@ export function createClient(options: ClientOptions): Client {
       const before = known
       const waitMs = before === undefined ? 0 : Math.max(0, Math.min(Math.floor(wanted), MAX_WAIT_MS))
       const query = [waitMs > 0 && `wait=${waitMs}ms`, options.times && 'times=true'].filter(Boolean).join('&')
-      const answer = await call(
+      const response = await call(
         {
           path: membersPath,
           query: query && `?${query}`,
@@ -273,29 +285,29 @@ export function createClient(options: ClientOptions): Client {
         },
         rest,
       )
-      // If the function waited to the end, its answer is from the end of the wait.
-      const tookMs = answer.receivedAt - answer.sentAt
+      // If the function waited to the end, its response is from the end of the wait.
+      const tookMs = response.receivedAt - response.sentAt
       const heldMs = tookMs >= waitMs ? waitMs : 0
-      if (before === undefined || answer.status !== 304) return read(answer, heldMs)
-      const listing = aged(before.listing, answer, heldMs)
+      if (before === undefined || response.status !== 304) return read(response, heldMs)
+      const listing = aged(before.listing, response, heldMs)
       // Another call may have received a newer listing meanwhile.
       if (known === before) known = { etag: before.etag, listing }
       return listing
     },
 
     async plan(request, rest = {}) {
-      const answer = await call({ method: 'POST', path: `${base}/plan`, body: JSON.stringify(request) }, rest)
-      return parsed(answer, planDocumentSchema)
+      const response = await call({ method: 'POST', path: `${base}/plan`, body: JSON.stringify(request) }, rest)
+      return parsed(response, planDocumentSchema)
     },
 
     async register({ node, ...registration }, { members: wanted = false, ...rest } = {}) {
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const headers = wanted ? { Prefer: 'return=representation' } : {}
-      const answer = await call({ method: 'PUT', path, headers, body: JSON.stringify(registration) }, rest)
-      const { ttlMs, revision } = parsed(answer, registeredDocumentSchema)
+      const response = await call({ method: 'PUT', path, headers, body: JSON.stringify(registration) }, rest)
+      const { ttlMs, revision } = parsed(response, registeredDocumentSchema)
       // An older function ignores the preference.
-      const hasMembers = wanted && answer.headers.get('preference-applied') === 'return=representation'
-      return { ttlMs, revision, ...(hasMembers && { listing: read(answer) }) }
+      const hasMembers = wanted && response.headers.get('preference-applied') === 'return=representation'
+      return { ttlMs, revision, ...(hasMembers && { listing: read(response) }) }
     },
 
     async leave({ node, id }, rest = {}) {
@@ -306,32 +318,32 @@ export function createClient(options: ClientOptions): Client {
   }
 }
 
-function refused(answer: HttpResponse): RollcallError {
-  const { data } = problemSchema.safeParse(parseJson(answer.text))
-  if (data === undefined) return refusal(answer, { advice: ADVICE })
+function refused(response: HttpResponse): RollcallError {
+  const { data } = problemSchema.safeParse(parseJson(response.text))
+  if (data === undefined) return refusal(response, { advice: ADVICE })
   const code = CODE.test(data.code) ? data.code : undefined
-  const own = code !== undefined && Object.hasOwn(ADVICE_BY_CODE, code) ? ADVICE_BY_CODE[code] : undefined
-  const advice = own === undefined ? ADVICE : { ...ADVICE, [answer.status]: own }
-  return refusal(answer, {
+  const specific = code !== undefined && Object.hasOwn(ADVICE_BY_CODE, code) ? ADVICE_BY_CODE[code] : undefined
+  const advice = specific === undefined ? ADVICE : { ...ADVICE, [response.status]: specific }
+  return refusal(response, {
     advice,
     code,
     detail: `${firstLine(data.code)} (${factOf(firstLine(data.detail, MAX_DETAIL))})`,
   })
 }
 
-/** Gives the known listing with its new age, after an answer without a body. */
-function aged(listing: Listing, answer: HttpResponse, heldMs: number): Listing {
-  const elapsedMs = Math.max(0, answer.receivedAt - listing.asked.latest)
-  const asked = askedWhen(answer, { ageMs: elapsedMs, heldMs })
-  const ageMs = Math.max(0, answer.receivedAt - asked.latest)
-  // The answer has only the age of the oldest source. No source is older than that, or has aged by more than the elapsed time.
+/** Returns the known listing with its new age, after a response without a body. */
+function aged(listing: Listing, response: HttpResponse, heldMs: number): Listing {
+  const elapsedMs = Math.max(0, response.receivedAt - listing.asked.latest)
+  const asked = queryTimeRange(response, { ageMs: elapsedMs, heldMs })
+  const ageMs = Math.max(0, response.receivedAt - asked.latest)
+  // The response has only the age of the oldest source. No source is older than that, or has aged by more than the elapsed time.
   const sinceMs = Math.max(0, elapsedMs - listing.ageMs)
   const sources = listing.sources.map((source) => ({ ...source, ageMs: Math.min(source.ageMs + sinceMs, ageMs) }))
-  return { ...listing, sources, ageMs, asked, waits: waitsOf(answer) }
+  return { ...listing, sources, ageMs, asked, waits: supportsLongPolling(response) }
 }
 
-/** Finds when the sources were queried: the local time minus the age of the answer. A cache on the way adds its time in `Age`, in whole seconds. */
-function askedWhen(
+/** Finds when the sources were queried: the local time minus the age of the response. A cache on the way adds its time in `Age`, in whole seconds. */
+function queryTimeRange(
   { headers, sentAt, receivedAt }: HttpResponse,
   { ageMs: documentAgeMs, heldMs }: { ageMs: number; heldMs: number },
 ): Asked {
@@ -342,7 +354,7 @@ function askedWhen(
   return { earliest: sentAt + heldMs - cachedMs - 1_000, latest: receivedAt - cachedMs }
 }
 
-function waitsOf({ headers }: HttpResponse): boolean {
+function supportsLongPolling({ headers }: HttpResponse): boolean {
   return headers.get('rollcall-wait') !== 'no'
 }
 
@@ -350,27 +362,27 @@ function waitsOf({ headers }: HttpResponse): boolean {
 const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
 
 // `readEntries` would drop `since` and `ends`, and its advice for those who write a list would add 1 kB to the compressed client.
-function parseDocument(answer: HttpResponse) {
-  const { members: entries, ...document } = parsed(answer, documentSchema)
+function parseDocument(response: HttpResponse) {
+  const { members: entries, ...document } = parsed(response, documentSchema)
   const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
   const members = mergeMembers([newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
   const first = results.findIndex(({ success }) => !success)
   if (first === -1) return { ...document, members }
-  if (members.length === 0) throw notADocument(answer, 'members')
+  if (members.length === 0) throw notADocument(response, 'members')
   const count = results.filter(({ success }) => !success).length
   const { node = entries[first] } = (entries[first] ?? {}) as { node?: unknown }
   const field = firstLine(results[first]?.error?.issues[0]?.path.join('.') || 'form')
-  const warning = `${count} of ${entries.length} entries are no members, the first is entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
+  const warning = `${count} of ${entries.length} entries are not valid members, starting with entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
   return { ...document, members, warning, flaw: warning }
 }
 
-function parsed<Parsed>(answer: HttpResponse, schema: z.ZodMiniType<Parsed>): Parsed {
-  const { data, error } = schema.safeParse(jsonOf(answer))
+function parsed<Parsed>(response: HttpResponse, schema: z.ZodMiniType<Parsed>): Parsed {
+  const { data, error } = schema.safeParse(jsonOf(response))
   if (error === undefined) return data
-  throw notADocument(answer, error.issues[0]?.path.join('.') || 'its root')
+  throw notADocument(response, error.issues[0]?.path.join('.') || 'its root')
 }
 
 function notADocument({ target }: HttpResponse, where: string): RollcallError {
-  const expected = `[function] expected an answer of a rollcall function from ${target}`
-  return new RollcallError('bad_answer', `${expected}, got something else at ${where}: check url`)
+  const message = `The response from ${target} is not from a rollcall function (invalid at ${where}). Check url.`
+  return new RollcallError('bad_answer', message)
 }

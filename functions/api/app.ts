@@ -1,3 +1,8 @@
+// The HTTP API of the discovery function, as a Hono app that runs on any host with `fetch`. Each request passes the middleware (request id, CORS,
+// errors, log), then authentication and authorization, and is served from the cache of its topology (cache/). The function keeps no state per
+// caller: a plan request carries the state of the previous plan.
+//
+// Registration and long polling are in registry-app.ts, so that a read-only bundle can leave them out.
 import { Hono } from 'hono'
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
@@ -6,29 +11,29 @@ import { plan } from '../../core/plan/plan.ts'
 import type { PlanTopology } from '../../core/plan/types.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { parseBasePath, redirectToPage } from './base-path.ts'
-import { createAnswering, isTextFor } from './respond.ts'
-import { type Figures, figuresOf, type RequestCounts } from './stats.ts'
-import { selectionOf } from './member-filter.ts'
-import { authorize, createAuthenticate, maySee, type Permission } from '../http/auth.ts'
+import { createMiddleware, wantsText } from './middleware.ts'
+import { type FunctionStats, statsOf, type RequestCounts } from './stats.ts'
+import { parseMemberFilter } from './member-filter.ts'
+import { authorize, createAuthenticate, canAccess, type Permission } from '../http/auth.ts'
 import { credentialsOf } from '../http/credentials.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
-import type { Observer, OwnCache } from '../cache/own-cache.ts'
+import type { Observer, CustomCache } from '../cache/public-types.ts'
 import { createTopologyCache, type TopologyCache } from '../cache/topology-cache.ts'
 import { readPlanRequest } from './plan-request.ts'
 import { problem, problemReply, type Reply } from '../http/problem.ts'
-import { createGate, createTurns } from '../http/rate-limit.ts'
+import { withRateLimit, createFairQueue } from '../http/rate-limit.ts'
 import { createRegistryApp, type RegistryApp, type RegistryAppOptions } from './registry-app.ts'
 import type { SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
-import { type Compress, isNamed, type MembersSnapshot } from '../cache/snapshot.ts'
+import { type Compress, matchesEtag, type MembersSnapshot } from '../cache/snapshot.ts'
 import {
-  type Admitted,
+  type Authorized,
   type Bindings,
-  type Call,
+  type RequestContext,
   type CurrentMembers,
-  nodeIn,
-  ONE_MEMBER,
-  UNWAITED,
+  nodeParam,
+  MEMBER_ROUTE,
+  NO_WAIT_HEADERS,
 } from './context.ts'
 import { memberLine, PLAIN, planText } from '../http/plain-text.ts'
 
@@ -36,7 +41,7 @@ import { memberLine, PLAIN, planText } from '../http/plain-text.ts'
 export interface AppOptions extends RegistryAppOptions {
   /** The topologies to serve, by name. */
   topologies: Config['topologies']
-  /** The tokens that may call, or `none` to admit every caller. Without it, every call under /v1 gets `auth_not_configured`. */
+  /** The accepted tokens, or `none` to allow every caller. Without it, every call under /v1 gets `auth_not_configured`. */
   auth?: Config['auth'] | undefined
   /** The path below which the host serves this app, such as `/rollcall`. @default the root */
   basePath?: string | undefined
@@ -44,7 +49,7 @@ export interface AppOptions extends RegistryAppOptions {
   cors?: Config['cors'] | undefined
   /** The warnings of the config. The app logs each one once. @default none */
   warnings?: Config['warnings'] | undefined
-  /** Logs the metrics, at most once a minute, for a host whose instances nobody can scrape. @default false */
+  /** Logs the metrics, at most once a minute, for a host whose instances cannot be scraped. @default false */
   logsFigures?: boolean | undefined
   /** The kinds of source that this host can query. A topology with another kind is a `config` error. */
   loaders: SourceLoaders
@@ -54,22 +59,22 @@ export interface AppOptions extends RegistryAppOptions {
   now?: (() => number) | undefined
   /** The network functions that sources use. @default `fetch`, and for `rollcall/functions` also the host's own DNS, if it has one */
   transports?: Partial<Pick<SourceContext, 'fetch' | 'fetchTrusting' | 'exchange' | 'resolvConf'>> | undefined
-  /** How long a caller waits for fresh answers, in ms: see `TopologyCacheOptions`. @default 1000 */
+  /** How long a caller waits for fresh responses, in ms: see `TopologyCacheOptions`. @default 1000 */
   freshWaitMs?: number | undefined
-  /** Compresses long lists of members with gzip, for a host whose platform does not do so. @default sends them as they are */
+  /** Compresses long lists of members with gzip, on a platform that does not compress responses itself. @default no compression */
   compress?: Compress | undefined
-  /** Checks each request first. It throws if the host refuses the request. @default admits every request */
+  /** Checks each request first. It throws if the host refuses the request. @default allows every request */
   guard?: ((request: Request) => void) | undefined
   /** Routes that only some hosts have, by path: see host-routes.ts. @default none */
   routes?: Readonly<Record<string, Route>> | undefined
 }
 
-/** Answers a GET from the caches of all topologies, or from what the caller gets from this app. */
+/** The GET handler of a host-specific route. It can read the caches of all topologies, or call this app on behalf of the caller. */
 export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => Reply | Promise<Reply>
 
-/** A route that programs also call, with caches and a caller of their own. */
+/** A route that the package exports. Programs may call it with their own caches and caller. */
 export type ExportedRoute = (
-  caches: readonly (OwnCache | Observer)[],
+  caches: readonly (CustomCache | Observer)[],
   caller: Pick<RouteCaller, 'authorization' | 'get'> & Partial<RouteCaller>,
 ) => ReturnType<Route>
 
@@ -81,19 +86,20 @@ export type CallerlessRoute = (
 
 /** The caller of a {@link Route}. */
 export interface RouteCaller {
-  /** The header `Authorization`, or what it would be with the token of `Rollcall-Token`. */
+  /** The `Authorization` header, or its equivalent if the token came in `Rollcall-Token`. */
   readonly authorization: string | undefined
-  /** Calls this app by GET, with the header of the caller. */
+  /** Sends a GET request to this app with the caller's credentials. */
   readonly get: (path: string) => Promise<Response>
   readonly request: Request
-  /** The topologies that the caller may read. Rejects without a token for that. */
+  /** The topologies that the caller may read. Rejects if its token lacks the `read` scope. */
   readonly visible: () => Promise<TopologyCache[]>
-  /** How this instance is, with these topologies. */
-  readonly figures: (caches: readonly TopologyCache[]) => Figures
+  /** The stats of this instance, limited to these topologies. */
+  readonly figures: (caches: readonly TopologyCache[]) => FunctionStats
 }
 
+const UNKNOWN_TOPOLOGY = 'Unknown topology. GET /v1/topologies lists the ones this token can read.'
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE']
-const FIGURES_EVERY_MS = 60_000
+const STATS_INTERVAL_MS = 60_000
 // RFC 9110, section 12.5.3: q=0 refuses it.
 const TAKES_GZIP = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i
 const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
@@ -106,7 +112,7 @@ export function createApp(options: AppOptions): Hono<{ Bindings: Bindings }> {
 }
 
 /**
- * Builds the same API without registrations: no node can register, and no caller can wait for a change. It adds 11 kB less to a bundle. Throws
+ * Builds the same API without registrations: no node can register, and there is no long polling. Its bundle is 11 kB smaller. Throws
  * `config` if a topology has a registry.
  */
 export function createReadOnlyApp(options: Omit<AppOptions, keyof RegistryAppOptions>): Hono<{ Bindings: Bindings }> {
@@ -115,10 +121,10 @@ export function createReadOnlyApp(options: Omit<AppOptions, keyof RegistryAppOpt
 
 const NO_REGISTRY: RegistryApp = {
   loadersFor: () => ({}),
-  waited: (c) => (c.req.query('wait') === undefined ? undefined : UNWAITED),
+  waitForChange: (c) => (c.req.query('wait') === undefined ? undefined : NO_WAIT_HEADERS),
   leasesOf: () => undefined,
   waitingFor: () => 0,
-  handOver: () => undefined,
+  forward: () => undefined,
   addRoutes: () => undefined,
 }
 
@@ -138,67 +144,70 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     const loaders = { ...options.loaders, ...registration.loadersFor(topology, config) }
     caches.set(topology, createTopologyCache({ ...options, loaders, topology, config, context }))
   }
-  const authenticate = createGate(createAuthenticate(options.auth, now), options.auth, now)
-  const turnOf = createTurns()
-  const answered = new Map<TopologyCache, CurrentMembers>()
+  const authenticate = withRateLimit(createAuthenticate(options.auth, now), options.auth, now)
+  const enqueue = createFairQueue()
+  const lastServed = new Map<TopologyCache, CurrentMembers>()
   const app = new Hono<{ Bindings: Bindings }>()
   let requests: RequestCounts = {}
   let loggedAt = now()
-  const answering = createAnswering({ ...options, now, answered: count })
+  const withMiddleware = createMiddleware({ ...options, now, onResponse: count })
 
   function count(route: string, status: number): void {
     const counts = (requests[route] ??= {})
     counts[status] = (counts[status] ?? 0) + 1
-    if (!logsFigures || Math.abs(now() - loggedAt) < FIGURES_EVERY_MS) return
-    // Another instance may answer for a topology. Then this one has never queried its sources.
+    if (!logsFigures || Math.abs(now() - loggedAt) < STATS_INTERVAL_MS) return
+    // Skip the topologies that another instance owns: this one has never queried their sources.
     const own = [...caches.values()].filter(({ sources }) => sources.some((source) => source.last()))
-    log.info(figures(own), 'metrics')
+    log.info(stats(own), 'metrics')
     loggedAt = now()
     requests = {}
   }
 
-  function figures(some: readonly TopologyCache[]): Figures {
-    return { requests, topologies: some.map((cache) => figuresOf(cache, registration, now())) }
+  function stats(some: readonly TopologyCache[]): FunctionStats {
+    return { requests, topologies: some.map((cache) => statsOf(cache, registration, now())) }
   }
 
   /** Checks the token, and notes its name for the log. */
-  function identify(c: Call): AuthEntry | Promise<AuthEntry> {
+  function identify(c: RequestContext): AuthEntry | Promise<AuthEntry> {
     return authenticate(credentialsOf(c.req), (name) => (c.token = name))
   }
 
-  async function visibleTo(c: Call): Promise<TopologyCache[]> {
+  async function visibleTo(c: RequestContext): Promise<TopologyCache[]> {
     const caller = await identify(c)
     authorize(caller, { verb: 'read' })
-    return [...caches.values()].filter(({ topology }) => maySee(caller, topology))
+    return [...caches.values()].filter(({ topology }) => canAccess(caller, topology))
   }
 
   /**
-   * Wraps the handler of a topology's route. Strangers get no further than the token check, which touches no store and no other instance.
-   * Then the topology's owner answers, if it has one.
+   * Wraps the handler of a topology's route. The token is checked first, so unauthenticated callers reach no store and no other instance.
+   * The request is then forwarded to the topology's owner, if it has one.
    */
-  const inTopology = (verb: Permission['verb'], handle: (c: Call, admitted: Admitted) => Reply | Promise<Reply>) =>
-    answering((c) =>
+  const inTopology = (
+    verb: Permission['verb'],
+    handle: (c: RequestContext, authorized: Authorized) => Reply | Promise<Reply>,
+  ) =>
+    withMiddleware((c) =>
       after<AuthEntry, Reply | Response>(identify(c), (caller) => {
         const topology = c.req.param('topology') ?? ''
         authorize(caller, { verb, topology })
         const cache = caches.get(topology)
-        if (cache === undefined) throw problem('unknown_topology', 'a configured topology, got another')
-        return registration.handOver(c, topology) ?? handle(c, { caller, cache })
+        if (cache === undefined) throw problem('unknown_topology', UNKNOWN_TOPOLOGY)
+        return registration.forward(c, topology) ?? handle(c, { caller, cache })
       }),
     )
 
-  function refreshed(c: Call, cache: TopologyCache): Promise<void> | undefined {
-    return cache.refresh((ask) => c.env?.waitUntil?.(ask))
+  function refreshed(c: RequestContext, cache: TopologyCache): Promise<void> | undefined {
+    return cache.refresh((query) => c.env?.waitUntil?.(query))
   }
 
-  function callerOf(c: Call): RouteCaller {
+  function callerOf(c: RequestContext): RouteCaller {
     const authorization = credentialsOf(c.req)
     const headers = authorization === undefined ? {} : { authorization }
     const get = async (path: string) => await app.request(base + path, { headers }, c.env)
-    return { authorization, get, request: c.req.raw, visible: () => visibleTo(c), figures }
+    return { authorization, get, request: c.req.raw, visible: () => visibleTo(c), figures: stats }
   }
 
-  async function listTopologies(c: Call): Promise<Reply> {
+  async function listTopologies(c: RequestContext): Promise<Reply> {
     const topologies = (await visibleTo(c)).map((cache) => ({
       topology: cache.topology,
       sources: cache.sources.map((source) => ({
@@ -209,19 +218,19 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     return ok(JSON.stringify({ topologies }), REVALIDATED)
   }
 
-  function listMembers(c: Call, { cache }: Admitted): Reply | Promise<Reply> {
+  function listMembers(c: RequestContext, { cache }: Authorized): Reply | Promise<Reply> {
     return after(refreshed(c, cache), () =>
-      after(registration.waited(c, cache), (refusal) => membersReply(c, cache, refusal)),
+      after(registration.waitForChange(c, cache), (waitHeaders) => membersReply(c, cache, waitHeaders)),
     )
   }
 
-  function membersReply(c: Call, cache: TopologyCache, refusal: object | undefined): Reply {
+  function membersReply(c: RequestContext, cache: TopologyCache, waitHeaders: object | undefined): Reply {
     const { snapshot: whole, time, headers } = current(cache)
-    const isWanted = c.req.url.includes('?') ? selectionOf(c.req.queries()) : undefined
-    const all = refusal === undefined ? headers : { ...headers, ...refusal }
-    if (isNamed(whole.etag, c.req.header('if-none-match'))) return { status: 304, headers: all, body: null }
+    const isWanted = c.req.url.includes('?') ? parseMemberFilter(c.req.queries()) : undefined
+    const all = waitHeaders === undefined ? headers : { ...headers, ...waitHeaders }
+    if (matchesEtag(whole.etag, c.req.header('if-none-match'))) return { status: 304, headers: all, body: null }
     const snapshot = isWanted ? whole.only(whole.members.filter(isWanted).map((each) => dated(each, cache))) : whole
-    if (isTextFor(c)) return ok(snapshot.lines(), { ...all, ...PLAIN })
+    if (wantsText(c)) return ok(snapshot.lines(), { ...all, ...PLAIN })
     if (compress === undefined || !TAKES_GZIP.test(c.req.header('accept-encoding') ?? '')) {
       return ok(snapshot.body?.(time) ?? snapshot.render(time), all)
     }
@@ -229,14 +238,14 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
     return { status: 200, headers: typeof body === 'string' ? all : { ...all, 'Content-Encoding': 'gzip' }, body }
   }
 
-  async function showMember(c: Call, { cache }: Admitted): Promise<Reply> {
-    const node = nodeIn(c)
+  async function showMember(c: RequestContext, { cache }: Authorized): Promise<Reply> {
+    const node = nodeParam(c)
     await refreshed(c, cache)
     const { snapshot, time } = current(cache)
     const member = memberNamed(snapshot.members, node)
-    if (member === undefined) throw problem('not_listed', 'a node that a source of this topology lists, got another')
+    if (member === undefined) throw problem('not_listed', 'This node is not listed by any source of the topology.')
     const headers = { ...UNCACHED, ...agesOf(snapshot, time) }
-    if (isTextFor(c)) return ok(memberLine(member), { ...headers, ...PLAIN })
+    if (wantsText(c)) return ok(memberLine(member), { ...headers, ...PLAIN })
     return ok(JSON.stringify(dated(member, cache)), headers)
   }
 
@@ -248,32 +257,32 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
 
   function current(cache: TopologyCache): CurrentMembers {
     const snapshot = cache.snapshot()
-    const last = answered.get(cache)
+    const last = lastServed.get(cache)
     if (snapshot === undefined) {
-      const sentence = 'an answer from a source, got none yet: see /v1/topologies and the log'
-      throw problem('no_answer_yet', sentence, 'function', cache.retryAfterMs())
+      const message = 'No source has responded yet. See /v1/topologies and the log.'
+      throw problem('no_answer_yet', message, cache.retryAfterMs())
     }
     const time = now()
-    // A busy function answers dozens of calls in the same millisecond.
+    // A busy function serves dozens of calls in the same millisecond.
     if (last?.snapshot === snapshot && last.time === time) return last
     const headers = { ...REVALIDATED, ETag: snapshot.etag, ...agesOf(snapshot, time) }
     const made = { snapshot, time, headers }
-    answered.set(cache, made)
+    lastServed.set(cache, made)
     return made
   }
 
-  async function makePlan(c: Call, { caller, cache }: Admitted): Promise<Reply> {
+  async function makePlan(c: RequestContext, { caller, cache }: Authorized): Promise<Reply> {
     const { self, connected, ended, farewells, state } = await readPlanRequest(
       c.req.raw,
-      () => turnOf(caller),
+      () => enqueue(caller),
       c.env?.shortcuts,
     )
     authorize(caller, { verb: 'plan', node: self })
     await refreshed(c, cache)
     const { topology, config, sources } = cache
     // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
-    const names = isTextFor(c) ? (isErlangName(self) ? 'erlang' : 'shell-safe') : undefined
-    const asked: PlanTopology = {
+    const names = wantsText(c) ? (isErlangName(self) ? 'erlang' : 'shell-safe') : undefined
+    const input: PlanTopology = {
       ...config,
       names,
       sources: sources.map(({ id }) => id),
@@ -286,26 +295,26 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
       links: connected,
       outcomes: ended,
       farewells,
-      topologies: { [topology]: asked },
+      topologies: { [topology]: input },
     })
     const snapshot = cache.snapshot()
-    // A caller that waits for a change from this revision on misses none that came after the plan.
+    // A caller that starts long polling from this revision misses no change made after the plan.
     const headers = {
       ...UNCACHED,
       ...(snapshot && { ...agesOf(snapshot, time), 'Rollcall-Revision': snapshot.revision }),
     }
-    if (!isTextFor(c)) return ok(JSON.stringify(made), headers)
+    if (!wantsText(c)) return ok(JSON.stringify(made), headers)
     const isPolledRegistry = options.longPoll === undefined && registration.leasesOf(cache) !== undefined
     return ok(planText(made, { now: time, intervalMs: config.intervalMs, isPolledRegistry }), { ...headers, ...PLAIN })
   }
 
-  function refuse(c: Call): Reply {
+  function refuse(c: RequestContext): Reply {
     // Hono answers HEAD with the route for GET.
     const routeOf = (method: string) => app.router.match(method === 'HEAD' ? 'GET' : method, c.req.path)[0]
     const allowed = METHODS.filter((method) => routeOf(method).length > 0)
-    if (allowed.length === 0) throw problem('not_found', `a route listed in ${base}/openapi.json, got an unknown path`)
-    const sentence = `the method ${allowed.join(' or ')}, got another`
-    const reply = problemReply(problem('method_not_allowed', sentence), isTextFor(c))
+    if (allowed.length === 0) throw problem('not_found', `No such route. See ${base}/openapi.json.`)
+    const message = `Method not allowed. Use ${allowed.join(' or ')}.`
+    const reply = problemReply(problem('method_not_allowed', message), wantsText(c))
     return { ...reply, headers: { ...reply.headers, Allow: allowed.join(', ') } }
   }
 
@@ -317,26 +326,26 @@ function build(options: AppOptions, createRegistration: typeof createRegistryApp
       return current(cache)
     },
   })
-  api.get('/v1/topologies', answering(listTopologies))
+  api.get('/v1/topologies', withMiddleware(listTopologies))
   api.get('/v1/topologies/:topology/members', inTopology('read', listMembers))
-  api.get(ONE_MEMBER, inTopology('read', showMember))
+  api.get(MEMBER_ROUTE, inTopology('read', showMember))
   api.post('/v1/topologies/:topology/plan', inTopology('plan', makePlan))
   api.get(
     '/healthz',
-    answering(() => ok(JSON.stringify({ status: 'ok', version: VERSION }), UNCACHED)),
+    withMiddleware(() => ok(JSON.stringify({ status: 'ok', version: VERSION }), UNCACHED)),
   )
   for (const [path, route] of Object.entries(routes)) {
     app.get(
       base + path,
-      answering((c) => route([...caches.values()], callerOf(c))),
+      withMiddleware((c) => route([...caches.values()], callerOf(c))),
     )
   }
   if (base !== '' && '/' in routes)
     app.get(
       base,
-      answering(() => redirectToPage(base)),
+      withMiddleware(() => redirectToPage(base)),
     )
-  app.notFound(answering(refuse))
+  app.notFound(withMiddleware(refuse))
   return app
 }
 

@@ -4,7 +4,7 @@ import type { Reply } from '../http/problem.ts'
 /** Normalizes a base path to `/a/b`, or to the empty string for the root. Throws `config` for a URL, or for what the router would read as a pattern. */
 export function parseBasePath(given = ''): string {
   if (/[^\w.~/-]/.test(given)) {
-    throw new RollcallError('config', `[config] basePath: expected a path like /rollcall, got ${JSON.stringify(given)}`)
+    throw new RollcallError('config', `basePath: expected a path like /rollcall, got ${JSON.stringify(given)}`)
   }
   return `/${given}`.replace(/\/+/g, '/').replace(/\/$/, '')
 }

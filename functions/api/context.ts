@@ -1,3 +1,4 @@
+// The types and constants that the routes of app.ts and of the registry share.
 import type { Context } from 'hono'
 import type { AuthEntry } from '../../core/config/function-config.ts'
 import { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from '../../core/model/node-name.ts'
@@ -6,14 +7,14 @@ import { problem } from '../http/problem.ts'
 import type { MembersSnapshot } from '../cache/snapshot.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 
-/** Answers every request for one topology in place of this app, for example a Durable Object. */
+/** Handles every request for one topology instead of this app, for example in a Durable Object. */
 export type Owner = (request: Request) => Promise<Response>
 
-/** The functions of the host that the app gets with each request. */
+/** What the host passes to the app with each request. */
 export interface Bindings {
   /** Keeps the process alive until a query has ended, even if the response is sent before. */
-  waitUntil?: (ask: Promise<void>) => void
-  /** Makes the bodies of requests faster to read. */
+  waitUntil?: (query: Promise<void>) => void
+  /** Fast paths for reading request bodies. */
   shortcuts?: BodyShortcuts
 }
 
@@ -26,30 +27,30 @@ export interface CurrentMembers {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** A request with its response, as Hono hands it to a route. */
-export type Call = Context<{ Bindings: Bindings }> & {
+/** Hono's context for one request. */
+export type RequestContext = Context<{ Bindings: Bindings }> & {
   /** The name of the caller's token, once it is known. */
   token?: string
 }
 
 /** A caller that may use a topology, and the topology's cache. */
-export interface Admitted {
+export interface Authorized {
   readonly caller: AuthEntry
   readonly cache: TopologyCache
 }
 
-/** The headers of an answer to `?wait=`, if the app cannot wait. Without them, a caller would ask again at once. */
-export const UNWAITED = { 'Rollcall-Wait': 'no' }
+/** Tells a caller of `?wait=` that long polling is unavailable. Without this header, it would poll in a tight loop. */
+export const NO_WAIT_HEADERS = { 'Rollcall-Wait': 'no' }
 
 /** The route of one member. */
-export const ONE_MEMBER = '/v1/topologies/:topology/members/:node'
+export const MEMBER_ROUTE = '/v1/topologies/:topology/members/:node'
 
-/** Gives the node name of the path in the form that all sources use, with an IPv6 host as in RFC 5952. Otherwise one node could have two names. */
-export function nodeIn(c: Call): NodeName {
+/** Returns the node name of the path in the form that all sources use, with an IPv6 host as in RFC 5952. Otherwise one node could have two names. */
+export function nodeParam(c: RequestContext): NodeName {
   const text = c.req.param('node') ?? ''
   if (isNodeName(text)) {
     const node = nodeName(basenameOf(text), hostOf(text))
     if (isNodeName(node)) return node
   }
-  throw problem('bad_node', 'a node name like app@10.0.0.1 in the path, got another text', 'registry')
+  throw problem('bad_node', 'Invalid node name in the path. Use a name like app@10.0.0.1.')
 }

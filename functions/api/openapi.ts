@@ -1,3 +1,4 @@
+// The OpenAPI document of the HTTP API. scripts/public.ts writes it to functions/public/openapi.json, so no host bundles this file.
 import * as z from 'zod/mini'
 import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { NODE_NAME } from '../../core/model/node-name.ts'
@@ -14,7 +15,7 @@ import { planRequestSchema } from './plan-request.ts'
 import { PROBLEMS, type ProblemCode } from '../http/problem.ts'
 import { registrationSchema } from './registry-routes.ts'
 
-/** Makes the OpenAPI 3.1 document of the HTTP API from the schemas that the code itself uses. */
+/** Creates the OpenAPI 3.1 document of the HTTP API from the schemas that the code itself uses. */
 export function openapiDocument(): object {
   return {
     openapi: '3.1.0',
@@ -23,7 +24,7 @@ export function openapiDocument(): object {
       version: '1',
       license: { name: 'MIT', identifier: 'MIT' },
       description:
-        'Lists the nodes of a mesh, and plans which nodes to connect to and to disconnect from. Where Accept prefers text/plain, members, plans, leases and errors are text: one fact on each line, with a single space between words. Skip a line whose first word you do not know.',
+        'Lists the nodes of a cluster, and plans which nodes to connect and disconnect. If Accept prefers text/plain, members, plans, leases and errors are plain text: one record per line, with fields separated by single spaces. Skip lines whose first word you do not know.',
     },
     servers: [{ url: '/' }],
     security: [{}, { token: [] }, { tokenHeader: [] }],
@@ -32,30 +33,33 @@ export function openapiDocument(): object {
         get: {
           operationId: 'listTopologies',
           summary:
-            'Lists the topologies that the token may see, with the last outcome of each source. It queries no source.',
+            'Lists the topologies that the token can read, with the last outcome of each source. Does not query the sources.',
           responses: { 200: json('The topologies.', 'Topologies'), ...problems(...DENIALS) },
         },
       },
       '/v1/topologies/{topology}/members': {
         get: {
           operationId: 'listMembers',
-          summary: 'Lists the members of a topology. It queries each source at most once per interval.',
-          description: 'A query like meta.zone=a selects members by their meta. Repeat a name to allow several values.',
+          summary: 'Lists the members of a topology. Queries each source at most once per polling interval.',
+          description:
+            'A query like meta.zone=a filters members by their meta. Repeat a parameter to allow several values.',
           parameters: [
             TOPOLOGY,
-            header('If-None-Match', 'The ETag of an earlier response. The status is 304 if the members are the same.'),
+            header('If-None-Match', 'The ETag of an earlier response. The status is 304 if the members are unchanged.'),
             {
               name: 'wait',
               in: 'query',
               description:
-                'With If-None-Match: how long to wait for a change, for example 25s. The limit is 30s. A host that cannot wait responds at once, with Rollcall-Wait: no.',
+                'Long polling, together with If-None-Match: how long to wait for a change, for example 25s. The limit is 30s. A host without long polling responds at once, with Rollcall-Wait: no.',
               schema: { type: 'string', pattern: '^\\d+(\\.\\d+)?(ms|s|m|h)$' },
             },
-            query('status', 'Only the members with one of these.', {
+            query('status', 'Returns only the members with one of these statuses.', {
               type: 'array',
               items: { type: 'string', enum: ['up', 'leaving'] },
             }),
-            query('times', 'Adds since and ends to each member, as status and meta.NAME do.', { enum: ['true'] }),
+            query('times', 'Adds since and ends to each member, as the status and meta.NAME filters also do.', {
+              enum: ['true'],
+            }),
           ],
           responses: {
             200: {
@@ -73,7 +77,7 @@ export function openapiDocument(): object {
       '/v1/topologies/{topology}/members/{node}': {
         get: {
           operationId: 'getMember',
-          summary: 'Gives one member. since and ends are in ms since the Unix epoch.',
+          summary: 'Returns one member. since and ends are in ms since the Unix epoch.',
           parameters: [TOPOLOGY, NODE],
           responses: {
             200: { ...json('The member.', 'Member', '"member NODE STATUS [ID]"'), headers: AGES },
@@ -89,7 +93,7 @@ export function openapiDocument(): object {
         },
         put: {
           operationId: 'register',
-          summary: 'Registers a node or renews its lease. Renew it after each third of ttlMs.',
+          summary: 'Registers a node or renews its lease. Renew the lease every third of ttlMs.',
           parameters: [TOPOLOGY, NODE, PREFER],
           requestBody: { required: true, content: { 'application/json': { schema: ref('Registration') } } },
           responses: {
@@ -106,7 +110,7 @@ export function openapiDocument(): object {
         },
         delete: {
           operationId: 'leave',
-          summary: 'Marks a node as leaving. It stays in the list as leaving for up to two leases.',
+          summary: 'Marks a node as leaving. It stays listed with that status for up to twice the lease duration.',
           parameters: [
             TOPOLOGY,
             NODE,
@@ -129,10 +133,10 @@ export function openapiDocument(): object {
         post: {
           operationId: 'makePlan',
           summary:
-            'Plans which nodes to connect to and to disconnect from, with reasons. Without state it disconnects no node.',
+            'Plans which nodes to connect and disconnect, with reasons. A request without state never disconnects a node.',
           parameters: [
             TOPOLOGY,
-            header('Content-Encoding', 'gzip, if the body is compressed. The limit is for its inflated size.'),
+            header('Content-Encoding', 'gzip, if the body is compressed. The size limit applies after decompression.'),
           ],
           requestBody: { required: true, content: { 'application/json': { schema: ref('PlanRequest') } } },
           responses: {
@@ -157,7 +161,7 @@ export function openapiDocument(): object {
         get: {
           operationId: 'statusPage',
           summary:
-            'A page for people: the topologies that the token may see, with their sources and members. It asks for a token.',
+            'The status page: the topologies that the token can read, with their sources and members. Prompts for a token.',
           responses: { 200: { description: 'The page.', content: PAGE }, ...onPage(problems(...DENIALS)) },
         },
       },
@@ -165,7 +169,7 @@ export function openapiDocument(): object {
         get: {
           operationId: 'health',
           security: [{}],
-          summary: 'Whether the function runs, and its version.',
+          summary: 'Liveness check. Returns the version of the function.',
           responses: { 200: status('ok', { version: { type: 'string' } }) },
         },
       },
@@ -173,17 +177,16 @@ export function openapiDocument(): object {
         get: {
           operationId: 'readiness',
           security: [{}],
-          summary: 'Whether every source has answered. Only Node has this route.',
+          summary: 'Readiness check: whether every source has responded. Only on Node.',
           responses: { 200: status('ready'), ...problems('not_ready', 'not_found') },
         },
       },
       '/metrics': {
         get: {
           operationId: 'metrics',
-          summary:
-            'The metrics of this instance, with the topologies that the token may see. Only Node has this route.',
+          summary: 'The metrics of this instance, for the topologies that the token can read. Only on Node.',
           responses: {
-            200: { description: 'The metrics.', content: text('The text format of Prometheus.') },
+            200: { description: 'The metrics.', content: text('Prometheus text format.') },
             ...problems(...DENIALS, 'not_found'),
           },
         },
@@ -206,19 +209,19 @@ export function openapiDocument(): object {
         Members: schema(membersDocumentSchema),
         PlanRequest: withState(schema(planRequestSchema)),
         Plan: schema(planDocumentSchema),
-        // A name that only an earlier version accepted is left out.
+        // No pattern for node names: a stored state may have names that only an earlier version accepted.
         State: schema(stateSchema, {}),
         Registration: schema(registrationSchema),
         Registered: schema(registeredDocumentSchema),
         Problem: schema(problemSchema),
       },
       securitySchemes: {
-        token: { type: 'http', scheme: 'bearer', description: 'A token of `rollcall token`.' },
+        token: { type: 'http', scheme: 'bearer', description: 'A token from `rollcall token`.' },
         tokenHeader: {
           type: 'apiKey',
           in: 'header',
           name: 'Rollcall-Token',
-          description: 'The same token, for a proxy that replaces the header Authorization.',
+          description: 'The same token, for a proxy that replaces the Authorization header.',
         },
       },
     },
@@ -245,43 +248,46 @@ const REGISTRY_DENIALS: ProblemCode[] = [
   'store_unavailable',
 ]
 const TOPOLOGY = { name: 'topology', in: 'path', required: true, schema: { type: 'string' } }
-// The generator cannot translate a check that is code.
+// The JSON Schema generator cannot translate a custom refinement.
 const NAMED = { pattern: NODE_NAME.source, maxLength: 255 }
 const NODE = { name: 'node', in: 'path', required: true, schema: { type: 'string', ...NAMED } }
 const PREFER = header(
   'Prefer',
-  'With return=representation the response also has the members document, in the same object.',
+  'With return=representation the response also includes the members document, in the same object.',
 )
 const REVISION = {
   description:
-    'The revision of the members that the plan is for. GET members?wait=25s with If-None-Match: W/"<revision>" misses no later change.',
+    'The revision of the members that the plan is based on. GET members?wait=25s with If-None-Match: W/"<revision>" misses no later change.',
   schema: { type: 'string' },
 }
 const MEMBER_LINES =
-  'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax are left out, then "member NODE STATUS [ID]" for each other member.'
+  'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member.'
 const PLAN_LINES =
-  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or have a name that the caller cannot take (only Erlang node names if self is one, else only names without shell syntax); "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which beats both; "recheck MS": ask again after that time, or when something has changed; at last "state JSON". Without the line break after it the answer is incomplete: ignore it.'
-const WAIT = { description: 'no: the host did not wait for a change.', schema: { const: 'no' } }
+  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
+const WAIT = {
+  description: 'no: long polling was unavailable, so the host responded at once.',
+  schema: { const: 'no' },
+}
 const ETag = { description: 'W/"<revision>".', schema: { type: 'string' } }
 const AGES = {
-  Age: { description: 'The age of the oldest answer of a source, in seconds.', schema: { type: 'integer' } },
+  Age: { description: 'The age of the oldest source response, in seconds.', schema: { type: 'integer' } },
   'Rollcall-Age-Ms': { description: 'The same age in ms.', schema: { type: 'number' } },
 }
 
-// A state of another version is accepted too, or of a node with a name that is none any more. It is then discarded with an event.
+// A state from another version, or for a node name that is no longer valid, is accepted too. It is then discarded with an event.
 const OTHER_STATE = {
   type: 'object',
   properties: { version: { type: 'number' }, self: { type: 'string' } },
   anyOf: [{ properties: { version: { not: { const: 1 } } } }, { properties: { self: { not: NAMED } } }],
 }
 const STATE = {
-  description: 'The unchanged state of an earlier plan, or null for none. After 400 or 413, forget it.',
+  description: 'The unchanged state of an earlier plan, or null for none. Discard it after a 400 or 413.',
   anyOf: [ref('State'), { ...OTHER_STATE, required: ['version', 'self'] }, { type: 'null' }],
 }
 
 const FAREWELLS = {
   description:
-    'How many ms ago each of these nodes said that it leaves its mesh, and has not said since that it stays. They are not dialled.',
+    'Leave notices: how many ms ago each node announced that it is leaving the cluster, unless it has since announced that it is staying. These nodes are not dialled.',
   type: 'object',
   additionalProperties: { type: 'number' },
 }
@@ -313,11 +319,11 @@ function registered(description: string): object {
     description,
     headers: {
       ...AGES,
-      ETag: { ...ETag, description: 'That of the members, with return=representation.' },
-      'Content-Location': { description: 'Where the members are.', schema: { type: 'string' } },
+      ETag: { ...ETag, description: 'The ETag of the member list, with return=representation.' },
+      'Content-Location': { description: 'The path of the member list.', schema: { type: 'string' } },
       'Preference-Applied': { schema: { const: 'return=representation' } },
     },
-    content: { 'application/json': { schema: either }, ...text('"ttl MS", the length of the lease.') },
+    content: { 'application/json': { schema: either }, ...text('"ttl MS", the lease duration.') },
   }
 }
 
@@ -346,13 +352,13 @@ function problems(...codes: ProblemCode[]): Record<string, object> {
       number,
       {
         description: `code: ${group?.join(', ')}`,
-        content: { 'application/problem+json': { schema: ref('Problem') }, ...text('"CODE DETAIL"') },
+        content: { 'application/problem+json': { schema: ref('Problem') }, ...text('"CODE [function] DETAIL"') },
       },
     ]),
   )
 }
 
-/** Adds what the code checks later. */
+/** Describes `farewells` and `state` in full. The request schema leaves `state` to a later check. */
 function withState({ properties, ...request }: { properties?: object }): object {
   return { ...request, properties: { ...properties, farewells: FAREWELLS, state: STATE } }
 }

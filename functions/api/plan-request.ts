@@ -6,12 +6,12 @@ import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
 import { type BodyShortcuts, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 
-/** The body of a plan request after its check. */
+/** The validated body of a plan request. */
 export interface PlanRequest {
   readonly self: NodeName
   readonly connected: readonly NodeName[]
   readonly ended: { node: NodeName; ok: boolean; code?: string | undefined }[]
-  /** How many ms ago other nodes said that they leave. */
+  /** The age of each leave notice in ms, by node. */
   readonly farewells: Readonly<Record<NodeName, number>> | undefined
   readonly state: State | undefined
 }
@@ -22,7 +22,7 @@ const MAX_NODES = 50_000
 /** The schema for the body of `POST /v1/topologies/{t}/plan`. */
 export const planRequestSchema = z.object({
   self: nodeNameSchema,
-  /** The connected nodes. A node may also have connections whose names are no node names. They are skipped. */
+  /** The connected nodes. A node may also have connections with invalid node names, which are skipped. */
   connected: z.array(z.string()).check(z.maxLength(MAX_NODES)),
   /** The dials that ended since the last plan. */
   ended: z.optional(
@@ -30,34 +30,35 @@ export const planRequestSchema = z.object({
       .array(z.object({ node: nodeNameSchema, ok: z.boolean(), code: z.optional(z.string()) }))
       .check(z.maxLength(MAX_NODES)),
   ),
-  /** How many ms ago other nodes said that they leave: they are not dialled. It is no point in time, because clocks differ. */
+  /** The age of each leave notice in ms, by node. These nodes are not dialled. It is an age, not a timestamp, because clocks differ. */
   farewells: z.optional(z.record(z.string(), z.number())),
-  /** The unchanged state from an earlier response, whatever JSON value that is. `null` stands for none. */
+  /** The unchanged state from an earlier response, whatever JSON value that is. `null` means none. */
   state: z.optional(z.unknown()),
 })
 
 // The connections and the state of 10,000 members with long names take 2.3 MB.
 const BODY = {
-  part: 'plan',
   shape: '{ self, connected, ended?, farewells?, state? }',
   maxBytes: 4 * 1024 * 1024,
   schema: planRequestSchema,
 }
 
-/** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits for its `turn`. */
+/** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits in the fair queue. */
 export async function readPlanRequest(
   request: Request,
-  turn?: () => Promise<void>,
+  waitInQueue?: () => Promise<void>,
   shortcuts?: BodyShortcuts,
 ): Promise<PlanRequest> {
-  const { self, connected, ended = [], farewells, state } = await readJsonBody(request, { turn, shortcuts, ...BODY })
+  const {
+    self,
+    connected,
+    ended = [],
+    farewells,
+    state,
+  } = await readJsonBody(request, { waitInQueue, shortcuts, ...BODY })
   const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
-    throw problem(
-      'bad_state',
-      'the state of an earlier plan, got something else: send the next request without it',
-      'plan',
-    )
+    throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')
   }
   return { self, connected: connected.filter(isNodeName), ended, farewells, state: known }
 }

@@ -1,29 +1,38 @@
+// The optional half of the HTTP API: registration, long polling, and forwarding to the instance that owns a topology (a Durable Object).
+// `createReadOnlyApp` replaces it with a stub.
 import type { Hono } from 'hono'
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { type Admitted, type Bindings, type Call, ONE_MEMBER, type Owner, UNWAITED } from './context.ts'
+import {
+  type Authorized,
+  type Bindings,
+  type RequestContext,
+  MEMBER_ROUTE,
+  type Owner,
+  NO_WAIT_HEADERS,
+} from './context.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
 import { createRegistryRoutes, type RegistryParts } from './registry-routes.ts'
 import { createRegistry, type Registry, type RegistryContext } from '../registry/registry.ts'
 import type { Stores } from '../stores/store.ts'
-import { isNamed } from '../cache/snapshot.ts'
+import { matchesEtag } from '../cache/snapshot.ts'
 import { createWaiters, type Waiters } from '../cache/long-poll.ts'
 
-/** The part of an app for registries, for callers that wait for a change, and for topologies that another instance owns. */
+/** What app.ts needs for registries, long polling and forwarding. */
 export interface RegistryApp {
-  /** Gives the loader of a topology's registry, if the topology has one. Throws `config` if this host cannot store its leases. */
+  /** Returns the loader of a topology's registry, if the topology has one. Throws `config` if this host cannot store its leases. */
   loadersFor(topology: string, config: TopologyConfig): SourceLoaders
-  /** Waits until the members change, for at most `?wait=`. If the app cannot wait, it gives a header that says so. */
-  waited(c: Call, cache: TopologyCache): object | undefined | Promise<undefined>
+  /** Waits until the members change, for at most `?wait=`. If long polling is unavailable, returns a header that says so. */
+  waitForChange(c: RequestContext, cache: TopologyCache): object | undefined | Promise<undefined>
   /** The times of each registered node, if the topology has a registry. */
   leasesOf(cache: TopologyCache): Registry['leases'] | undefined
-  /** How many callers wait for a change. */
+  /** The number of open long polls. */
   waitingFor(cache: TopologyCache): number
-  /** Hands the request to the topology's owner. Gives undefined if this app answers for the topology. */
-  handOver(c: Call, topology: string): Promise<Response> | undefined
+  /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
+  forward(c: RequestContext, topology: string): Promise<Response> | undefined
   /** Adds the routes with which nodes register and leave. */
   addRoutes(app: Hono<{ Bindings: Bindings }>, parts: RouteParts): void
 }
@@ -31,27 +40,27 @@ export interface RegistryApp {
 interface RouteParts extends Omit<RegistryParts, 'registries'> {
   inTopology: (
     verb: 'register',
-    handle: (c: Call, admitted: Admitted) => Promise<Reply>,
-  ) => (c: Call) => Response | Promise<Response>
+    handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>,
+  ) => (c: RequestContext) => Response | Promise<Response>
 }
 
 // Most proxies and load balancers close a request without a response after one minute.
 const MAX_WAIT_MS = 30_000
 
 const IN_MEMORY =
-  'The registry has no store, so it uses memory: another instance lists none of its nodes. Set store: postgres, or store: memory for one instance.'
+  'registry has no store and uses memory, so other instances do not see its nodes: set store: postgres, or store: memory for a single instance'
 
 /** The options for registries, owners and long polling. */
 export interface RegistryAppOptions {
   /** The stores for leases on this host. Without any, a topology with a registry is a `config` error. @default none */
   stores?: Stores | undefined
-  /** Allows callers to wait for a change (`?wait=`). Its abort ends every wait. @default none: every caller gets a response at once */
+  /** Enables long polling (`?wait=`). Aborting the signal ends every open poll. @default none: every caller gets a response at once */
   longPoll?: AbortSignal | undefined
-  /** Gives the owner of a topology if another instance answers for it. @default none: this instance answers for every topology */
+  /** Returns the owner of a topology if another instance serves it. @default none: this instance serves every topology */
   ownerOf?: ((topology: string, config: TopologyConfig) => Owner | undefined) | undefined
 }
 
-/** Makes the part of an app for registries, owners and long polling. */
+/** Creates the part of an app for registries, owners and long polling. */
 export function createRegistryApp(
   { stores = {}, longPoll, ownerOf }: RegistryAppOptions,
   context: RegistryContext['context'],
@@ -79,31 +88,31 @@ export function createRegistryApp(
       return { registry: async () => registry.source }
     },
 
-    waited(c, cache) {
+    waitForChange(c, cache) {
       const wait = c.req.query('wait')
       if (wait === undefined) return undefined
       const ms = parseDuration(wait)
-      if (ms === undefined) throw problem('bad_query', '?wait= with a duration like 25s, got another text')
-      if (longPoll === undefined) return UNWAITED
+      if (ms === undefined) throw problem('bad_query', 'Invalid ?wait=. Use a duration like 25s.')
+      if (longPoll === undefined) return NO_WAIT_HEADERS
       const snapshot = cache.snapshot()
-      if (snapshot === undefined || !isNamed(snapshot.etag, c.req.header('if-none-match'))) return undefined
+      if (snapshot === undefined || !matchesEtag(snapshot.etag, c.req.header('if-none-match'))) return undefined
       const options = { ms: Math.min(ms, MAX_WAIT_MS), signal: c.req.raw.signal }
-      return waitersOf(cache, longPoll).wait(snapshot, options) ?? UNWAITED
+      return waitersOf(cache, longPoll).wait(snapshot, options) ?? NO_WAIT_HEADERS
     },
 
     leasesOf: ({ topology }) => registries.get(topology)?.leases,
     waitingFor: (cache) => waiters.get(cache)?.count() ?? 0,
-    handOver: (c, topology) => owners.get(topology)?.(c.req.raw).catch(refuseUnreachable),
+    forward: (c, topology) => owners.get(topology)?.(c.req.raw).catch(refuseUnreachable),
 
     addRoutes(app, { inTopology, ...parts }) {
       const { register, leave } = createRegistryRoutes({ registries, ...parts })
-      app.put(ONE_MEMBER, inTopology('register', register))
-      app.delete(ONE_MEMBER, inTopology('register', leave))
+      app.put(MEMBER_ROUTE, inTopology('register', register))
+      app.delete(MEMBER_ROUTE, inTopology('register', leave))
     },
   }
 }
 
 function refuseUnreachable(cause: unknown): never {
-  const message = "[function] expected an answer from this topology's owner, got an error: see the log"
+  const message = 'Cannot reach the instance that owns this topology. See the log.'
   throw new RollcallError('store_unavailable', message, { cause })
 }

@@ -1,7 +1,9 @@
+// `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
+// the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { type Admitted, type Call, type CurrentMembers, nodeIn } from './context.ts'
+import { type Authorized, type RequestContext, type CurrentMembers, nodeParam } from './context.ts'
 import { authorize } from '../http/auth.ts'
 import { readJsonBody } from '../http/json-body.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -13,8 +15,8 @@ import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
 export interface RegistryParts {
   /** The registries by topology. */
   registries: ReadonlyMap<string, Registry>
-  /** Gives the current members. It queries the sources first if that is due. */
-  current: (c: Call, cache: TopologyCache) => Promise<CurrentMembers>
+  /** Returns the current members. It queries the sources first if that is due. */
+  current: (c: RequestContext, cache: TopologyCache) => Promise<CurrentMembers>
 }
 
 // Each start of a node makes a new id. These characters need no escaping in a log or a query string.
@@ -33,7 +35,6 @@ export const registrationSchema = z.object({
 
 // Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
 const BODY = {
-  part: 'registry',
   shape: '{ id, ttlMs?, status?, address?, meta? }',
   maxBytes: 4_096,
   schema: registrationSchema,
@@ -43,21 +44,21 @@ const BODY = {
 const REPRESENTATION = /^\s*return\s*=\s*("?)representation\1\s*(;|$)/i
 const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
 
-/** Makes the routes that nodes use to register, to renew their lease and to leave. */
+/** Creates the routes that nodes use to register, to renew their lease and to leave. */
 export function createRegistryRoutes({ registries, current }: RegistryParts) {
   async function change(
-    c: Call,
-    { caller, cache }: Admitted,
+    c: RequestContext,
+    { caller, cache }: Authorized,
     apply: (registry: Registry, node: NodeName) => Promise<RegisteredNode>,
   ): Promise<Reply> {
     const registry = registries.get(cache.topology)
     if (registry === undefined) {
-      throw problem('no_registry', 'a topology with a registry among its sources, got another', 'registry')
+      throw problem('no_registry', 'This topology has no registry source.')
     }
-    const node = nodeIn(c)
+    const node = nodeParam(c)
     authorize(caller, { verb: 'register', node })
-    const { ttlMs, news } = await apply(registry, node)
-    if (news !== undefined) cache.put(registry.id, news)
+    const { ttlMs, update } = await apply(registry, node)
+    if (update !== undefined) cache.put(registry.id, update)
     const { snapshot, time, headers } = await current(c, cache)
     if (prefersText(c.req.header('accept'))) {
       return { status: 200, headers: { ...UNCACHED, ...PLAIN }, body: lineOf('ttl', String(ttlMs)) }
@@ -65,7 +66,7 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
     if (!wantsRepresentation(c.req.header('prefer'))) {
       return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
     }
-    // The ETag is that of the members, which are elsewhere: RFC 9110, section 8.7. Clients of the first release ask with it for changes.
+    // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release use it for long polling.
     const location = new URL('.', c.req.url).pathname.slice(0, -1)
     const representation = { 'Content-Location': location, 'Preference-Applied': 'return=representation' }
     return {
@@ -76,17 +77,18 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
   }
 
   return {
-    register: (c: Call, admitted: Admitted) =>
-      change(c, admitted, async (registry, node) => {
+    register: (c: RequestContext, authorized: Authorized) =>
+      change(c, authorized, async (registry, node) => {
         const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, ...BODY })
-        const { name, maxNodes } = admitted.caller
+        const { name, maxNodes } = authorized.caller
         return await registry.claim({ ...given, node, by: name }, maxNodes)
       }),
 
-    leave: (c: Call, admitted: Admitted) =>
-      change(c, admitted, async (registry, node) => {
+    leave: (c: RequestContext, authorized: Authorized) =>
+      change(c, authorized, async (registry, node) => {
         const id = idSchema.safeParse(c.req.query('id'))
-        if (!id.success) throw problem('bad_query', '?id= with the id that registered, got none', 'registry')
+        if (!id.success)
+          throw problem('bad_query', 'Missing or invalid ?id=. Pass the id that the node registered with.')
         return await registry.release({ node, id: id.data })
       }),
   }

@@ -2,22 +2,22 @@ import type { Observation } from '../../core/model/member.ts'
 import type { RegistryApp } from './registry-app.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 
-/** How many requests were answered, by route and by status. */
+/** The number of requests, by route and by status. */
 export type RequestCounts = Record<string, Record<number, number>>
 
-/** How one instance of the function is. */
-export interface Figures {
+/** The stats of one function instance, for /metrics and the `metrics` log line. */
+export interface FunctionStats {
   readonly requests: RequestCounts
-  readonly topologies: readonly TopologyFigures[]
+  readonly topologies: readonly TopologyStats[]
 }
 
-/** How one topology is. `waiting` are the callers that wait for a change. */
-export interface TopologyFigures {
+/** The stats of one topology. `waiting` is the number of open long polls. */
+export interface TopologyStats {
   readonly topology: string
   readonly members: number
   readonly leases: number
   readonly waiting: number
-  /** Without `outcome` no query has ended yet. Without `ageMs` the source has never answered. */
+  /** `outcome` is undefined until the first query ends, and `ageMs` until the first one succeeds. */
   readonly sources: readonly {
     source: string
     outcome: Observation['outcome'] | undefined
@@ -25,8 +25,8 @@ export interface TopologyFigures {
   }[]
 }
 
-/** Counts what the cache of a topology has now. It queries no source. */
-export function figuresOf(cache: TopologyCache, registration: RegistryApp, time: number): TopologyFigures {
+/** Reads the stats from a topology's cache, without querying any source. */
+export function statsOf(cache: TopologyCache, registration: RegistryApp, time: number): TopologyStats {
   return {
     topology: cache.topology,
     members: cache.snapshot()?.members.length ?? 0,

@@ -1,3 +1,8 @@
+// The cache of one source, which shields it from the function's callers: however many there are, the source is queried at most once per polling
+// interval. Queries start only when a caller finds one due, because a serverless host runs no code between requests.
+//
+// Invariants: an older query never overwrites the result of a newer one, and a registration stays in the cached list until a query that started
+// after it has succeeded.
 import type { SourceConfig, TopologyConfig } from '../../core/config/config.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import {
@@ -28,7 +33,7 @@ export interface CachedSourceOptions {
 }
 
 /**
- * One source with its last answer. It runs one query at a time, and at most one per interval. Each query has its own timeout, which
+ * One source with its last response. It runs one query at a time, and at most one per interval. Each query has its own timeout, which
  * does not depend on the callers that wait for it.
  */
 export interface CachedSource {
@@ -36,48 +41,48 @@ export interface CachedSource {
   readonly id: string
   /** How long a query may take, in ms. */
   readonly limitMs: number
-  /** Starts a query if one is due. Gives the running query, or undefined while the last answer is fresh. */
-  due(waitUntil?: (ask: Promise<void>) => void): Promise<void> | undefined
-  /** Puts a member that was just written into the last answer. To query the source for each would cost as much as all members. */
-  put(written: Written): void
-  /** The members that were written since the last successful query began. The response keeps its date, so a plan would not notice them. */
+  /** Starts a query if one is due. Returns the running query, or undefined while the last response is fresh. */
+  due(waitUntil?: (query: Promise<void>) => void): Promise<void> | undefined
+  /** Writes a changed member through to the cached response. Querying the source instead would read all members for each change. */
+  put(written: WrittenMember): void
+  /** The members that were written since the last successful query began. The cached response keeps its timestamp, so a plan would not notice them. */
   updates?(): MemberUpdate[]
-  /** Lets the next call of `due` start a query, also while another one runs. */
+  /** Makes the next call of `due` start a query, even if another one is running. */
   expire(): void
   /** The last observation; undefined before the first one. */
   last(): Observation | undefined
-  /** The last answer; undefined if there is none, or if the source is failing and the answer is older than `stale`. */
-  answer(): Answer | undefined
-  /** Whether the source has ever answered. */
+  /** The last response; undefined if there is none, or if the source is failing and the response is older than `stale`. */
+  answer(): SourceResponse | undefined
+  /** Whether the source has ever responded. */
   hasAnswered(): boolean
-  /** The time of the query for the last answer, however old it is. */
+  /** The time of the query for the last response, however old it is. */
   answeredAt(): number | undefined
-  /** Since when the answers list a node: Infinity if the last one does not, and -Infinity if the first one did already. */
+  /** When a node first appeared: Infinity if the last response does not list it, and -Infinity if the first response already did. */
   listedSince(node: string): number
   /** How long until the next query may start, in ms. */
   retryAfterMs(): number
 }
 
-/** A member that was written to the origin of a source, and what the source's outcome is since. */
-export type Written = { readonly member: Member } & (
+/** A member that was just written to a source's store, and the source's outcome after that write. */
+export type WrittenMember = { readonly member: Member } & (
   | { readonly outcome: 'complete' }
   | { readonly outcome: 'partial'; readonly reason: string }
 )
 
 /** The members that a source listed, sorted by name. `at` is the time of the query, in ms since the Unix epoch. */
-export interface Answer {
+export interface SourceResponse {
   readonly at: number
   readonly members: readonly Member[]
 }
 
 // `interval: never` means on demand: callers within the same second share one query.
 const ON_DEMAND_TTL_MS = 1_000
-// For a source without the option `timeout`. A client waits as long for the function.
-const ASK_TIMEOUT_MS = 5_000
+// For a source without a `timeout` option. It equals the client's timeout.
+const QUERY_TIMEOUT_MS = 5_000
 // The source's own timeout must fire first, because its message is more precise.
-const ASK_SLACK_MS = 1_000
+const TIMEOUT_MARGIN_MS = 1_000
 
-/** Makes the cache of one source. The first call of `due` starts the first query. Throws `config` if this host cannot query the source. */
+/** Creates the cache of one source. The first call of `due` starts the first query. Throws `config` if this host cannot query the source. */
 export function createCachedSource(
   source: SourceConfig,
   { topology, config, loaders, context: given, changed }: CachedSourceOptions,
@@ -88,76 +93,78 @@ export function createCachedSource(
   const load = loaderOf(source, loaders, path)
   const context = { ...given, fetch: fetchFor(options, given, path) }
   const ttlMs = config.intervalMs === 0 ? ON_DEMAND_TTL_MS : config.intervalMs
-  const timeoutMs = typeof options.timeout === 'number' ? options.timeout : ASK_TIMEOUT_MS
-  const limitMs = timeoutMs + ASK_SLACK_MS
+  const timeoutMs = typeof options.timeout === 'number' ? options.timeout : QUERY_TIMEOUT_MS
+  const limitMs = timeoutMs + TIMEOUT_MARGIN_MS
   // A source may keep state between two queries, so each cache loads a source of its own.
   let loaded: Source<unknown> | undefined
-  let askedAt = -Infinity
-  let [turns, noted] = [0, 0]
+  let queriedAt = -Infinity
+  // Queries are numbered: the latest that started, and the latest whose result was recorded.
+  let lastStarted = 0
+  let lastRecorded = 0
   let waitMs = ttlMs
-  let flight: Promise<void> | undefined
+  let inFlight: Promise<void> | undefined
   let last: Observation | undefined
-  let answer: Answer | undefined
-  // The last write of each node, in order, with the number of the latest query by then. Only the answer to a later query is sure to have it.
-  const writes = new Map<string, { turn: number; at: number; written: Written }>()
+  let cached: SourceResponse | undefined
+  // The last write of each node, in order, with the number of the latest query by then. Only a later query is sure to include it.
+  const writes = new Map<string, { sequence: number; at: number; written: WrittenMember }>()
   const appeared = new Map<string, number>()
 
-  async function look(): Promise<Observation> {
-    const expected = `[${kind}] expected an answer from a source that this host can reach`
+  async function lookUp(): Promise<Observation> {
+    const expected = `source ${id}, which must be reachable from this host`
     try {
-      return await withDeadline(lookWith, { ms: limitMs, expected })
+      return await withDeadline(lookUpWith, { ms: limitMs, expected })
     } catch (error) {
       return { source: id, at: now(), outcome: 'failed', error: describeError(error) }
     }
   }
 
-  async function lookWith(signal: AbortSignal): Promise<Observation> {
+  async function lookUpWith(signal: AbortSignal): Promise<Observation> {
     loaded ??= await load()
-    if (loaded.look === undefined) throw new TypeError(`source ${kind} cannot be asked here`)
+    if (loaded.look === undefined) throw new TypeError(`source ${kind} cannot be queried on this host`)
     return await loaded.look(options, { ...context, source: id, signal })
   }
 
-  async function ask(time: number): Promise<void> {
-    askedAt = time
-    const turn = ++turns
-    const observation = await look()
-    if (turn === turns) flight = undefined
-    // A later query may have answered first: this one seemed dead, or it started before a write. Do not overwrite the newer answer.
-    if (turn < noted) return
-    noted = turn
-    note(observation)
+  async function query(time: number): Promise<void> {
+    queriedAt = time
+    const sequence = ++lastStarted
+    const observation = await lookUp()
+    if (sequence === lastStarted) inFlight = undefined
+    // A later query may have finished first, if this one seemed dead or the cache was expired. Do not overwrite the newer result.
+    if (sequence < lastRecorded) return
+    lastRecorded = sequence
+    record(observation)
     for (const [node, write] of writes) {
-      if (write.turn >= turn) include(write.written)
+      if (write.sequence >= sequence) include(write.written)
       else if (observation.outcome !== 'failed') writes.delete(node)
     }
     changed()
   }
 
-  function include({ member, ...outcome }: Written): void {
-    if (last === undefined || answer === undefined) return
-    const members = withMember(answer.members, member)
-    answer = { at: answer.at, members }
+  function include({ member, ...outcome }: WrittenMember): void {
+    if (last === undefined || cached === undefined) return
+    const members = withMember(cached.members, member)
+    cached = { at: cached.at, members }
     if (last.outcome !== 'failed') last = { source: id, at: last.at, members, ...outcome }
   }
 
-  function note(observation: Observation): void {
+  function record(observation: Observation): void {
     const wasFailing = last?.outcome === 'failed'
     last = bounded(observation, config.policy.maxMembers)
     if (last.outcome === 'failed') {
       const { error } = last
-      // The wait begins with the answer that asks for it.
-      waitMs = Math.max(ttlMs, now() - askedAt + (error.retryAfterMs ?? 0))
+      // Retry-After counts from the response, not from the start of the query.
+      waitMs = Math.max(ttlMs, now() - queriedAt + (error.retryAfterMs ?? 0))
       if (!wasFailing) log.warn({ topology, source: id, error }, 'source failed')
     } else {
-      const before = answer
-      answer = { at: last.at, members: mergeMembers([last.members]) }
-      if (before !== undefined) noteAppeared(before, answer)
+      const before = cached
+      cached = { at: last.at, members: mergeMembers([last.members]) }
+      if (before !== undefined) recordAppearances(before, cached)
       waitMs = ttlMs
-      if (wasFailing) log.info({ topology, source: id }, 'source answers again')
+      if (wasFailing) log.info({ topology, source: id }, 'source recovered')
     }
   }
 
-  function noteAppeared(before: Answer, { at, members }: Answer): void {
+  function recordAppearances(before: SourceResponse, { at, members }: SourceResponse): void {
     for (const node of appeared.keys()) if (!memberNamed(members, node)) appeared.delete(node)
     for (const { node, id: start } of members) {
       const known = memberNamed(before.members, node)
@@ -170,31 +177,31 @@ export function createCachedSource(
     limitMs,
     last: () => last,
     answer() {
-      const isTooOld = last?.outcome === 'failed' && answer !== undefined && now() - answer.at > config.policy.stale
-      return isTooOld ? undefined : answer
+      const isTooOld = last?.outcome === 'failed' && cached !== undefined && now() - cached.at > config.policy.stale
+      return isTooOld ? undefined : cached
     },
-    hasAnswered: () => answer !== undefined,
-    answeredAt: () => answer?.at,
-    listedSince: (node) => (memberNamed(answer?.members ?? [], node) ? (appeared.get(node) ?? -Infinity) : Infinity),
-    retryAfterMs: () => Math.max(0, askedAt + waitMs - now()),
+    hasAnswered: () => cached !== undefined,
+    answeredAt: () => cached?.at,
+    listedSince: (node) => (memberNamed(cached?.members ?? [], node) ? (appeared.get(node) ?? -Infinity) : Infinity),
+    retryAfterMs: () => Math.max(0, queriedAt + waitMs - now()),
     put(written) {
       writes.delete(written.member.node)
-      writes.set(written.member.node, { turn: turns, at: now(), written })
+      writes.set(written.member.node, { sequence: lastStarted, at: now(), written })
       include(written)
     },
     updates: () => Array.from(writes.values(), ({ at, written }) => ({ at, member: written.member })),
     expire() {
-      askedAt = -Infinity
+      queriedAt = -Infinity
     },
 
     due(waitUntil) {
       const time = now()
-      const elapsed = time - askedAt
-      // Two things must not stop the queries for good: a clock that was set back, and a query that died with the request that started it.
-      if (elapsed >= 0 && elapsed < (flight === undefined ? waitMs : limitMs + ASK_SLACK_MS)) return flight
-      flight = ask(time)
-      waitUntil?.(flight)
-      return flight
+      const elapsed = time - queriedAt
+      // Two things must not stop the queries permanently: a clock that was set back, and a query that died with the request that started it.
+      if (elapsed >= 0 && elapsed < (inFlight === undefined ? waitMs : limitMs + TIMEOUT_MARGIN_MS)) return inFlight
+      inFlight = query(time)
+      waitUntil?.(inFlight)
+      return inFlight
     },
   }
 }
@@ -206,12 +213,14 @@ function loaderOf(
   path: string,
 ): SourceLoaders[string] {
   const load = ownEntry(loaders, kind)
-  const wrong = (sentence: string) => new RollcallError('config', `[config] ${path}: expected ${sentence}`)
+  const invalid = (problem: string) => new RollcallError('config', `${path}: ${problem}`)
   if (load === undefined)
-    throw wrong(`a kind that this host supports (${Object.keys(loaders).join(', ')}), got ${kind}`)
+    throw invalid(`this host does not support ${kind} (supported: ${Object.keys(loaders).join(', ')})`)
   const { basename } = options
   if (!takesBasename || (typeof basename === 'string' && !basename.includes('*'))) return load
-  throw wrong(`basename, got ${basename ? 'a pattern' : 'none'}: a function has no node name to take it from`)
+  throw invalid(
+    `basename ${basename ? 'cannot be a pattern' : 'is required'}, because a function has no node name to take it from`,
+  )
 }
 
 function bounded(observation: Observation, maxMembers: number): Observation {

@@ -1,14 +1,16 @@
+// Long polling (`GET members?wait=`): a request with the current ETag is held open until the members change or its time is up. A source that
+// fails and recovers changes the revision but not the members, and wakes no caller.
 import type { MembersSnapshot } from './snapshot.ts'
 import type { TopologyCache } from './topology-cache.ts'
 
-/** The callers that wait until the members of one topology change (`?wait=`). */
+/** The open long polls of one topology. */
 export interface Waiters {
   /**
    * Resolves once the members differ from those of the snapshot. It resolves earlier after `ms`, when `signal` aborts, or when the host
-   * stops. Gives undefined if too many callers already wait, or if the host is stopping.
+   * stops. Returns undefined if too many callers already wait, or if the host is stopping.
    */
   wait(known: MembersSnapshot, options: { ms: number; signal: AbortSignal }): Promise<undefined> | undefined
-  /** How many callers wait now. */
+  /** The number of open polls. */
   count(): number
 }
 
@@ -18,27 +20,27 @@ interface Waiter {
 }
 
 /**
- * Makes the list of waiting callers of a topology. While it has callers, it queries the sources at their interval, because the cache does
- * not do so on its own. The abort of `ending` ends every wait.
+ * Creates the list of waiting callers of a topology. While it has callers, it queries the sources at their interval, because the cache does
+ * not do so on its own. Aborting `ending` ends every poll.
  */
 export function createWaiters(cache: TopologyCache, ending: AbortSignal): Waiters {
   const { intervalMs, policy } = cache.config
   const waiting = new Set<Waiter>()
   let next: ReturnType<typeof setTimeout> | undefined
 
-  function askLater(): void {
+  function scheduleRefresh(): void {
     // With `interval: never` nothing is queried regularly. A node that registers or leaves still ends the waits.
     if (intervalMs === 0) return
-    const own = setTimeout(() => void ask(), cache.retryAfterMs())
-    next = own
+    const timer = setTimeout(() => void refresh(), cache.retryAfterMs())
+    next = timer
 
-    async function ask(): Promise<void> {
+    async function refresh(): Promise<void> {
       await cache.refresh()
-      if (next === own) askLater()
+      if (next === timer) scheduleRefresh()
     }
   }
 
-  /** A source that fails once, and answers again, wakes nobody: else each of 10,000 agents would read the same long list twice. */
+  /** Compares digests, not revisions: otherwise one failed query would make each of 10,000 agents read the same long list twice. */
   function wake(): void {
     const digest = cache.snapshot()?.digest
     for (const waiter of waiting) if (waiter.digest !== digest) waiter.end()
@@ -61,7 +63,7 @@ export function createWaiters(cache: TopologyCache, ending: AbortSignal): Waiter
       const timer = setTimeout(end, ms)
       const waiter = { digest, end }
       waiting.add(waiter)
-      if (waiting.size === 1) askLater()
+      if (waiting.size === 1) scheduleRefresh()
       signal.addEventListener('abort', end)
       if (signal.aborted) end()
       return promise

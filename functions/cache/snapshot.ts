@@ -1,3 +1,5 @@
+// An immutable view of a topology's members, shared by all callers until a source responds again. Serializing and compressing a long list is the
+// main cost of a request, so each representation is built once, on first use.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { Notice } from '../../core/model/notice.ts'
@@ -5,48 +7,48 @@ import { revisionWith } from '../../core/api/revision.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
 import { membersText } from '../http/plain-text.ts'
 
-/** The merged answers of a topology's sources, ready for a response. */
+/** The merged responses of a topology's sources, ready for a response. */
 export interface MembersSnapshot {
   readonly revision: string
   /** The revision as a weak validator of RFC 9110, section 8.8.3. */
   readonly etag: string
   /** Differs whenever the members do. The revision also depends on the state of the sources. */
   readonly digest: bigint
-  /** The time of the query for the oldest answer, in ms since the Unix epoch. */
+  /** The time of the query for the oldest response, in ms since the Unix epoch. */
   readonly at: number
   /** Sorted by name. */
   readonly members: readonly Member[]
-  /** Gives the same answer with only these members. It keeps the revision of all. */
+  /** Returns a snapshot with only these members. It keeps the revision of the full list. */
   only(members: readonly Member[]): MembersSnapshot
-  /** Gives the `MembersDocument` as JSON, with all ages as of `time`. */
+  /** Returns the `MembersDocument` as JSON, with all ages as of `time`. */
   render(time: number): string
-  /** Gives the same as the body of a response: a long list as UTF-8, because encoding it for each caller takes longer than sending it. */
+  /** Returns that JSON as a response body. A long list is pre-encoded as UTF-8, because encoding it for each caller takes longer than sending it. */
   body?(time: number): string | Uint8Array<ArrayBuffer>
   /**
-   * Gives the same, compressed if that saves work: for a long list that many callers want. Then all of them share one text for up to a
+   * Returns that JSON, compressed if the list is long and several callers have requested it. They then share one body for up to a
    * second, so its ages can be that much too low. The headers of the response have the exact age.
    */
   pack(time: number, compress: Compress): string | Compressed
-  /** Gives the outcome and the members as text, one fact on each line. */
+  /** Returns the outcome and the members as text, one fact on each line. */
   readonly lines: () => string
 }
 
-/** A text in gzip. */
+/** A gzipped body. */
 export type Compressed = Uint8Array<ArrayBuffer>
 
-/** Compresses a text with gzip. */
+/** Compresses a string with gzip. */
 export type Compress = (text: string) => Compressed
 
 /** The state of one source in a snapshot. */
 export interface SourceEntry {
   readonly source: string
   readonly outcome: Observation['outcome']
-  /** The time of the query for its last answer, or of the failed query if there is no answer. */
+  /** The time of the query for its last response, or of the failed query if there is no response. */
   readonly at: number
   readonly error?: ErrorInfo
-  /** How long after `at` this function may repeat the same answer, in ms. */
+  /** How long after `at` this function may repeat the same response, in ms. */
   readonly holdsMs?: number | undefined
-  /** The most members that an answer of this source can have. */
+  /** The maximum number of members that this source can return. */
   readonly most?: number | undefined
   /** The messages of `notices`, as one string. */
   readonly reason?: string | undefined
@@ -65,23 +67,23 @@ export interface MergedMembers {
 export interface SnapshotParts extends MergedMembers {
   topology: string
   sources: readonly SourceEntry[]
-  /** The time of the query for the oldest answer, in ms since the Unix epoch. */
+  /** The time of the query for the oldest response, in ms since the Unix epoch. */
   at: number
-  /** Whether a source is failing, so that its members come from an older answer. */
+  /** Whether a source is failing, so that its members come from an older response. */
   stale: boolean
 }
 
-// A change of a large mesh wakes all its agents at once. But while nodes register one after the other, hardly two callers get the same list,
-// and to compress it for each takes longer than to send it.
-const PACKED_FROM = 3
-const PACKED_MS = 1_000
-// A shorter text fits into a few packets.
-const LONG = 4_096
-// A shorter text goes out faster than bytes: Node joins it to the headers.
-const ENCODED_FROM = 16_384
+// Compress from the third request on. A change in a large cluster wakes all its agents at once, but while nodes register one by one, almost
+// every caller gets a different list, and compressing each one takes longer than sending it.
+const COMPRESS_FROM_REQUEST = 3
+const COMPRESSED_TTL_MS = 1_000
+// A shorter body fits into a few packets.
+const MIN_COMPRESSED_LENGTH = 4_096
+// A shorter body is sent faster as a string than as bytes, because Node joins it to the headers.
+const MIN_ENCODED_LENGTH = 16_384
 const UTF8 = new TextEncoder()
 
-/** Makes the snapshot that all callers share until the next answer of a source. */
+/** Creates the snapshot that all callers share until the next response of a source. */
 export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
   const { topology, sources, members, digest, at, stale } = parts
   const revision = revisionWith(digest, sources)
@@ -93,7 +95,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
   let lines: string | undefined
   let rendered: { time: number; head: string; text: string; bytes?: Uint8Array<ArrayBuffer> } | undefined
   let packed: { time: number; body: Compressed } | undefined
-  let wanted = 0
+  let requests = 0
 
   function headAt(time: number): string {
     const ageOf = (instant: number) => Math.max(0, time - instant)
@@ -103,7 +105,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
       outcome,
       ageMs: ageOf(at),
       stale,
-      sources: sources.map(({ at: asked, ...entry }) => ({ ...entry, ageMs: ageOf(asked) })),
+      sources: sources.map(({ at: queriedAt, ...entry }) => ({ ...entry, ageMs: ageOf(queriedAt) })),
     }
     return JSON.stringify(head).slice(0, -1)
   }
@@ -128,14 +130,14 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
     render: (time) => renderOnce(time).text,
     body(time) {
       const document = renderOnce(time)
-      if (document.text.length < ENCODED_FROM) return document.text
+      if (document.text.length < MIN_ENCODED_LENGTH) return document.text
       tailBytes ??= UTF8.encode(tail())
       return (document.bytes ??= joined(UTF8.encode(document.head), tailBytes))
     },
     pack(time, compress) {
-      if (packed !== undefined && Math.abs(time - packed.time) < PACKED_MS) return packed.body
+      if (packed !== undefined && Math.abs(time - packed.time) < COMPRESSED_TTL_MS) return packed.body
       const { text } = renderOnce(time)
-      if (++wanted < PACKED_FROM || text.length < LONG) return text
+      if (++requests < COMPRESS_FROM_REQUEST || text.length < MIN_COMPRESSED_LENGTH) return text
       packed = { time, body: compress(text) }
       return packed.body
     },
@@ -154,7 +156,7 @@ function joined(head: Uint8Array, tail: Uint8Array): Uint8Array<ArrayBuffer> {
 }
 
 /** Whether an `If-None-Match` header contains this ETag, by the weak comparison of RFC 9110, section 13.1.2. */
-export function isNamed(etag: string, ifNoneMatch = ''): boolean {
+export function matchesEtag(etag: string, ifNoneMatch = ''): boolean {
   if (ifNoneMatch === etag) return true
   const tags = ifNoneMatch.split(',').map((tag) => tag.trim())
   return tags.some((tag) => tag === '*' || tag === etag || `W/${tag}` === etag)

@@ -1,39 +1,41 @@
+// The cache of one topology. It merges the caches of its sources (cached-source.ts) into one snapshot (snapshot.ts) for `GET members`, and hands
+// their observations to `plan()`. A failing source keeps its last members until they are older than `stale`.
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { type CachedSource, type CachedSourceOptions, createCachedSource, type Written } from './cached-source.ts'
+import { type CachedSource, type CachedSourceOptions, createCachedSource, type WrittenMember } from './cached-source.ts'
 import { createSnapshot, type MergedMembers, type SourceEntry, type MembersSnapshot } from './snapshot.ts'
 
 /** The options of {@link createTopologyCache}. */
 export interface TopologyCacheOptions extends Omit<CachedSourceOptions, 'changed'> {
   /**
-   * How long a caller waits for a running query if the cache already has an answer, in ms. Without an answer the caller waits until the
+   * How long a caller waits for a running query if the cache already has a response, in ms. Without a response the caller waits until the
    * query ends. Set it to Infinity if no query can continue after the response, as on Lambda. @default 1000
    */
   freshWaitMs?: number | undefined
 }
 
-/** The sources of one topology with their last answers, shared by all callers. */
+/** The sources of one topology with their last responses, shared by all callers. */
 export interface TopologyCache {
   readonly topology: string
   readonly config: TopologyConfig
   /** One cache for each source. */
   readonly sources: readonly CachedSource[]
   /**
-   * Queries each source that is due, and waits for all running queries. Gives undefined if there is nothing to wait for.
+   * Queries each source that is due, and waits for all running queries. Returns undefined if there is nothing to wait for.
    * It hands each new query to `waitUntil`.
    */
-  refresh(waitUntil?: (ask: Promise<void>) => void): Promise<void> | undefined
-  /** Gives the merged answers. Undefined if no source has answered, or if all are failing and their answers are older than `stale`. */
+  refresh(waitUntil?: (query: Promise<void>) => void): Promise<void> | undefined
+  /** Returns the merged responses. Undefined if no source has responded, or if all are failing and their responses are older than `stale`. */
   snapshot(): MembersSnapshot | undefined
-  /** Gives the last observation of each source. A failed one has the members of the last answer, unless that is older than `stale`. */
+  /** Returns the last observation of each source. A failed one has the members of the last response, unless that is older than `stale`. */
   observations(): Observation[]
   /** How long until the next query of any source may start, in ms. */
   retryAfterMs(): number
-  /** Puts a member into the last answer of the source with this id, after the node has registered or left. It queries no source. */
-  put(source: string, written: Written): void
+  /** Puts a member into the last response of the source with this id, after the node has registered or left. It queries no source. */
+  put(source: string, written: WrittenMember): void
   /** Adds a listener that is called after each query. */
   onAnswer(listener: () => void): void
 }
@@ -41,13 +43,13 @@ export interface TopologyCache {
 // Well below the 5 s after which a client gives up.
 const FRESH_WAIT_MS = 1_000
 
-/** Makes the cache of one topology. It queries sources only during `refresh`, never on its own. */
+/** Creates the cache of one topology. It queries sources only during `refresh`, never on its own. */
 export function createTopologyCache(options: TopologyCacheOptions): TopologyCache {
   const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
   const { now } = options.context
   let merged: MergedMembers | undefined
   let built: MembersSnapshot | undefined
-  // Until when both are valid if no answer comes before: after `stale` the last answers of failing sources no longer count.
+  // When both expire, unless a source responds first: the last response of a failing source counts only for `stale`.
   let until = Infinity
   const listeners: (() => void)[] = []
   const changed = (members?: MergedMembers) => {
@@ -56,12 +58,14 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     for (const listener of listeners) listener()
   }
   const sources = config.sources.map((each) => createCachedSource(each, { ...options, changed: () => changed() }))
-  const answers = () => sources.flatMap((source) => source.answer() ?? [])
+  const responses = () => sources.flatMap((source) => source.answer() ?? [])
 
   function build(): MembersSnapshot | undefined {
-    const oldAnswers = sources.flatMap((source) => (source.last()?.outcome === 'failed' ? (source.answer() ?? []) : []))
-    until = Math.min(...oldAnswers.map(({ at }) => at + config.policy.stale + 1))
-    const known = answers()
+    const staleResponses = sources.flatMap((source) =>
+      source.last()?.outcome === 'failed' ? (source.answer() ?? []) : [],
+    )
+    until = Math.min(...staleResponses.map(({ at }) => at + config.policy.stale + 1))
+    const known = responses()
     if (sources.length > 0 && known.length === 0) return undefined
     merged ??= merge(known.map(({ members }) => members))
     return createSnapshot({
@@ -69,7 +73,7 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
       sources: sources.map((source) => report(source, now(), config.intervalMs)),
       ...merged,
       at: Math.min(now(), ...known.map(({ at }) => at)),
-      stale: oldAnswers.length > 0,
+      stale: staleResponses.length > 0,
     })
   }
 
@@ -80,18 +84,18 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
 
     refresh(waitUntil) {
       // Most calls have nothing to wait for, and need no list.
-      let asks: Promise<void>[] | undefined
+      let queries: Promise<void>[] | undefined
       for (const source of sources) {
-        const ask = source.due(waitUntil)
-        if (ask !== undefined) asks = [...(asks ?? []), ask]
+        const query = source.due(waitUntil)
+        if (query !== undefined) queries = [...(queries ?? []), query]
       }
-      if (asks === undefined) return undefined
+      if (queries === undefined) return undefined
       const limitMs = Math.max(...sources.map((source) => source.limitMs))
-      const ms = answers().length > 0 ? Math.min(freshWaitMs, limitMs) : limitMs
+      const ms = responses().length > 0 ? Math.min(freshWaitMs, limitMs) : limitMs
       // A query that died with the request that started it would never end.
       return withTimeout({ ms }, async (signal) => {
         const overdue = new Promise((resolve) => signal.addEventListener('abort', resolve))
-        await Promise.race([Promise.all(asks), overdue])
+        await Promise.race([Promise.all(queries), overdue])
       })
     },
 
@@ -106,7 +110,7 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     retryAfterMs: () => Math.min(...sources.map((source) => source.retryAfterMs())),
     put(id, written) {
       sources.find((source) => source.id === id)?.put(written)
-      const named = answers().flatMap(({ members }) => memberNamed(members, written.member.node) ?? [])
+      const named = responses().flatMap(({ members }) => memberNamed(members, written.member.node) ?? [])
       const [member] = mergeMembers([named])
       changed(merged && member && now() < until ? replaced(merged, member) : undefined)
     },
@@ -136,7 +140,7 @@ function replaced({ members, digest }: MergedMembers, member: Member): MergedMem
   }
 }
 
-const UNANSWERED = { code: 'no_answer_yet', message: 'the source has not answered yet' }
+const NO_RESPONSE_YET = { code: 'no_answer_yet', message: 'The source has not responded yet.' }
 
 function report(source: CachedSource, time: number, intervalMs: number): SourceEntry {
   const last = source.last()
@@ -150,6 +154,6 @@ function report(source: CachedSource, time: number, intervalMs: number): SourceE
     const notices = noticesOf(last, members.length)
     return { ...entry, reason, code, ...(notices.length > 0 && { notices }), most, holdsMs: holdsMs + intervalMs }
   }
-  const { code, message } = last?.error ?? UNANSWERED
+  const { code, message } = last?.error ?? NO_RESPONSE_YET
   return { ...entry, error: { code, message } }
 }

@@ -6,14 +6,14 @@ import { createEdgeApp, type Env } from './edge-app.ts'
 import { edgeSources } from './edge-sources.ts'
 import { createObjectStore, type ObjectStorage, sweep } from '../stores/durable-object.ts'
 
-/** The used part of the binding in wrangler.toml: https://developers.cloudflare.com/durable-objects/api/namespace/ */
+/** The subset of the wrangler.toml binding that is used here: https://developers.cloudflare.com/durable-objects/api/namespace/ */
 interface ObjectNamespace {
   idFromName(name: string): object
   get(id: object): { fetch(request: Request): Promise<Response> }
 }
 
 /**
- * The Durable Object that owns a topology and stores its leases. The Worker hands it every request for that topology, and the object
+ * The Durable Object that owns a topology and stores its leases. The Worker forwards it every request for that topology, and the object
  * runs the same app with the same config. A topology has only one such object worldwide, so a waiting caller learns of every
  * registration.
  */
@@ -42,11 +42,11 @@ export class RegistryObject {
   }
 }
 
-/** Gives the Durable Object that owns a topology, if one stores its leases. Throws `config` if wrangler.toml lacks the binding. */
+/** Returns the Durable Object that owns a topology, if one stores its leases. Throws `config` if wrangler.toml lacks the binding. */
 export function ownerOf(topology: string, { sources }: TopologyConfig, env: Env): Owner | undefined {
   if (!sources.some(({ kind, options }) => kind === 'registry' && options.store === 'durable-object')) return undefined
   const namespace = env.REGISTRY as ObjectNamespace | undefined
   if (namespace !== undefined) return (request) => namespace.get(namespace.idFromName(topology)).fetch(request)
-  const expected = 'expected the Durable Object binding REGISTRY for its registry, got none: add it to wrangler.toml'
-  throw new RollcallError('config', `[config] topologies.${topology}: ${expected}`)
+  const problem = 'its registry needs the Durable Object binding REGISTRY. Add it to wrangler.toml.'
+  throw new RollcallError('config', `topologies.${topology}: ${problem}`)
 }

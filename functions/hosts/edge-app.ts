@@ -1,3 +1,5 @@
+// What the serverless hosts (Cloudflare Workers and AWS Lambda) share: they have no config file, so they read the config as JSON from the
+// `ROLLCALL_CONFIG` variable, and they log their metrics, because their instances cannot be scraped.
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
@@ -17,12 +19,12 @@ export interface EdgeOptions
   > {
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseFunctionConfig>[2]
-  /** Finds the warnings of a valid config, as it is written. The Worker has none, to keep its bundle small. @default none */
+  /** Finds the warnings of a valid config, from its raw form. The Worker has none, to keep its bundle small. @default none */
   warningsOf?: (raw: unknown) => AppOptions['warnings']
 }
 
 /**
- * Makes the app of an edge host from the JSON in `ROLLCALL_CONFIG`. An invalid config does not stop such a host. Every call then gets
+ * Creates the app of an edge host from the JSON in `ROLLCALL_CONFIG`. An invalid config does not stop such a host. Every call then gets
  * 503 `config`, and the log has the reason.
  */
 export function createEdgeApp(
@@ -50,17 +52,15 @@ export function createEdgeApp(
 
 function read(text: unknown): unknown {
   try {
-    // A file that Windows saved begins with a mark.
+    // A file saved on Windows may start with a byte order mark.
     return JSON.parse((text as string).trim())
   } catch (cause) {
     // The message leaves out the parser's error, because it quotes the text, which may contain a secret.
-    const got = text === undefined ? 'no such variable' : 'something that does not parse'
-    const message = `[config] expected the config as JSON in ROLLCALL_CONFIG, got ${got}`
+    const message = `ROLLCALL_CONFIG is not ${text === undefined ? 'set' : 'valid JSON'}. Set it to the config as JSON.`
     throw new RollcallError('config', message, { cause })
   }
 }
 
 function refuse(): never {
-  const sentence = "a valid ROLLCALL_CONFIG, got an invalid one: the function's log has the reason"
-  throw problem('config', sentence)
+  throw problem('config', "ROLLCALL_CONFIG is invalid. See the function's log for the reason.")
 }

@@ -1,3 +1,5 @@
+// Authentication and authorization. The config holds only the SHA-256 digest of each token, with its scopes (`verbs`), its topologies and a
+// pattern for its nodes. A config without `auth` refuses every caller, so a forgotten section never exposes the function.
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { expiryOf } from '../../core/config/token-expiry.ts'
 import { matches } from '../../core/common/glob.ts'
@@ -12,8 +14,8 @@ export interface Permission {
 }
 
 /**
- * Gives the caller's entry in `auth` for an `Authorization` header. Throws `unauthenticated` or `auth_not_configured`. `named` gets the name of a known
- * token, also of one that has ended.
+ * Returns the caller's entry in `auth` for an `Authorization` header. Throws `unauthenticated` or `auth_not_configured`. `named` gets the name of a known
+ * token, even if it has expired.
  */
 export type Authenticate = (
   authorization: string | undefined,
@@ -28,7 +30,7 @@ const ANYONE: AuthEntry = {
   nodes: '*',
 }
 
-/** Makes the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every caller. */
+/** Creates the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every caller. */
 export function createAuthenticate(auth: Config['auth'], now: () => number = Date.now): Authenticate {
   if (auth === 'none') return () => ANYONE
   if (auth === undefined) return refuseAll
@@ -44,7 +46,7 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
     const { name, until } = entry
     named?.(name)
     if (until === undefined || now() < expiryOf(until)) return entry
-    throw problem('unauthenticated', `a valid token, got token ${name}, which was valid until ${until}`, 'auth')
+    throw problem('unauthenticated', `Token ${name} has expired (valid until ${until}).`)
   }
 }
 
@@ -54,28 +56,32 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
  */
 export function authorize(caller: AuthEntry, { verb, topology, node }: Permission): void {
   const { name, verbs, nodes } = caller
-  if (!verbs.includes(verb)) throw problem('verb_forbidden', `a token with the verb ${verb}, got token ${name}`, 'auth')
-  if (topology !== undefined && !maySee(caller, topology)) {
-    throw problem('topology_forbidden', `a token for this topology, got token ${name}`, 'auth')
+  if (!verbs.includes(verb))
+    throw problem('verb_forbidden', `Token ${name} lacks the ${verb} scope. Add it to the token's verbs.`)
+  if (topology !== undefined && !canAccess(caller, topology)) {
+    throw problem('topology_forbidden', `Token ${name} has no access to this topology.`)
   }
   if (node !== undefined && !matches(nodes, node)) {
-    throw problem('node_forbidden', `a node that matches ${nodes}, the pattern of token ${name}, got another`, 'auth')
+    throw problem('node_forbidden', `Token ${name} is limited to nodes that match ${nodes}.`)
   }
 }
 
 /** Whether the caller's token is for this topology. */
-export function maySee(caller: AuthEntry, topology: string): boolean {
+export function canAccess(caller: AuthEntry, topology: string): boolean {
   return caller.topologies === '*' || caller.topologies.includes(topology)
 }
 
 function refusal(authorization: string): Error {
   const got = describeNonToken(authorization)
-  const headers = `the header Authorization: Bearer <token> or ${TOKEN_HEADER}: <token>`
-  const sentence = got ? `${headers}, got ${got}` : 'a token listed under auth in the config, got an unknown token'
-  return problem('unauthenticated', sentence, 'auth')
+  const message = got
+    ? `The request has ${got}. Send Authorization: Bearer <token> or ${TOKEN_HEADER}: <token>.`
+    : 'Unknown token. Use one that is listed under auth in the config.'
+  return problem('unauthenticated', message)
 }
 
 function refuseAll(): never {
-  const sentence = 'auth in the config (a list of tokens, or none to admit every caller), got nothing'
-  throw problem('auth_not_configured', sentence, 'auth')
+  throw problem(
+    'auth_not_configured',
+    'The config has no auth. Set it to a list of tokens, or to none to allow every caller.',
+  )
 }

@@ -1,66 +1,65 @@
+// Reads and validates JSON request bodies. The size limit applies after decompression, and an oversized body is never read to its end.
 import * as z from 'zod/mini'
 import { parseJson } from '../../core/common/json.ts'
 import { expectation, sentenceAt } from '../../core/schema/errors.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { problem } from './problem.ts'
 
-/** What a host offers to read bodies faster. The results are the same without it. */
+/** A host's fast paths for reading bodies. The results are the same without them. */
 export interface BodyShortcuts {
   /** Whether the host's HTTP parser ends each body after its `Content-Length`. In a `Request` that a program has made, the header may be wrong. */
   readonly enforcesLength: boolean
-  /** Gives a faster schema with the same results and errors. */
+  /** Returns a faster schema with the same results and errors. */
   readonly compile: <Schema extends z.ZodMiniType>(schema: Schema) => Schema
 }
 
 /** The options of {@link readJsonBody}. */
 export interface JsonBodyOptions<Parsed> {
-  /** The part of the program that messages name: `[part] expected …`. */
-  part: string
   /** The keys of the body, for messages: `{ id, ttlMs? }`. */
   shape: string
   /** The largest body that is read. */
   maxBytes: number
   schema: z.ZodMiniType<Parsed>
-  /** Awaited before a large body is parsed: see `createTurns`. @default no wait */
-  turn?: (() => Promise<void>) | undefined
+  /** Awaited before a large body is parsed: see `createFairQueue`. @default no wait */
+  waitInQueue?: (() => Promise<void>) | undefined
   /** @default none */
   shortcuts?: BodyShortcuts | undefined
 }
 
-// JSON, and the types that clients send if nobody sets one: text/plain by fetch, the form by `curl -d`, octet-stream or none by others.
+// JSON, and the default types of common clients: text/plain from fetch, form encoding from `curl -d`, octet-stream or none from others.
 const ACCEPTED = /^(text\/plain|application\/(x-www-form-urlencoded|octet-stream|([\w.-]+\+)?json))?\s*(;|$)/i
 // It takes less than a millisecond to parse a smaller body.
 const LARGE_BYTES = 65_536
 const UTF8 = new TextDecoder()
 
 /**
- * Reads the JSON body of a request, also in gzip, and checks it with the schema. Throws `unsupported_media_type` if its type is another one,
- * `body_too_large` or `bad_body`, and what `turn` throws.
+ * Reads the JSON body of a request, gzipped or not, and validates it. Throws `unsupported_media_type`,
+ * `body_too_large` or `bad_body`, and what `waitInQueue` throws.
  */
 export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOptions<Parsed>): Promise<Parsed> {
-  const { part, shape, maxBytes, schema, turn, shortcuts } = options
-  const refuse = (got: string): never => {
-    throw problem('bad_body', `${shape}, got ${got}`, part)
+  const { shape, maxBytes, schema, waitInQueue, shortcuts } = options
+  const refuse = (reason: string): never => {
+    throw problem('bad_body', `Invalid request body: ${reason}. Send ${shape}.`)
   }
   if (!ACCEPTED.test(request.headers.get('content-type') ?? '')) {
-    throw problem('unsupported_media_type', 'a body with Content-Type: application/json, got another type', part)
+    throw problem('unsupported_media_type', 'Unsupported Content-Type. Send application/json.')
   }
   // RFC 9110, section 8.4.1.
   const isGzip = /^(x-)?gzip$/i.test(request.headers.get('content-encoding') ?? '')
   const bytes = await readBytes(request, isGzip, options).catch(() =>
-    refuse(isGzip ? 'no whole gzip file' : 'a part of a body: the connection closed too early'),
+    refuse(isGzip ? 'corrupt or truncated gzip' : 'the connection closed before its end'),
   )
-  if (bytes === undefined) throw problem('body_too_large', `a body of at most ${maxBytes} bytes, got more`, part)
-  if (bytes.byteLength > LARGE_BYTES) await turn?.()
+  if (bytes === undefined) throw problem('body_too_large', `The request body is larger than ${maxBytes} bytes.`)
+  if (bytes.byteLength > LARGE_BYTES) await waitInQueue?.()
   const json = parseJson(UTF8.decode(bytes))
-  if (json === undefined) refuse('a body that is no JSON')
+  if (json === undefined) refuse('not JSON')
   const { data, error } = z.safeParse(shortcuts?.compile(schema) ?? schema, json, { error: expectation })
   if (error === undefined) return data
   const [issue] = error.issues
-  return refuse(`another body: ${sentenceAt(issue?.path ?? [], issue?.message ?? '')}`)
+  return refuse(sentenceAt(issue?.path ?? [], issue?.message ?? ''))
 }
 
-/** Gives undefined if the body has more than `maxBytes`, and does not read the rest. */
+/** Returns undefined if the body has more than `maxBytes`, and does not read the rest. */
 async function readBytes(
   request: Request,
   isGzip: boolean,

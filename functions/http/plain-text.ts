@@ -1,3 +1,5 @@
+// The plain-text format, for shell scripts and the Erlang client, which have no JSON parser. Each line is one record: a keyword, then fields
+// separated by single spaces. Readers skip lines with an unknown keyword, so lines can be added, but existing ones must not change.
 import { parseAccept } from 'hono/utils/accept'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { NEVER_MS } from '../../core/plan/plan.ts'
@@ -7,13 +9,13 @@ import { printable } from '../../core/common/excerpt.ts'
 import type { Member } from '../../core/model/member.ts'
 import { isShellSafe } from '../../core/model/node-name.ts'
 
-/** The headers of an answer as text. */
+/** The headers of a plain-text response. */
 export const PLAIN = { 'Content-Type': 'text/plain; charset=utf-8' }
 
-// The media types that an answer can have, as a caller may write them.
+// The media types that a response can have, as a caller may write them.
 const SERVED = /^(text\/(plain|\*)|application\/(json|\*)|\*\/\*)$/
-// While nothing is missing, a caller that cannot wait for a change (`?wait=`) still learns of one within a minute.
-const CALM_MS = 60_000
+// While nothing is pending, a caller without long polling still notices a change within a minute.
+const IDLE_RECHECK_MS = 60_000
 
 /** Whether an `Accept` header prefers `text/plain` to JSON: RFC 9110, section 12.5.1. Callers without a preference get JSON. */
 export function prefersText(accept = ''): boolean {
@@ -23,12 +25,12 @@ export function prefersText(accept = ''): boolean {
   return wanted?.type.startsWith('text/') === true
 }
 
-/** Makes one line of an answer as text. White space in a word becomes a single space, so no word can begin another line. */
+/** Formats one line of a plain-text response. White space in a word becomes a single space, so no word can begin another line. */
 export function lineOf(...words: readonly (string | undefined)[]): string {
   return `${printable(words.join(' ').replace(/\s+/g, ' ').trimEnd())}\n`
 }
 
-/** Makes the line of a member. */
+/** Formats the line of a member. */
 export function memberLine({ node, status, id }: Member): string {
   return lineOf('member', node, status, id)
 }
@@ -48,11 +50,11 @@ function skippedLine(count: number): string {
 export interface PlanTiming {
   readonly now: number
   readonly intervalMs: number
-  /** The topology has a registry, and callers cannot wait here for its changes. @default false */
+  /** The topology has a registry, and this host has no long polling. @default false */
   readonly isPolledRegistry?: boolean
 }
 
-/** Writes the plan of one topology as text. The state is the last line: without its line break, the answer was cut off. */
+/** Writes the plan of one topology as text. The state is the last line: without its line break, the response was truncated. */
 export function planText(plan: Plan, timing: PlanTiming): string {
   const skipped = sourcesOf(plan).reduce((sum, source) => sum + (source.skipped ?? 0), 0)
   const lines = [
@@ -73,7 +75,7 @@ export function planText(plan: Plan, timing: PlanTiming): string {
 }
 
 /**
- * How long until it helps to ask again if nothing else happens, in ms. While a node is missing or not connected, only further answers of
+ * When to request the next plan if nothing else happens, in ms. While a node is missing or not connected, only further responses from
  * the sources can change the plan, and each counts for at most one interval.
  */
 function recheckMs(plan: Plan, { now, intervalMs, isPolledRegistry = false }: PlanTiming): number {
@@ -86,8 +88,8 @@ function recheckMs(plan: Plan, { now, intervalMs, isPolledRegistry = false }: Pl
     connect.length + disconnect.length > 0 ||
     hold.some(({ reason }) => reason !== 'not_chosen') ||
     sourcesOf(plan).some(({ doubted, missing }) => doubted === true || Object.keys(missing).length > 0)
-  const most = isPending ? Math.min(intervalMs || NEVER_MS, CALM_MS) : CALM_MS
-  return Math.ceil(Math.min(most, recheckAt - now))
+  const maxMs = isPending ? Math.min(intervalMs || NEVER_MS, IDLE_RECHECK_MS) : IDLE_RECHECK_MS
+  return Math.ceil(Math.min(maxMs, recheckAt - now))
 }
 
 function sourcesOf({ state }: Plan): SourceState[] {

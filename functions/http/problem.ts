@@ -1,3 +1,5 @@
+// Error responses: RFC 9457 problem details, or one line of plain text. Only the codes in `PROBLEMS` reach a caller. Any other error becomes
+// `internal`, because its message may contain details that callers must not see.
 import { RollcallError } from '../../core/common/error.ts'
 import { lineOf, PLAIN } from './plain-text.ts'
 
@@ -55,15 +57,18 @@ export const PROBLEMS = {
 /** An error code that a caller can get. */
 export type ProblemCode = keyof typeof PROBLEMS
 
-/** Makes an error for a caller. The caller reads `[part] expected <sentence>` as `detail`, so the sentence must contain no secret. */
-export function problem(code: ProblemCode, sentence: string, part = 'function', retryAfterMs?: number): RollcallError {
-  return new RollcallError(code, `[${part}] expected ${sentence}`, { retryAfterMs })
+/** Creates an error for a caller. The caller reads the message as `detail`, so it must not contain a secret. */
+export function problem(code: ProblemCode, message: string, retryAfterMs?: number): RollcallError {
+  return new RollcallError(code, message, { retryAfterMs })
 }
 
-const UNKNOWN = "an answer, got an internal error: the function's log has the details under the X-Request-Id"
+const UNKNOWN = "Internal error. Search the function's log for the X-Request-Id of this response."
+// Part of the plain-text format. Deployed Erlang clients accept an error code only if the second word starts with `[`. Without it they would
+// miss `bad_state` and `left`, and never recover from either.
+const TEXT_MARKER = '[function]'
 
 /**
- * Makes RFC 9457 problem details from any thrown value, or the line `CODE DETAIL`. An error that was not made for callers becomes
+ * Makes RFC 9457 problem details from any thrown value, or the line `CODE [function] DETAIL`. An error that is not meant for callers becomes
  * `internal`, without details.
  */
 export function problemReply(error: unknown, isText = false): Reply {
@@ -77,6 +82,6 @@ export function problemReply(error: unknown, isText = false): Reply {
   if (status === 401) headers['WWW-Authenticate'] = 'Bearer realm="rollcall"'
   // RFC 9110, section 10.2.3: whole seconds. With 0 a client would retry at once.
   if (status === 503 || status === 429) headers['Retry-After'] = String(Math.max(1, Math.ceil(retryAfterMs / 1_000)))
-  if (isText) return { status, headers: { ...headers, ...PLAIN }, body: lineOf(code, detail) }
+  if (isText) return { status, headers: { ...headers, ...PLAIN }, body: lineOf(code, TEXT_MARKER, detail) }
   return { status, headers, body: JSON.stringify({ type: 'about:blank', title: TITLES[status], status, code, detail }) }
 }

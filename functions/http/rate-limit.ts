@@ -1,3 +1,5 @@
+// Keeps one caller from starving the others: a token bucket for each API token, and a fair queue for requests that take much CPU time. Both are
+// local to one instance of the function.
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import type { Authenticate } from './auth.ts'
 import { problem } from './problem.ts'
@@ -13,16 +15,16 @@ interface Rate {
 const CALLER: Rate = { burst: 10_000, perSecond: 5_000 }
 // All callers without a valid token share one limit, because a caller can invent any number of tokens. The limit is high enough for a
 // deployment with a wrong token, which must get 401 and not 429.
-const STRANGERS: Rate = { burst: 1_000, perSecond: 100 }
+const UNAUTHENTICATED: Rate = { burst: 1_000, perSecond: 100 }
 const MAX_WAITING = 64
 
 /**
  * Adds a rate limit for each token to the token check. Each instance of the function counts on its own. Beyond the limit it throws
  * `too_many_requests`. With `auth: none` there is no limit, because all callers look the same.
  */
-export function createGate(authenticate: Authenticate, auth: Config['auth'], now: () => number): Authenticate {
+export function withRateLimit(authenticate: Authenticate, auth: Config['auth'], now: () => number): Authenticate {
   if (auth === undefined || auth === 'none') return authenticate
-  const takeAsStranger = createBucket(STRANGERS, now)
+  const takeUnauthenticated = createBucket(UNAUTHENTICATED, now)
   const takes = new Map(auth.map((entry) => [entry, createBucket(CALLER, now)]))
 
   return async (authorization, named) => {
@@ -30,7 +32,7 @@ export function createGate(authenticate: Authenticate, auth: Config['auth'], now
     try {
       caller = await authenticate(authorization, named)
     } catch (error) {
-      takeAsStranger()
+      takeUnauthenticated()
       throw error
     }
     takes.get(caller)?.()
@@ -38,7 +40,7 @@ export function createGate(authenticate: Authenticate, auth: Config['auth'], now
   }
 }
 
-/** Makes a token bucket. The result takes one token from it, and throws `too_many_requests` if the bucket is empty. */
+/** Creates a token bucket. The result takes one token from it, and throws `too_many_requests` if the bucket is empty. */
 function createBucket({ burst, perSecond }: Rate, now: () => number): () => void {
   let level = burst
   let filledAt = now()
@@ -47,33 +49,33 @@ function createBucket({ burst, perSecond }: Rate, now: () => number): () => void
     level = Math.min(burst, level + (Math.max(0, time - filledAt) * perSecond) / 1_000)
     filledAt = time
     if (level < 1) {
-      throw problem('too_many_requests', `at most ${perSecond} calls a second, got more`, 'function', 1_000)
+      throw problem('too_many_requests', `Rate limit of ${perSecond} requests per second exceeded.`, 1_000)
     }
     level--
   }
 }
 
 /**
- * Makes the turns for work that keeps the processor busy for milliseconds. The result resolves when it is the caller's turn. A caller gets
- * one turn in each round of the event loop, so that all other callers wait for one such work at most. Throws `too_many_requests` if 64
- * calls of the same caller are waiting.
+ * Creates a fair queue for work that takes milliseconds of CPU time. The result resolves when the caller may proceed. Each caller gets one slot
+ * per iteration of the event loop, so other callers wait for at most one of its requests. Throws `too_many_requests` if the caller already has
+ * 64 requests queued.
  */
-export function createTurns(): (caller: AuthEntry) => Promise<void> {
+export function createFairQueue(): (caller: AuthEntry) => Promise<void> {
   const queues = new Map<AuthEntry, { length: number; last: Promise<void> }>()
   return async (caller) => {
     const queue = queues.get(caller) ?? { length: 0, last: Promise.resolve() }
     queues.set(caller, queue)
     if (queue.length >= MAX_WAITING) {
-      throw problem('too_many_requests', `at most ${MAX_WAITING} large requests at once, got more`, 'function', 1_000)
+      throw problem('too_many_requests', `More than ${MAX_WAITING} large requests are queued for this token.`, 1_000)
     }
     queue.length++
-    queue.last = queue.last.then(nextRound)
+    queue.last = queue.last.then(nextLoopIteration)
     await queue.last
     queue.length--
   }
 }
 
-function nextRound(): Promise<void> {
+function nextLoopIteration(): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, 0)
   })

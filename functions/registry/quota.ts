@@ -1,15 +1,17 @@
+// The limits of a registry: the number of nodes (`maxMembers`), the nodes per token (`maxNodes`), and the total size of the member list, which must
+// fit into one response. Each instance counts in memory, so that a registration needs no read of the store, and recounts whenever it lists the leases.
 import type { Member } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 
-/** The room of one registry: how many nodes it has, how long their list is, and who registered them. */
-export interface Room {
-  /** Says why a node has no room, as the rest of a sentence. Gives undefined, and counts the node, if it has. */
+/** The quota of one registry: its number of nodes, the size of their list, and the token that registered each. */
+export interface Quota {
+  /** Counts the node and returns undefined, or returns an error message if the node would exceed a limit. */
   take(member: Member, caller: TokenUse): string | undefined
-  /** Notes that the store has the node. Until then, a count that does not find it there keeps its seat. */
+  /** Records that the store has the node. Until then, a recount that does not find it there keeps its entry. */
   stored(node: NodeName): void
   /**
-   * Begins to count all nodes again. Call the result with the members that a store has listed since. It gives those whose list can be read:
-   * the longest ones are left out first.
+   * Starts a recount. Call the result with the members that the store has listed since. It returns those that fit into one response, and drops
+   * the largest first.
    */
   recount(): (members: readonly Member[], by: ReadonlyMap<NodeName, string | undefined>) => Member[]
 }
@@ -17,82 +19,83 @@ export interface Room {
 /** The token that registers a node. */
 export interface TokenUse {
   readonly by: string | undefined
-  /** The most nodes that this token may have in the registry. */
+  /** The maximum number of nodes for this token. */
   readonly maxNodes: number | undefined
 }
 
-interface Seat {
+interface QuotaEntry {
   readonly bytes: number
   readonly by: string | undefined
-  /** How many counts had begun when the store had the node. Infinity: it does not have the node yet. */
+  /** How many recounts had started when the node was stored. Infinity if it is not stored yet. */
   count: number
 }
 
 // AWS Lambda sends at most 6 MB, and a client reads at most 8 MiB. The rest is for the members of other sources.
 const MAX_REGISTERED_BYTES = 5_000_000
-// Several instances of a function, or registrations at the same moment, may each have found the last room.
+// Several instances of a function, or registrations at the same moment, may each have used the last of the quota.
 const MAX_LISTED_BYTES = 5_500_000
-// Enough for a name, an id and an address. A longer registration takes no room that other nodes need for this.
+// Enough for a name, an id and an address. This much is reserved for each node that has yet to register.
 const SMALL_BYTES = 256
 const UTF8 = new TextEncoder()
 
-/** Makes the room of an empty registry for `maxMembers` nodes. */
-export function createRoom(maxMembers: number): Room {
-  const seats = new Map<NodeName, Seat>()
+/** Creates the quota of an empty registry for `maxMembers` nodes. */
+export function createQuota(maxMembers: number): Quota {
+  const entries = new Map<NodeName, QuotaEntry>()
   const countBy = new Map<string | undefined, number>()
   let used = 0
   let count = 0
 
-  function put(node: NodeName, seat: Seat): void {
-    const before = seats.get(node)
+  function put(node: NodeName, entry: QuotaEntry): void {
+    const before = entries.get(node)
     if (before !== undefined) add(before, -1)
-    add(seat, 1)
-    seats.set(node, seat)
+    add(entry, 1)
+    entries.set(node, entry)
   }
 
-  function add({ bytes, by }: Seat, sign: 1 | -1): void {
+  function add({ bytes, by }: QuotaEntry, sign: 1 | -1): void {
     used += sign * bytes
     countBy.set(by, (countBy.get(by) ?? 0) + sign)
   }
 
-  function refusal(node: NodeName, { bytes, by }: Seat, maxNodes = Infinity): string | undefined {
-    const before = seats.get(node)
-    if (before === undefined && seats.size >= maxMembers) return `at most ${maxMembers} members (maxMembers)`
+  function refusal(node: NodeName, { bytes, by }: QuotaEntry, maxNodes = Infinity): string | undefined {
+    const before = entries.get(node)
+    if (before === undefined && entries.size >= maxMembers)
+      return `The registry is full: it has ${maxMembers} members (maxMembers).`
     if (before?.by !== by && (countBy.get(by) ?? 0) >= maxNodes)
-      return `at most ${maxNodes} nodes of token ${by} (maxNodes)`
+      return `Token ${by} has reached its limit of ${maxNodes} nodes (maxNodes).`
     const moreBytes = bytes - (before?.bytes ?? 0)
     if (moreBytes <= 0) return undefined
     const reserved =
-      bytes > SMALL_BYTES ? Math.min((maxMembers - seats.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : 0
+      bytes > SMALL_BYTES ? Math.min((maxMembers - entries.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : 0
     if (used + moreBytes + reserved <= MAX_REGISTERED_BYTES) return undefined
-    return `registrations of ${MAX_REGISTERED_BYTES} bytes together: with less meta there may be room`
+    return `The registrations would exceed ${MAX_REGISTERED_BYTES} bytes in total. Try again with less meta.`
   }
 
   return {
     take(member, { by, maxNodes }) {
-      const seat = { bytes: bytesOf(member), by, count: Infinity }
-      const refused = refusal(member.node, seat, maxNodes)
-      if (refused === undefined) put(member.node, seat)
+      const entry = { bytes: bytesOf(member), by, count: Infinity }
+      const refused = refusal(member.node, entry, maxNodes)
+      if (refused === undefined) put(member.node, entry)
       return refused
     },
 
     stored(node) {
-      const seat = seats.get(node)
-      if (seat !== undefined) seat.count = count
+      const entry = entries.get(node)
+      if (entry !== undefined) entry.count = count
     },
 
     recount: () => {
       const begun = ++count
       return (members, by) => {
         // The store may have made its list before it had these nodes.
-        const later = [...seats].filter(([, seat]) => seat.count >= begun)
-        seats.clear()
+        const later = [...entries].filter(([, entry]) => entry.count >= begun)
+        entries.clear()
         countBy.clear()
         used = 0
         for (const member of members) put(member.node, { bytes: bytesOf(member), by: by.get(member.node), count: 0 })
-        for (const [node, seat] of later) put(node, seat)
+        for (const [node, entry] of later) put(node, entry)
         if (used <= MAX_LISTED_BYTES) return [...members]
-        const lengthOf = ({ node }: Member) => seats.get(node)?.bytes ?? 0
+        const lengthOf = ({ node }: Member) => entries.get(node)?.bytes ?? 0
         let sum = 0
         const kept = new Set(
           members
@@ -105,7 +108,7 @@ export function createRoom(maxMembers: number): Room {
   }
 }
 
-/** The length of a member in an answer. AWS Lambda sends the whole answer as one JSON text, which escapes each quote once more. */
+/** The size of a member in a response. AWS Lambda sends the whole body as one JSON string, which escapes each quote once more. */
 function bytesOf(member: Member): number {
   return UTF8.encode(JSON.stringify(JSON.stringify(member))).length
 }

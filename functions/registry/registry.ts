@@ -1,3 +1,5 @@
+// The registry: a source whose nodes register themselves and hold a lease, which they renew. The rules for leases are pure functions in
+// core/api/lease.ts. This file applies them to a store (stores/) and enforces the quota.
 import { RollcallError } from '../../core/common/error.ts'
 import {
   type Claim,
@@ -13,10 +15,10 @@ import {
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
-import type { Written } from '../cache/cached-source.ts'
+import type { WrittenMember } from '../cache/cached-source.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
-import { type TokenUse, createRoom } from './quota.ts'
+import { type TokenUse, createQuota } from './quota.ts'
 import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
@@ -41,7 +43,7 @@ export interface RegisteredNode {
   /** How long the lease lasts, in ms. */
   readonly ttlMs: number
   /** The registered member and the registry's outcome, if the list of members has changed. */
-  readonly news?: Written
+  readonly update?: WrittenMember
 }
 
 /** The options of {@link createRegistry}. */
@@ -53,10 +55,10 @@ export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
   timeoutMs?: number
 }
 
-// If a node has no room, the registry looks for ended leases at most this often, no matter how many nodes try to register.
+// When the quota is used up, the registry checks for expired leases at most this often, no matter how many nodes try to register.
 const RECOUNT_MS = 1_000
 
-/** Makes the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
+/** Creates the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
 export function createRegistry(parts: RegistryContext): Registry | undefined {
   const { topology, config, stores, timeoutMs = 5_000 } = parts
   const entry = config.sources.find(({ kind }) => kind === 'registry')
@@ -68,14 +70,14 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   if (open === undefined) throw noSuchStore(path, store, stores)
   const context = { ...parts.context, fetch: fetchFor(options, parts.context, path) }
   const { now } = context
-  // With it, a new node can be counted without a read of the store.
-  const room = createRoom(config.policy.maxMembers)
+  // Lets a new node be counted without reading the store.
+  const quota = createQuota(config.policy.maxMembers)
   let countedAt: number | undefined
   let counting: Promise<void> | undefined
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
 
-  function noteTimes(lease: Lease, clock: RegistryClock, time: number): void {
+  function recordTimes(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
     const ms = leftMs(lease, { clock, now: time, ttlMs })
     if (ms > 0) times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
@@ -92,20 +94,20 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   }
 
   async function list(signal: AbortSignal) {
-    const refill = room.recount()
+    const refill = quota.recount()
     const { clock, leases } = await (await opened()).read(signal)
     const time = now()
     const listed = listLeases(leases, { clock, now: time, ttlMs })
     countedAt = time
-    // The store may have made its list before it had the newest leases, so only those that have ended go.
+    // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
-    for (const lease of leases) noteTimes(lease, clock, time)
+    for (const lease of leases) recordTimes(lease, clock, time)
     const members = refill(listed.members, new Map(leases.map(({ member, by }) => [member.node, by])))
     if (members.length === listed.members.length) return listed
     return {
       outcome: 'partial' as const,
       members,
-      reason: 'the registrations are too long together: the longest are left out',
+      reason: 'the registrations exceed the total size limit, so the largest are not listed',
     }
   }
 
@@ -120,22 +122,22 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     try {
       await withTimeout({ ms: timeoutMs }, list)
     } catch (cause) {
-      const message = '[registry] expected the store to list its leases, got an error: see the log'
+      const message = "Cannot read the leases from the registry's store. See the log."
       throw new RollcallError('store_unavailable', message, { cause })
     } finally {
       counting = undefined
     }
   }
 
-  /** Throws `registry_full` if the node has no room. Nodes that register at the same moment at two instances may exceed the limits. */
-  async function makeRoom(member: Member, caller: TokenUse): Promise<void> {
+  /** Throws `registry_full` if the node would exceed the quota. Nodes that register at the same moment at two instances may exceed the limits. */
+  async function reserveQuota(member: Member, caller: TokenUse): Promise<void> {
     if (countedAt === undefined) await recount()
-    let refusal = room.take(member, caller)
+    let refusal = quota.take(member, caller)
     if (refusal !== undefined && Math.abs(now() - (countedAt ?? 0)) >= RECOUNT_MS) {
       await recount()
-      refusal = room.take(member, caller)
+      refusal = quota.take(member, caller)
     }
-    if (refusal !== undefined) throw problem('registry_full', `${refusal}, got more`, 'registry', ttlMs)
+    if (refusal !== undefined) throw problem('registry_full', refusal, ttlMs)
   }
 
   async function change(node: string, decide: Decide): Promise<RegisteredNode> {
@@ -145,12 +147,12 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       before = current !== undefined && leftMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
       return decide(current, clock)
     })
-    if (write !== undefined) noteTimes(write.lease, write.clock, now())
+    if (write !== undefined) recordTimes(write.lease, write.clock, now())
     if (write === undefined || JSON.stringify(before?.member) === JSON.stringify(write.lease.member))
       return { ttlMs: grantedMs }
     return {
       ttlMs: grantedMs,
-      news: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
+      update: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
     }
   }
 
@@ -166,11 +168,11 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     },
 
     async claim(given, maxNodes) {
-      await makeRoom(memberOf(given), { by: given.by, maxNodes })
+      await reserveQuota(memberOf(given), { by: given.by, maxNodes })
       try {
         return await change(given.node, (current, clock) => claim(given, current, { clock, now: now(), ttlMs }))
       } finally {
-        room.stored(given.node)
+        quota.stored(given.node)
       }
     },
 
@@ -180,5 +182,5 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
 
 function noSuchStore(path: string, got: string, stores: Stores): RollcallError {
   const known = Object.keys(stores).join(', ') || 'none'
-  return new RollcallError('config', `[config] ${path}: expected a store of this host (${known}), got ${got}`)
+  return new RollcallError('config', `${path}: this host does not support the store ${got} (supported: ${known})`)
 }

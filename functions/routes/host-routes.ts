@@ -1,5 +1,6 @@
+// The routes that only some hosts have. A host passes the ones it wants as `routes`, so the others stay out of its bundle.
 import type { CallerlessRoute, ExportedRoute } from '../api/app.ts'
-import type { OwnCache } from '../cache/own-cache.ts'
+import type { CustomCache } from '../cache/public-types.ts'
 import { ASSETS } from '../../runtime/page/assets.ts'
 import { problem } from '../http/problem.ts'
 import { statusPage } from './status-page.ts'
@@ -10,19 +11,19 @@ const READY = { status: 200, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store
 /** The route /openapi.json. Workers do not need it, because they serve the files in `functions/public/`. */
 export const description: CallerlessRoute = async (_caches, caller) => {
   const { default: openapi } = await import('../public/openapi.json', { with: { type: 'json' } })
-  // A relative URL begins at the document, so it is right whatever prefix a proxy has removed.
+  // A relative URL is resolved against the document, so it is right whatever prefix a proxy has removed.
   const hasBasePath = caller?.request !== undefined && new URL('.', caller.request.url).pathname !== '/'
   const document = hasBasePath ? { ...openapi, servers: [{ url: '.' }] } : openapi
   return { status: 200, headers: JSON_TYPE, body: JSON.stringify(document) }
 }
 
-/** The route /readyz: 200 once every source has answered, 503 before. For a host that keeps running between requests. */
+/** The route /readyz: 200 once every source has responded, 503 before. For a host that keeps running between requests. */
 export const readiness: CallerlessRoute = async (caches) => {
   await Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
-  const sources = caches.flatMap((cache): OwnCache['sources'] => cache.sources ?? cache.askers)
-  const answered = sources.filter((source) => source.hasAnswered()).length
-  if (answered === sources.length) return READY
-  throw problem('not_ready', `an answer from all ${sources.length} sources, got ${answered}`)
+  const sources = caches.flatMap((cache): CustomCache['sources'] => cache.sources ?? cache.askers)
+  const responded = sources.filter((source) => source.hasAnswered()).length
+  if (responded === sources.length) return READY
+  throw problem('not_ready', `Only ${responded} of ${sources.length} sources have responded.`)
 }
 
 /** The routes of the status page and of the files that it loads. Workers serve the files from `functions/public/`. */

@@ -2,44 +2,44 @@ import { setTimeout } from 'node:timers/promises'
 import { type Metric, METRICS_TYPE, renderMetrics, type Sample } from '../../runtime/exposition.ts'
 import { VERSION } from '../../runtime/version.ts'
 import type { Route } from '../api/app.ts'
-import type { Figures } from '../api/stats.ts'
+import type { FunctionStats } from '../api/stats.ts'
 
 // A source that hangs must not make the scrape fail. The next scrape has its outcome.
 const FRESH_WAIT_MS = 500
 
-/** The route /metrics, for a token that may read. It queries the sources that are due, so a function that nobody calls notices a failure too. */
+/** The route /metrics, for a token with the `read` scope. It queries the sources that are due, so even an idle function notices a failure. */
 export const metrics: Route = async (_caches, { visible, figures }) => {
   const caches = await visible()
-  const asked = Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
-  await Promise.race([asked, setTimeout(FRESH_WAIT_MS, undefined, { ref: false })])
+  const queries = Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
+  await Promise.race([queries, setTimeout(FRESH_WAIT_MS, undefined, { ref: false })])
   const headers = { 'Content-Type': METRICS_TYPE, 'Cache-Control': 'no-store' }
   return { status: 200, headers, body: renderMetrics(functionMetrics(figures(caches))) }
 }
 
 /** The metrics of one instance of the function. */
-export function functionMetrics({ requests, topologies }: Figures): Metric[] {
+export function functionMetrics({ requests, topologies }: FunctionStats): Metric[] {
   const metric = (name: string, help: string, samples: Sample[]): Metric => {
     return { name: `rollcall_function_${name}`, type: name.endsWith('_total') ? 'counter' : 'gauge', help, samples }
   }
-  const counts = (figure: 'members' | 'leases' | 'waiting') =>
-    topologies.map((each): Sample => [{ topology: each.topology }, each[figure]])
+  const counts = (field: 'members' | 'leases' | 'waiting') =>
+    topologies.map((each): Sample => [{ topology: each.topology }, each[field]])
   const sources = topologies.flatMap(({ topology, sources }) => sources.map((each) => ({ topology, ...each })))
-  const answered = Object.entries(requests).flatMap(([route, statuses]) =>
+  const served = Object.entries(requests).flatMap(([route, statuses]) =>
     Object.entries(statuses).map(([status, count]): Sample => [{ route, status }, count]),
   )
   const outcomes = sources.flatMap(({ topology, source, outcome: last }) =>
     ['complete', 'partial', 'failed'].map(
-      (outcome): Sample => [{ topology, source, outcome }, Number(outcome === last)],
+      (outcome): Sample => [{ topology, source, outcome }, outcome === last ? 1 : 0],
     ),
   )
   const ages = sources.map(({ topology, source, ageMs = 0 }): Sample => [{ topology, source }, ageMs / 1_000])
   return [
     metric('build_info', 'The version of the function.', [[{ version: VERSION }, 1]]),
-    metric('requests_total', 'Answered requests.', answered),
+    metric('requests_total', 'Requests served, by route and status.', served),
     metric('source_outcome', '1 for the outcome of the last query of a source.', outcomes),
-    metric('source_age_seconds', 'The age of the last answer of a source; 0 without one.', ages),
-    metric('members', 'The listed members.', counts('members')),
-    metric('leases', 'The registered nodes.', counts('leases')),
-    metric('waiting_callers', 'The callers that wait for a change.', counts('waiting')),
+    metric('source_age_seconds', 'The age of the last response from a source, or 0 if there is none.', ages),
+    metric('members', 'The number of listed members.', counts('members')),
+    metric('leases', 'The number of registered nodes.', counts('leases')),
+    metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
   ]
 }

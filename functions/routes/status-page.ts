@@ -1,3 +1,5 @@
+// The function's status page. It gets its data from the function's own API with the visitor's credentials, so it never shows more than that
+// token can read.
 import { describeDuration } from '../../core/schema/duration.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
 import type { ExportedRoute } from '../api/app.ts'
@@ -5,12 +7,12 @@ import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import { askForToken, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { matcherOf, searchField } from '../../runtime/page/search.ts'
 
-// The page is sent every 5 s. The search finds the others.
+// The page reloads every 5 s, so it must stay small. The search finds the other members.
 const MAX_MEMBERS = 100
 
 /** The route /: a page with the topologies that the caller may see, their sources and their members. It asks for a token if the config has one. */
 export const statusPage: ExportedRoute = async (caches, { request, authorization, get }) => {
-  // A program's own caller may have no request. The page's script then corrects the origin.
+  // A custom caller may have no request. The page's script then corrects the origin.
   const url = request?.url ?? 'http://localhost/'
   const { searchParams } = new URL(url)
   const origin = new URL('.', url).href.slice(0, -1)
@@ -22,26 +24,26 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     const sections = topologies.map(async ({ topology }) => {
       const path = `/v1/topologies/${encodeURIComponent(topology)}/members`
       const members = await get(`${path}?times=true`)
-      const answer = (await members.json()) as MembersDocument & { detail: string }
-      if (!members.ok) return describeProblem(topology, answer)
+      const body = (await members.json()) as MembersDocument & { detail: string }
+      if (!members.ok) return describeProblem(topology, body)
       const hasRegistry = caches.some(
         (cache) => cache.topology === topology && cache.config.sources.some(({ kind }) => kind === 'registry'),
       )
       const list =
-        hasRegistry && answer.members.length === 0
+        hasRegistry && body.members.length === 0
           ? describeStart(origin, path, authorization)
-          : listMembers(answer, search)
-      return html`<section><h2>${topology}</h2>${describeSources(answer)}${list}${authorization === undefined && html`<p><a href="${path.slice(1)}">Members as JSON</a></p>`}</section>`
+          : listMembers(body, search)
+      return html`<section><h2>${topology}</h2>${describeSources(body)}${list}${authorization === undefined && html`<p><a href="${path.slice(1)}">Members as JSON</a></p>`}</section>`
     })
     return reply(
       200,
       html`<h1>Members by topology</h1>${searchField('Search by name or meta', search)}${await Promise.all(sections)}`,
     )
   }
-  const isStranger = response.status === 401
+  const needsToken = response.status === 401
   return reply(
     response.status,
-    isStranger ? askForToken(authorization && document.detail) : describeProblem('rollcall', document),
+    needsToken ? askForToken(authorization && document.detail) : describeProblem('rollcall', document),
   )
 }
 

@@ -22,8 +22,8 @@ export function chooseStores(topologies: Topologies, { sqlite, log }: { sqlite: 
     } catch (error) {
       const { code, message } = error as RollcallError
       if (!/^store_(locked|not_opened)$/.test(code) || (store ?? file) !== undefined) throw error
-      const result = 'This function has its own registrations in memory, and a restart loses them'
-      if (!isWarned) log.warn({ type: code }, `${message}. ${result}`)
+      const result = 'Until then, this function keeps its registrations in memory, and a restart loses them.'
+      if (!isWarned) log.warn({ type: code }, `${message} ${result}`)
       isWarned = true
       return 'memory'
     }

@@ -1,9 +1,11 @@
+// The lease store for SQLite storage with a single writer: a Durable Object, or a local file (sqlite.ts). It serves reads from memory, and
+// commits all changes of one event-loop turn in one transaction. A registration is acknowledged only after its commit.
 import { isClockDue, isForgotten, type Lease, type RegistryClock, startClock } from '../../core/api/lease.ts'
 import type { OpenStore } from './store.ts'
 
 /**
- * The used part of a Durable Object's storage: https://developers.cloudflare.com/durable-objects/api/sqlite-storage-api/
- * A file of SQLite on other hosts has the same interface: see sqlite.ts.
+ * The subset of a Durable Object's storage that is used here: https://developers.cloudflare.com/durable-objects/api/sqlite-storage-api/
+ * sqlite.ts implements the same interface on a local file.
  */
 export interface ObjectStorage {
   readonly sql: {
@@ -27,7 +29,7 @@ const TABLE = 'leases'
 const UPSERT = ' (node, value) VALUES (?, ?) ON CONFLICT (node) DO UPDATE SET value = excluded.value'
 
 /**
- * Makes a store in the SQLite storage of the Durable Object that owns the topology. Leases use the object's clock. The object is the only
+ * Creates a store in the SQLite storage of the Durable Object that owns the topology. Leases use the object's clock. The object is the only
  * one that writes them, so it reads them once and keeps them in memory too. `endOfTurn` resolves when the requests that have arrived so far
  * have made their changes.
  */
@@ -38,8 +40,8 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
     let stored = readClock(storage, table)?.clock
     let clock = stored ?? startClock(now())
     const upsert = `INSERT INTO ${table}${UPSERT}`
-    let wakesAt = -Infinity
-    // A node that registers gets its answer when its lease is stored, and may be listed a moment before. A row without a value is deleted.
+    let alarmAt = -Infinity
+    // A node that registers gets its response when its lease is stored, and may be listed a moment before. A row without a value is deleted.
     const unwritten = new Map<string, object | undefined>()
     let writing: Promise<void> | undefined
 
@@ -59,7 +61,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
       })
       // After an error they are still here, and the next change stores them too.
       unwritten.clear()
-      if (wakesAt <= now()) wakesAt = await wakeLater(storage, now() + sweepMs(ttlMs))
+      if (alarmAt <= now()) alarmAt = await scheduleAlarm(storage, now() + sweepMs(ttlMs))
     }
 
     return {
@@ -81,7 +83,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
           unwritten.set(node, lease)
           clock = change.write.clock
         }
-        // A renewal without news has nothing to write, but the lease that it renews may not be stored yet.
+        // A renewal that changes nothing has nothing to write, but the lease that it renews may not be stored yet.
         if (unwritten.has(node)) await (writing ??= write())
         return change
       },
@@ -93,7 +95,7 @@ function nextTimer(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve))
 }
 
-/** Deletes ended leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
+/** Deletes expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
 export async function sweep(storage: ObjectStorage, now: number): Promise<void> {
   prepare(storage, TABLE)
   const stored = readClock(storage, TABLE)
@@ -102,19 +104,19 @@ export async function sweep(storage: ObjectStorage, now: number): Promise<void> 
   const leases = readLeases(storage, TABLE)
   const forgotten = leases.filter((lease) => isForgotten(lease, { ...stored, now }))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
-  if (forgotten.length < leases.length) await wakeLater(storage, now + sweepMs(ttlMs))
+  if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
 }
 
 /**
- * The time between two alarms, in ms. The mark of a node that left lasts for two `ttl`, and an ended lease is stored for one more. So one
+ * The time between two alarms, in ms. The tombstone of a node that left lasts for two `ttl`, and an expired lease is stored for one more. So one
  * alarm can delete them all, and an idle object wakes rarely.
  */
 function sweepMs(ttlMs: number): number {
   return 4 * ttlMs
 }
 
-/** Sets the alarm if there is none. Gives its time. */
-async function wakeLater(storage: ObjectStorage, time: number): Promise<number> {
+/** Sets the alarm if there is none. Returns its time. */
+async function scheduleAlarm(storage: ObjectStorage, time: number): Promise<number> {
   const set = await storage.getAlarm()
   if (set === null) await storage.setAlarm(time)
   return set ?? time

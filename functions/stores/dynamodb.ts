@@ -1,3 +1,5 @@
+// The lease store in DynamoDB. It uses optimistic concurrency: read the item, decide, write on the condition that the item is unchanged, and retry
+// with backoff on a conflict.
 import type {
   AttributeValue,
   GetItemCommandInput,
@@ -19,7 +21,7 @@ type Item = Record<string, AttributeValue>
 type Abort = { abortSignal: AbortSignal }
 type DynamodbClient = Awaited<ReturnType<typeof open>>
 
-// Each attempt waits twice as long as the one before, together 0.6 s. A longer outage is an error for the caller.
+// Exponential backoff, 0.6 s in total. A longer outage is an error for the caller.
 const ATTEMPTS = 7
 const FIRST_WAIT_MS = 10
 // How long after its end DynamoDB may delete a lease, in s. An outage extends leases, so this must be longer than several outages.
@@ -43,14 +45,14 @@ export const openDynamodbStore: OpenStore = async (given) => {
     env: process.env,
     open,
   })
-  const call = <Output>(asked: AwsCall<DynamodbClient, Output>, signal: AbortSignal) =>
-    service(asked, { region, endpoint, timeout: timeoutMs }, { ...context, source: 'registry', signal })
+  const call = <Output>(request: AwsCall<DynamodbClient, Output>, signal: AbortSignal) =>
+    service(request, { region, endpoint, timeout: timeoutMs }, { ...context, source: 'registry', signal })
   const keyOf = (node: string) => ({ topology: { S: topology }, node: { S: node } })
 
-  /** The text of an item. */
+  /** Reads the JSON value of an item. */
   async function get(node: string, signal: AbortSignal): Promise<string | undefined> {
-    const question = { TableName, Key: keyOf(node), ConsistentRead: true }
-    const { Item } = await call({ operation: 'GetItem', send: (client, abort) => client.get(question, abort) }, signal)
+    const input = { TableName, Key: keyOf(node), ConsistentRead: true }
+    const { Item } = await call({ operation: 'GetItem', send: (client, abort) => client.get(input, abort) }, signal)
     return Item?.['value']?.S
   }
 
@@ -78,7 +80,7 @@ export const openDynamodbStore: OpenStore = async (given) => {
     if (change.write === undefined) return change
     const expires = Math.ceil(change.write.lease.expiresAt / 1_000) + KEEP_S
     const put = putOf(node, change.write.lease, { text, expires })
-    // Many writers of one item would conflict.
+    // The clock is written only when due: all nodes share its item, so their writes would conflict.
     if (!isClockDue(clock, change.write.clock, ttlMs)) {
       await call({ operation: 'PutItem', send: (client, abort) => client.put(put, abort) }, signal)
       return change
@@ -88,14 +90,14 @@ export const openDynamodbStore: OpenStore = async (given) => {
     return change
   }
 
-  async function attemptAgain(node: string, decide: Decide, signal: AbortSignal): Promise<LeaseChange> {
+  async function attemptWithRetry(node: string, decide: Decide, signal: AbortSignal): Promise<LeaseChange> {
     for (let tried = 1; ; tried++) {
       try {
         return await attempt(node, decide, signal)
       } catch (error) {
-        if (!isConflict(error) && (!isPassing(error) || tried === ATTEMPTS)) throw error
-        const spread = 0.5 + hash32(`${node} ${tried}`) / 2 ** 32
-        await systemClock.sleep(FIRST_WAIT_MS * 2 ** Math.min(tried - 1, ATTEMPTS) * spread, signal)
+        if (!isConflict(error) && (!isTransient(error) || tried === ATTEMPTS)) throw error
+        const jitter = 0.5 + hash32(`${node} ${tried}`) / 2 ** 32
+        await systemClock.sleep(FIRST_WAIT_MS * 2 ** Math.min(tried - 1, ATTEMPTS) * jitter, signal)
         signal.throwIfAborted()
       }
     }
@@ -107,7 +109,7 @@ export const openDynamodbStore: OpenStore = async (given) => {
       let clock: RegistryClock | undefined
       let ExclusiveStartKey: Item | undefined
       do {
-        const question = {
+        const input = {
           TableName,
           KeyConditionExpression: 'topology = :topology',
           ExpressionAttributeValues: { ':topology': { S: topology } },
@@ -115,7 +117,7 @@ export const openDynamodbStore: OpenStore = async (given) => {
           ...(ExclusiveStartKey && { ExclusiveStartKey }),
         }
         const { Items = [], LastEvaluatedKey } = await call(
-          { operation: 'Query', send: (client, abort) => client.query(question, abort) },
+          { operation: 'Query', send: (client, abort) => client.query(input, abort) },
           signal,
         )
         for (const item of Items) {
@@ -130,7 +132,7 @@ export const openDynamodbStore: OpenStore = async (given) => {
 
     async change(node, decide) {
       try {
-        return await withTimeout({ ms: timeoutMs }, (signal) => attemptAgain(node, decide, signal))
+        return await withTimeout({ ms: timeoutMs }, (signal) => attemptWithRetry(node, decide, signal))
       } catch (error) {
         if (error instanceof RollcallError && (error.code === 'left' || error.code === 'replaced')) throw error
         throw unavailable('DynamoDB', error)
@@ -164,6 +166,6 @@ function isConflict(error: unknown): boolean {
 }
 
 /** Whether DynamoDB recommends a retry: https://docs.aws.amazon.com/amazondynamodb/latest/developerguide/Programming.Errors.html */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof RollcallError && /^(http_5|throttled$|unreachable$)/.test(error.code)
 }

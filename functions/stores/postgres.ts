@@ -1,3 +1,5 @@
+// The lease store in PostgreSQL. Changes are batched into transactions on one connection, and an advisory lock per topology serializes the
+// transactions of all instances.
 import type { Socket } from 'node:net'
 import type { Client, DatabaseError } from 'pg'
 import { RollcallError } from '../../core/common/error.ts'
@@ -34,16 +36,16 @@ const WRITE = `INSERT INTO rollcall_leases SELECT $1, * FROM unnest($2::text[], 
 const LOCKS = 1_733_402_911
 // The largest transaction. With registrations of the largest size it sends 4 MB.
 const MAX_BATCH = 1_000
-// Each attempt waits twice as long as the one before, until the time of the change is over.
+// Exponential backoff, until the change times out.
 const FIRST_WAIT_MS = 20
-// After these errors another attempt may succeed: a lost connection, a server that became a standby, a conflict, too many connections, and a
+// The SQLSTATE classes of transient errors: a lost connection, a server that became a standby, a conflict, too many connections, and a
 // server that stops or starts.
-const PASSING = /^(08|25|40|53|57)/
+const TRANSIENT = /^(08|25|40|53|57)/
 
 /**
  * Opens a store in a table of PostgreSQL, which any number of instances can share. It creates the table on first use. Each instance uses its
  * own time. The changes that arrive together are one transaction, and a lock of the topology orders the transactions of all instances. `read`
- * rejects with the codes of the source `postgres`, `change` with `store_unavailable`.
+ * rejects with the codes of the `postgres` source, `change` with `store_unavailable`.
  */
 export const openPostgresStore: OpenStore = async (given) => {
   const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
@@ -59,7 +61,7 @@ export const openPostgresStore: OpenStore = async (given) => {
   const waiting: WaitingChange[] = []
   let isWriting = false
 
-  /** Decides the changes in their order, and stores the leases. Gives a function for each change that settles it. */
+  /** Decides the changes in their order, and stores the leases. Returns a function for each change that settles it. */
   async function transact(client: Client, batch: readonly WaitingChange[]): Promise<(() => void)[]> {
     await client.query(begin)
     const nodes = [CLOCK, ...new Set(batch.map(({ node }) => node))]
@@ -101,15 +103,15 @@ export const openPostgresStore: OpenStore = async (given) => {
   }
 
   /**
-   * Repeats the transaction until it succeeds. If the connection is lost during COMMIT, nobody knows whether the changes are stored. They are
-   * decided anew then, and a change that is stored already has nothing to write.
+   * Repeats the transaction until it succeeds. If the connection is lost during COMMIT, it is unknown whether the changes were stored. They
+   * are then decided again, and a change that is stored already has nothing to write.
    */
   async function attempt(batch: readonly WaitingChange[], signal: AbortSignal): Promise<(() => void)[]> {
     for (let waitMs = FIRST_WAIT_MS; ; waitMs *= 2) {
       try {
         return await onConnection((client) => transact(client, batch), signal)
       } catch (error) {
-        if (signal.aborted || !isPassing(error)) throw error
+        if (signal.aborted || !isTransient(error)) throw error
         await systemClock.sleep(waitMs, signal)
       }
     }
@@ -168,7 +170,7 @@ function shareConnection({ options: { url = '', caFile }, timeoutMs = STORE_TIME
   }
 
   async function run<Result>(work: (client: Client) => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    // The connection outlasts this work, and so the signal.
+    // The connection outlives this work, so it cannot use the work's signal.
     const ending = new AbortController()
     const end = () => {
       connection?.close()
@@ -201,15 +203,15 @@ async function createTable({ client, host }: PostgresConnection): Promise<void> 
     await client.query(`BEGIN; SELECT pg_advisory_xact_lock(${LOCKS}, 0); ${TABLE}; COMMIT`)
   } catch (cause) {
     if ((cause as DatabaseError).code !== '42501') throw cause
-    const message = `[registry] expected to create the table rollcall_leases at ${host}, got no permission: create it as docs/guides/function.md shows`
+    const message = `No permission to create the table rollcall_leases at ${host}. Create it as shown in docs/guides/function.md.`
     throw new RollcallError('postgres_refused', message, { cause })
   }
 }
 
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!(error instanceof RollcallError)) return false
   const { code = '' } = (error.cause ?? {}) as { code?: string }
   return error.code === 'postgres_refused'
-    ? PASSING.test(code)
+    ? TRANSIENT.test(code)
     : /^(unreachable|timeout|postgres_read_only)$/.test(error.code)
 }

@@ -1,3 +1,5 @@
+// What the shared stores (DynamoDB and PostgreSQL) have in common: leases and the clock are stored as JSON, and validated on each read, because
+// another version or another program may have written them.
 import * as z from 'zod/mini'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
@@ -27,17 +29,17 @@ const leaseSchema = z.object({
 
 /** Reads the values that several instances store as JSON. */
 export interface RowReader {
-  /** Gives undefined for a missing or an invalid value. The next write replaces it. */
+  /** Returns undefined for a missing or an invalid value. The next write replaces it. */
   lease(node: string, text: string | undefined): Lease | undefined
   clock(text: string | undefined): RegistryClock | undefined
 }
 
-/** Makes a reader that logs invalid values. */
+/** Creates a reader that logs invalid values. */
 export function createRowReader({ topology, context: { log } }: Pick<StoreOptions, 'topology' | 'context'>): RowReader {
   function read<Value>(node: string, text: string | undefined, schema: z.ZodMiniType<Value>): Value | undefined {
     if (text === undefined) return undefined
     const value = schema.safeParse(parseJson(text)).data
-    if (value === undefined) log.warn({ topology, node, got: excerpt(text) }, 'not a lease, skipped')
+    if (value === undefined) log.warn({ topology, node, got: excerpt(text) }, 'skipped an invalid lease in the store')
     return value
   }
   return {
@@ -46,8 +48,8 @@ export function createRowReader({ topology, context: { log } }: Pick<StoreOption
   }
 }
 
-/** Makes the error for a change that a program could not store. */
-export function unavailable(program: string, cause: unknown): RollcallError {
-  const message = `[registry] expected ${program} to store the lease, got an error: see the log`
+/** Creates the error for a change that the database could not store. */
+export function unavailable(database: string, cause: unknown): RollcallError {
+  const message = `Cannot store the lease in ${database}. See the log.`
   return new RollcallError('store_unavailable', message, { cause, retryAfterMs: describeError(cause).retryAfterMs })
 }

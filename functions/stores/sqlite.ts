@@ -1,4 +1,6 @@
-// The modules of Node are not imported: a bundle of `rollcall/functions` for a browser would fail, also if it uses no store.
+// The lease store in a local SQLite file, for a single process. It adapts `node:sqlite` to the store in durable-object.ts.
+//
+// Node's modules are loaded at run time, not imported: an import would break a browser bundle of `rollcall/functions`, even one without a store.
 import type * as Sqlite from 'node:sqlite'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -20,14 +22,14 @@ const LOCKED = /database is locked/
 const DAMAGED = /malformed/
 // Where a file has its `user_version`: https://sqlite.org/fileformat2.html#database_header
 const USER_VERSION_AT = 60
-const INSTEAD = 'set file of the registry to another path, or store: memory'
+const INSTEAD = "the registry's file to another path, or set store: memory."
 
-/** Makes the stores for files in `folder`, and for absolute paths. `node:sqlite` is loaded when the first file is opened. */
-export function createSqliteStores(folder = ''): SqliteStores {
+/** Creates the stores for files in `directory`, and for absolute paths. `node:sqlite` is loaded when the first file is opened. */
+export function createSqliteStores(directory = ''): SqliteStores {
   const databases = new Map<string, Sqlite.DatabaseSync>()
 
   function prepare(file = 'rollcall.db', log: Log): Sqlite.DatabaseSync {
-    const path = process.getBuiltinModule('node:path').resolve(folder, file)
+    const path = process.getBuiltinModule('node:path').resolve(directory, file)
     const database = databases.get(path) ?? openFile(path, log)
     databases.set(path, database)
     return database
@@ -67,19 +69,19 @@ function storageOf(database: Sqlite.DatabaseSync): ObjectStorage {
         write()
         database.exec('COMMIT')
       } catch (cause) {
-        // After some errors, as that of a full disk, SQLite has rolled back itself.
+        // After some errors, such as a full disk, SQLite has already rolled back.
         if (database.isTransaction) database.exec('ROLLBACK')
-        const message = '[registry] expected SQLite to store the lease, got an error: see the log'
+        const message = 'Cannot store the lease in SQLite. See the log.'
         throw new RollcallError('store_unavailable', message, { cause })
       }
     },
-    // An object sleeps between requests, and wakes to delete ended leases. A process deletes them with its next write.
+    // An object sleeps between requests, and wakes to delete expired leases. A process deletes them with its next write.
     getAlarm: async () => Infinity,
     setAlarm: async () => {},
   }
 }
 
-/** The name of a topology's table, quoted. SQLite ignores the case of names, so each capital letter gets a mark. */
+/** The name of a topology's table, quoted. SQLite ignores the case of names, so each capital letter is escaped with `^`. */
 function tableOf(topology: string): string {
   return `"leases of ${topology.replaceAll(/[A-Z^]/g, '^$&').replaceAll('"', '""')}"`
 }
@@ -95,12 +97,12 @@ function openFile(path: string, log: Log): Sqlite.DatabaseSync {
   try {
     const { renameSync } = process.getBuiltinModule('node:fs')
     renameSync(path, aside)
-    // SQLite would apply the log of the old file to the new one.
+    // SQLite would apply the write-ahead log of the old file to the new one.
     renameSync(`${path}-wal`, `${aside}-wal`)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw explain(error, path)
   }
-  const message = `[registry] expected an intact database, got a damaged one: it is now ${aside}, and the nodes register again`
+  const message = `registry database is corrupt: moved it to ${aside}, and the nodes will register again`
   log.warn({ type: 'store_damaged', file: path }, message)
   return openFile(path, log)
 }
@@ -116,7 +118,7 @@ function openDatabase(path: string): Sqlite.DatabaseSync {
     database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL')
     const { quick_check: found } = database.prepare('PRAGMA quick_check(1)').get() ?? {}
     if (found !== 'ok') throw new Error(`malformed: ${String(found)}`)
-    // The checkpoint writes the number into the file itself, where a second process can read it.
+    // The checkpoint writes the pid into the file itself, where a second process can read it.
     database.exec(`PRAGMA user_version = ${process.pid}; PRAGMA wal_checkpoint(TRUNCATE)`)
     return database
   } catch (error) {
@@ -127,7 +129,7 @@ function openDatabase(path: string): Sqlite.DatabaseSync {
 
 /** Loads the module without its warning that it is experimental: it would be the first line that every user sees. */
 function loadSqlite(): typeof Sqlite {
-  // oxlint-disable-next-line typescript/unbound-method -- it only moves away and back
+  // oxlint-disable-next-line typescript/unbound-method -- it is only saved and restored
   const { emitWarning } = process
   process.emitWarning = () => {}
   try {
@@ -138,7 +140,7 @@ function loadSqlite(): typeof Sqlite {
   }
   throw new RollcallError(
     'store_not_opened',
-    '[registry] The SQLite store needs node:sqlite, which came with Node.js 22.13. Update this runtime, or set store: memory',
+    'The SQLite store needs node:sqlite (Node.js 22.13 or later). Upgrade the runtime, or set store: memory.',
   )
 }
 
@@ -146,17 +148,17 @@ function explain(cause: unknown, path: string): RollcallError {
   if (cause instanceof RollcallError) return cause
   const { code, message: text } = cause as NodeJS.ErrnoException
   if (LOCKED.test(text)) {
-    const message = `[registry] expected no other process to use ${path}, got process ${userOf(path)}: stop it, or ${INSTEAD}`
+    const message = `${path} is locked by process ${lockHolderOf(path)}. Stop that process, set ${INSTEAD}`
     return new RollcallError('store_locked', message, { cause })
   }
   const got = code === undefined || code === 'ERR_SQLITE_ERROR' ? text : code
-  return new RollcallError('store_not_opened', `[registry] expected to write ${path}, got ${got}: ${INSTEAD}`, {
+  return new RollcallError('store_not_opened', `Cannot write to ${path} (${got}). Set ${INSTEAD}`, {
     cause,
   })
 }
 
-/** The process that uses the file. SQLite itself cannot read it now. */
-function userOf(path: string): number {
+/** The pid of the process that holds the lock. It is read from the file header, because SQLite cannot open a locked file. */
+function lockHolderOf(path: string): number {
   const { closeSync, openSync, readSync } = process.getBuiltinModule('node:fs')
   const number = Buffer.alloc(4)
   const file = openSync(path, 'r')

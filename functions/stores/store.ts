@@ -1,3 +1,5 @@
+// The interface between the registry and its storage. A store only reads and writes leases atomically. What to write is decided by the `decide`
+// callback, so every store follows the same rules (core/api/lease.ts). test/contract/store-contract.ts checks each implementation.
 import type { Added } from '../../core/common/added.ts'
 import type { Lease, LeaseChange, RegistryClock } from '../../core/api/lease.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
@@ -24,7 +26,7 @@ export interface LeaseStore {
 export interface StoreOptions {
   /** The topology's name. */
   topology: string
-  /** The options of the source `registry`. */
+  /** The options of the `registry` source. */
   options: RegistryOptions
   /** The clock (in ms since the Unix epoch), the log and the network. */
   context: Pick<SourceContext, 'now' | 'log' | 'fetch'>
@@ -32,7 +34,7 @@ export interface StoreOptions {
   timeoutMs?: Added<number>
 }
 
-/** The default of `timeoutMs`. A client waits as long for the function. */
+/** The default of `timeoutMs`. It equals the client's timeout. */
 export const STORE_TIMEOUT_MS = 5_000
 
 /** Opens a store. The registry of a topology calls it on first use, and again only if that failed. */

@@ -6,10 +6,10 @@ import { startFake } from '../support/fake-node.ts'
 
 const announced = { basename: 'a', port: 4_000, hidden: true }
 
-test('a registration lasts longer than the time limit for its answer, and ends with its epmd', async (t) => {
+test('a registration lasts longer than the timeout for its response, and ends with its epmd', async (t) => {
   const epmd = await startFake((socket) => {
     socket.once('data', () => {
-      // An answer in the older form that arrives in pieces, and a message that nobody requested.
+      // A response in the older form that arrives in pieces, and a message that nobody requested.
       for (const byte of [121, 0, 0, 1, 77]) socket.write(Buffer.from([byte]))
     })
   })
@@ -25,16 +25,16 @@ test('a registration lasts longer than the time limit for its answer, and ends w
   await closed
 })
 
-for (const [what, answer, code] of [
+for (const [what, response, code] of [
   ['the end', '', 'epmd_closed'],
   ['a refusal', '760100000063', 'name_taken'],
   ['a refusal in the older form', '79010063', 'name_taken'],
   ['the first byte of an answer', '76', 'epmd_garbled'],
   ['another protocol', '485454502f312e31', 'epmd_garbled'],
 ] as const) {
-  test(`${what} as the answer to a registration is ${code}, and its connection is closed`, async (t) => {
+  test(`${what} as the response to a registration is ${code}, and its connection is closed`, async (t) => {
     const epmd = await startFake((socket) => {
-      socket.once('data', () => socket.end(Buffer.from(answer, 'hex')))
+      socket.once('data', () => socket.end(Buffer.from(response, 'hex')))
     })
     t.after(epmd.close)
     await assert.rejects(announce(announced, { host: '127.0.0.1', port: epmd.port }), { code })

@@ -109,7 +109,7 @@ test('messages to an unknown process, another creation or a closed mailbox are d
   assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
 })
 
-test('a monitor, a link and a spawn without a target get the same answers as from a real node', async (t) => {
+test('a monitor, a link and a spawn without a target get the same responses as from a real node', async (t) => {
   const { socket, next } = await connected(t)
   socket.write(message(tuple(19, theirs, atom('logger'), ref)))
   assert.deepEqual(await next(), [tuple(28, atom('logger'), theirs, ref), atom('noproc')])
@@ -151,7 +151,7 @@ test('a process that is linked to two mailboxes is notified of the end of each, 
   three.close()
 })
 
-test('the answer to a ping has its improper tag unchanged', async (t) => {
+test('the response to a ping has its improper tag unchanged', async (t) => {
   const { socket, next } = await connected(t)
   const tag: Term = { type: 'improper', elements: [atom('alias')], tail: ref }
   socket.write(message(tuple(19, theirs, atom('net_kernel'), ref)))

@@ -22,9 +22,9 @@ async function serve(t: TestContext, options: Partial<Parameters<typeof serveEpm
 test('a name is registered for as long as its connection is open', async (t) => {
   const { port } = await serve(t)
   const node = await say(port, alive('a', { port: 40_497 }))
-  const answer = await node.heard(6)
-  assert.deepEqual(answer.subarray(0, 2), Buffer.from([118, 0]))
-  assert.ok(answer.readUInt32BE(2) > 3)
+  const response = await node.heard(6)
+  assert.deepEqual(response.subarray(0, 2), Buffer.from([118, 0]))
+  assert.ok(response.readUInt32BE(2) > 3)
   assert.equal(await lookUpPort('a', { host, port }), 40_497)
   assert.deepEqual(await registeredNames({ host, port }), [{ name: 'a', port: 40_497 }])
   node.socket.end()
@@ -37,12 +37,12 @@ test('a node before version 6 gets a creation of 16 bits, from 1 to 3, and a new
   const creations: number[] = []
   for (let count = 0; count < 4; count++) {
     const node = await say(port, alive('old', { high: 5 }))
-    const answer = await node.heard(4)
-    assert.deepEqual(answer.subarray(0, 2), Buffer.from([121, 0]))
-    creations.push(answer.readUInt16BE(2))
+    const response = await node.heard(4)
+    assert.deepEqual(response.subarray(0, 2), Buffer.from([121, 0]))
+    creations.push(response.readUInt16BE(2))
     node.socket.destroy()
     await soon('the end of the connection', once(node.socket, 'close'))
-    // When the client gets the answer, the name must already be gone.
+    // When the client gets the response, the name must already be gone.
     while ((await registeredNames({ host, port })).length > 0);
   }
   assert.deepEqual(new Set(creations), new Set([1, 2, 3]))
@@ -161,7 +161,7 @@ test('1,500 silent connections do not block others: the oldest are closed', asyn
   for (const { socket } of silent) socket.destroy()
 })
 
-test('there is room for 1,024 names; the next one gets no reply, which is logged once, until a name is free', async (t) => {
+test('it holds 1,024 names; the next one gets no reply, which is logged once, until a name is free', async (t) => {
   const log = createFakeLog()
   const { port } = await serve(t, { log })
   const nodes = []
@@ -196,7 +196,7 @@ test('the first address is required; if another one cannot be bound, that is onl
   assert.equal(served.port, port)
   const warnings = log.lines.filter((line) => line.startsWith('warn'))
   assert.equal(warnings.length, 1)
-  assert.match(warnings[0] ?? '', /^warn epmd_limited the epmd does not listen on 127\.0\.0\.2: /)
+  assert.match(warnings[0] ?? '', /^warn epmd_limited .*127\.0\.0\.2/)
   assert.deepEqual(await registeredNames({ host: '127.0.0.3', port }), [])
 })
 

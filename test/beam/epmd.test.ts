@@ -27,7 +27,7 @@ test('ERL_EPMD_PORT is the port of epmd, and a mistake in it is named', async ()
   }
   await assert.rejects(registeredNames({ host: '127.0.0.1', port: 87_888 }), {
     code: 'config',
-    message: '[epmd] expected a port of at most 65535, got 87888: check ERL_EPMD_PORT',
+    message: /87888.*65535.*ERL_EPMD_PORT/,
   })
 })
 
@@ -37,11 +37,11 @@ test('a port reply may end after the port', async (t) => {
   assert.equal(await lookUpPort('a', { host: '127.0.0.1', port: epmd.port }), 40497)
 })
 
-test('names are read from an answer in several parts', async (t) => {
-  const answer = '000038216e616d65206120617420706f72742034303439370a6e616d65206220617420706f72742033333735310a'
+test('names are read from a response in several parts', async (t) => {
+  const response = '000038216e616d65206120617420706f72742034303439370a6e616d65206220617420706f72742033333735310a'
   const epmd = await startFake(async (socket) => {
     await once(socket, 'data')
-    for (const byte of Buffer.from(answer, 'hex')) socket.write(Buffer.from([byte]))
+    for (const byte of Buffer.from(response, 'hex')) socket.write(Buffer.from([byte]))
     socket.end()
   })
   t.after(epmd.close)
@@ -57,7 +57,7 @@ test('an unknown name is not_registered, a closed port is epmd_unreachable', asy
   const { port } = epmd
   await assert.rejects(lookUpPort('a', { host: '127.0.0.1', port }), {
     code: 'not_registered',
-    message: /a .*registered/,
+    message: /"a" is not registered/,
   })
   await epmd.close()
   await assert.rejects(lookUpPort('a', { host: '127.0.0.1', port }), {
@@ -66,20 +66,20 @@ test('an unknown name is not_registered, a closed port is epmd_unreachable', asy
   })
 })
 
-for (const [what, answer] of [
+for (const [what, response] of [
   ['nothing', Buffer.alloc(0)],
   ['an answer cut in the port', Buffer.from([119, 0, 1])],
   ['another protocol', Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n')],
   ['an answer without an end', Buffer.alloc(100_000, 119)],
 ] as const) {
   test(`${what} from the epmd's port is epmd_garbled`, async (t) => {
-    const epmd = await startFake((socket) => socket.end(answer))
+    const epmd = await startFake((socket) => socket.end(response))
     t.after(epmd.close)
     await assert.rejects(lookUpPort('a', { host: '127.0.0.1', port: epmd.port }), { code: 'epmd_garbled' })
   })
 }
 
-for (const [what, answer] of [
+for (const [what, response] of [
   ['nothing', ''],
   ['less than a port', '\0\0'],
   ['names that were cut', '\0\0\x118name a at port 40497\nname b at po'],
@@ -89,7 +89,7 @@ for (const [what, answer] of [
   ['more than 1 MiB', `\0\0\x118${'name a at port 40497\n'.repeat(50_000)}`],
 ] as const) {
   test(`${what} instead of names is epmd_garbled, not a shorter list`, async (t) => {
-    const epmd = await startFake((socket) => socket.end(Buffer.from(answer, 'latin1')))
+    const epmd = await startFake((socket) => socket.end(Buffer.from(response, 'latin1')))
     t.after(epmd.close)
     await assert.rejects(registeredNames({ host: '127.0.0.1', port: epmd.port }), { code: 'epmd_garbled' })
   })

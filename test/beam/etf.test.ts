@@ -210,21 +210,21 @@ suite('encode and decode', () => {
 
   test('an error says at which byte something else was expected', () => {
     for (const [hex, message] of [
-      ['82', 'expected version 131 at byte 0, got 130'],
-      ['83', 'expected at least 1 more bytes at byte 1, got 0'],
-      ['83ff', 'expected the tag of a term at byte 1, got 255'],
-      ['83610161', 'expected the end at byte 3, got 1 more bytes'],
-      ['834d0000000005', 'expected bytes and 1 to 8 bits in the last at byte 6, got 0 and 5'],
-      ['83717701617701626200', 'expected the arity of an export at byte 8, got tag 98'],
-      ['835a0000', 'expected a reference of 1 to 5 words at byte 2, got 0'],
-      ['836c000000006101', 'expected an element before the tail of an improper list at byte 2, got none'],
-      ['837400000002610161016101610a', 'expected 2 different keys at byte 2, got 1'],
-      ['836d00000005ff', 'expected at least 5 more bytes at byte 6, got 1'],
-      ['83467ff0000000000000', 'expected a finite float at byte 2, got Infinity'],
-      ['8358610100', 'expected an atom at byte 2, got tag 97'],
-      ['8350ffffffff00', 'expected a term that inflates to at most 1048576 bytes at byte 1, got 4294967295'],
+      ['82', 'byte 0: expected version 131, got 130'],
+      ['83', 'byte 1: expected at least 1 more bytes, got 0'],
+      ['83ff', 'byte 1: expected the tag of a term, got 255'],
+      ['83610161', 'byte 3: expected the end, got 1 more bytes'],
+      ['834d0000000005', 'byte 6: expected bytes and 1 to 8 bits in the last, got 0 and 5'],
+      ['83717701617701626200', 'byte 8: expected the arity of an export, got tag 98'],
+      ['835a0000', 'byte 2: expected a reference of 1 to 5 words, got 0'],
+      ['836c000000006101', 'byte 2: expected an element before the tail of an improper list, got none'],
+      ['837400000002610161016101610a', 'byte 2: expected 2 different keys, got 1'],
+      ['836d00000005ff', 'byte 6: expected at least 5 more bytes, got 1'],
+      ['83467ff0000000000000', 'byte 2: expected a finite float, got Infinity'],
+      ['8358610100', 'byte 2: expected an atom, got tag 97'],
+      ['8350ffffffff00', 'byte 1: expected a term that inflates to at most 1048576 bytes, got 4294967295'],
     ] as const) {
-      assert.throws(() => decode(Buffer.from(hex, 'hex')), { message: `[etf] ${message}` })
+      assert.throws(() => decode(Buffer.from(hex, 'hex')), { code: 'etf', message: new RegExp(`${message}\\.$`) })
     }
   })
 
@@ -380,7 +380,7 @@ function plain(term: Term): unknown {
 }
 
 function isEtfError(error: unknown): boolean {
-  return error instanceof RollcallError && error.code === 'etf' && /^\[etf\] expected .+, got .+/s.test(error.message)
+  return error instanceof RollcallError && error.code === 'etf' && /expected .+, got .+/s.test(error.message)
 }
 
 function compressed(size: number, inner: Uint8Array): Buffer {

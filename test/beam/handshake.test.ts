@@ -47,16 +47,16 @@ test('a peer with another name is refused before it gets a digest', async (t) =>
   t.after(fake.close)
   await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), {
     code: 'wrong_node',
-    message: /expected b@127\.0\.0\.1, got c@127\.0\.0\.1/,
+    message: /b@127\.0\.0\.1.* c@127\.0\.0\.1/,
   })
   await fake.dropped
   assert.equal(read.length, 1)
 })
 
 test('a node with the other kind of name is recognised, and the message has the variable to set', async (t) => {
-  const short = 'the node calls itself b@vm: a short name; set RELEASE_DISTRIBUTION=name and RELEASE_NODE=b@127.0.0.1'
-  const long = 'the node calls itself b@10.0.0.1: a long name; set RELEASE_DISTRIBUTION=sname and RELEASE_NODE=b@vm'
-  const other = 'the node calls itself b@10.0.0.1: use that name for it, or set RELEASE_NODE=b@127.0.0.1'
+  const short = /b@vm.*short name.*RELEASE_DISTRIBUTION=name .*RELEASE_NODE=b@127\.0\.0\.1/
+  const long = /b@10\.0\.0\.1.*long name.*RELEASE_DISTRIBUTION=sname .*RELEASE_NODE=b@vm/
+  const other = /b@10\.0\.0\.1.*RELEASE_NODE=b@127\.0\.0\.1/
   for (const [dialled, named, code, message] of [
     [PEER, 'b@vm', 'name_kind_mismatch', short],
     ['b@vm', 'b@10.0.0.1', 'name_kind_mismatch', long],
@@ -67,7 +67,8 @@ test('a node with the other kind of name is recognised, and the message has the 
     const dialling = dial(dialled, { self, cookie: 'secret', host: '127.0.0.1', port: fake.port })
     await assert.rejects(dialling, (error: { code: string; message: string }) => {
       assert.equal(error.code, code)
-      assert.ok(error.message.startsWith(`[handshake] expected ${dialled}, but ${message}`), error.message)
+      assert.ok(error.message.includes(`${dialled}, `), error.message)
+      assert.match(error.message, message)
       return true
     })
   }
@@ -76,7 +77,7 @@ test('a node with the other kind of name is recognised, and the message has the 
 test('if a peer does not allow the name, the message says how to allow it', async (t) => {
   const fake = await startFake(say(Buffer.from('snot_allowed')))
   t.after(fake.close)
-  const message = new RegExp(`net_kernel:allow\\(\\['${self.name}'\\]\\) or by beam\\.allow`)
+  const message = new RegExp(`net_kernel:allow\\(\\['${self.name}'\\]\\).*beam\\.allow`)
   await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), { code: 'not_allowed', message })
 })
 
@@ -177,7 +178,7 @@ test('a TLS alert about a certificate says what to check, and another alert does
     )
   const refused = certificateRefused('b@10.0.0.2', alertOf('unknown ca', 48))
   assert.equal(refused?.code, 'tls_failed')
-  assert.match(refused.message, /expected b@10\.0\.0\.2 to accept .*, got the TLS alert "unknown ca": is tls\.cert set/)
+  assert.match(refused.message, /b@10\.0\.0\.2.*"unknown ca".*tls\.cert/)
   assert.equal(certificateRefused('b@10.0.0.2', alertOf('protocol version', 70)), undefined)
   assert.equal(certificateRefused('b@10.0.0.2', new Error('closed')), undefined)
 })

@@ -174,7 +174,7 @@ for (const [what, bytes] of [
   })
 }
 
-// Found by fuzzing in 2026: the answer nested this term one level deeper, could not be encoded, and the error ended the process.
+// Found by fuzzing in 2026: the response nested this term one level deeper, could not be encoded, and the error ended the process.
 for (const name of ['none', 'wrap']) {
   test(`a call of ${name} with the deepest possible arguments is answered with an error`, async (t) => {
     const { node, stillWell } = await victim(t)

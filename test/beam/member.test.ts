@@ -122,7 +122,7 @@ test('other nodes can call exposed functions only, and by default only erlang:no
   const undefinedThere = { code: 'rpc_failed', message: /undef/ }
   assert.deepEqual(await a.rpc(b.name, 'erlang', 'nodes', [atom('connected')]), [atom(a.name)])
   await assert.rejects(a.rpc(b.name, 'erlang', 'nodes', [atom('known')]), {
-    message: /expected erlang:nodes\(connected\)/,
+    message: /only erlang:nodes\(connected\)/,
   })
   await assert.rejects(a.rpc(b.name, 'erlang', 'node', []), undefinedThere)
   await assert.rejects(a.rpc(b.name, 'math', 'add', [1, 2]), undefinedThere)
@@ -195,7 +195,7 @@ test('a handler that throws, accepts no calls or never answers affects only that
   b.register('deaf', {})
   b.register('slow', { call: () => new Promise<Term>(() => undefined) })
   await assert.rejects(a.call({ node: b.name, name: 'sick' }, 1), { code: 'call_failed', message: /sick/ })
-  await assert.rejects(a.call({ node: b.name, name: 'deaf' }, 1), { code: 'call_failed', message: /takes no calls/ })
+  await assert.rejects(a.call({ node: b.name, name: 'deaf' }, 1), { code: 'call_failed', message: /no call handler/ })
   await assert.rejects(a.call({ node: b.name, name: 'slow' }, 1, { timeoutMs: 20 }), { code: 'rpc_timeout' })
   b.register('late', { call: (request) => setTimeout(20, request) })
   assert.equal(await a.call({ node: b.name, name: 'late' }, 5, { timeoutMs: Infinity }), 5)
@@ -347,10 +347,10 @@ test('another cookie, another name and its own name are refused with advice', as
   await assert.rejects(other.connect(a.name), { code: 'cookie_rejected' })
   await assert.rejects(a.connect('c@127.0.0.2'), { code: 'wrong_node', message: /b@127.0.0.2/ })
   await assert.rejects(a.connect(a.name), { code: 'own_name' })
-  const closed = /ECONNREFUSED.*: does the node listen there, and does a firewall allow the connection\?$/
+  const closed = /c@127\.0\.0\.9.*ECONNREFUSED.*firewall/
   await assert.rejects(a.connect('c@127.0.0.9'), { code: 'port_unreachable', message: closed })
   const twin = startMember({ name: 'a@127.0.0.1', cookie, port: a.port })
-  await assert.rejects(twin, { code: 'listen_failed', message: /a@127.0.0.1.*EADDRINUSE.*port free/ })
+  await assert.rejects(twin, { code: 'listen_failed', message: /a@127.0.0.1.*EADDRINUSE.*port is free/ })
   const elsewhere = startMember({ name: 'a@192.0.2.1', cookie, port: a.port })
   await assert.rejects(elsewhere, { code: 'listen_failed', message: /set listen/ })
 })
@@ -406,7 +406,7 @@ test('connections to 300 members leave no sockets and no memory behind', async (
       const answers = await Promise.all(
         nodes.map((node) => node.rpc(hub.name, 'hub', 'name', [], { timeoutMs: stepTimeoutMs })),
       )
-      assert.ok(answers.every((answer) => isAtom(answer, hub.name)))
+      assert.ok(answers.every((response) => isAtom(response, hub.name)))
       const pings = await Promise.all(hub.nodes().map((name) => hub.ping(name)))
       assert.ok(pings.every(Boolean))
     } finally {

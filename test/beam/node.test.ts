@@ -115,7 +115,7 @@ test('a spawned function is reported unless the peer wants no reply, and its end
   assert.deepEqual(await call('f', atom('link'), tuple(atom('monitor'), [])), [[31, 3], [28], [24]])
 })
 
-test('a call that is no function call is refused, unless the peer wants no reply', () => {
+test('a call that is not a function call is refused, unless the peer wants no reply', () => {
   const { sent, receive } = connect()
   for (const options of [[], [tuple(atom('reply'), atom('no')), atom('monitor')]]) {
     receive([29, ref, theirs, theirs, atom('f'), options], [])

@@ -170,23 +170,23 @@ test('a lost registration is repeated within 100 ms, then about every 2 s, and e
   await sleepFor(clock, 49)
   assert.equal(epmd.seen(), 1)
   await clock.advance(1)
-  for (const answer of [TAKEN, TAKEN, Buffer.from('garbled'), Buffer.alloc(0)]) {
+  for (const response of [TAKEN, TAKEN, Buffer.from('garbled'), Buffer.alloc(0)]) {
     const before = epmd.seen()
-    ;(await epmd.next()).end(answer)
+    ;(await epmd.next()).end(response)
     await sleepFor(clock, 1_799)
     assert.equal(epmd.seen(), before)
     await clock.advance(1)
   }
   const again = await epmd.next()
   again.write(OK)
-  await turnsUntil(() => log.lines.includes('info registration_recovered this node is registered again'))
+  await turnsUntil(() => log.lines.some((line) => line.includes('registration_recovered')))
   const lines = log.lines.map((line) => line.replace(/: .*/s, ''))
   assert.deepEqual(lines, [
-    'info  the epmd has stopped; this node registers again',
-    'warn registration_failed a cannot register in epmd, and keeps trying',
-    'warn registration_failed a cannot register in epmd, and keeps trying',
-    'warn registration_failed a cannot register in epmd, and keeps trying',
-    'info registration_recovered this node is registered again',
+    'info  epmd connection closed, registering again',
+    'warn registration_failed cannot register a with epmd, retrying',
+    'warn registration_failed cannot register a with epmd, retrying',
+    'warn registration_failed cannot register a with epmd, retrying',
+    'info registration_recovered registered with epmd again',
   ])
 })
 
@@ -205,7 +205,7 @@ test('an epmd that ends each new registration is not queried more often', async 
     await clock.advance(1)
     connection = await epmd.next()
     connection.write(OK)
-    await turnsUntil(() => log.lines.filter((line) => line.includes('is registered again')).length === count)
+    await turnsUntil(() => log.lines.filter((line) => line.includes('registration_recovered')).length === count)
   }
 })
 
@@ -241,7 +241,7 @@ test('an address that cannot be served is epmd_bind at once', async () => {
   await assert.rejects(register(options(port, { epmd, clock: createManualClock() })), { code: 'epmd_bind' })
 })
 
-test('the signal ends the registration in each state: waiting for an answer, registered, and trying again', async (t) => {
+test('the signal ends the registration in each state: waiting for a response, registered, and trying again', async (t) => {
   const clock = createManualClock()
   const reason = new Error('enough')
   const epmd = await startScripted(t)

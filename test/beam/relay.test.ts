@@ -77,7 +77,7 @@ test('two hosts cannot use the dial to one of them to answer the dial to the oth
 })
 
 // This is a hole of the protocol, and Erlang has it too. SECURITY.md says so. If this test fails, correct that page.
-test('without TLS, a dialled host gets into another node with the answer of the node that dials it', async (t) => {
+test('without TLS, a dialled host gets into another node with the response of the node that dials it', async (t) => {
   const [dialler, other] = [await member(t, 'a@127.0.0.1'), await member(t, 'b@127.0.0.2')]
   const relay = await startRelay(EVIL, { host: '127.0.0.2', port: other.port })
   t.after(relay.close)

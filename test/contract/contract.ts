@@ -69,7 +69,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
     }
 
     /**
-     * Polls until the document matches. This takes real time, including the interval of `brisk`. On a busy machine, any answer of its
+     * Polls until the document matches. This takes real time, including the interval of `brisk`. On a busy machine, any response of its
      * source may come too late.
      */
     async function briskUntil(isWanted: (document: MembersDocument) => boolean) {
@@ -82,7 +82,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
     }
     const failsWith = (wanted: string) => (document: MembersDocument) => document.sources[0]?.error?.code === wanted
 
-    it('answers health and its description to every caller', async () => {
+    it('serves /healthz and /openapi.json to every caller', async () => {
       const health = await host.fetch('/healthz')
       assert.deepEqual([health.status, await health.json()], [200, { status: 'ok', version: manifest.version }])
       const description = await host.fetch('/openapi.json')
@@ -103,7 +103,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.equal(upstream.asked('steady.test'), 0)
     })
 
-    it('queries its source once for a thousand callers, and gives them all the same answer', async () => {
+    it('queries its source once for a thousand callers, and gives them all the same response', async () => {
       upstream.say('steady.test', ['10.0.0.2', '10.0.0.1'])
       const path = '/v1/topologies/steady/members'
       const responses = await Promise.all(Array.from({ length: CALLERS }, () => get(path)))
@@ -120,7 +120,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       ])
     })
 
-    it('answers 304 with an age to a caller with the current revision, and says if it cannot wait', async () => {
+    it('returns 304 with an age to a caller with the current revision, and says if it has no long polling', async () => {
       const first = await get('/v1/topologies/fixed/members')
       const etag = first.headers.get('etag') ?? ''
       const { revision } = membersDocumentSchema.parse(await first.json())
@@ -142,13 +142,13 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.equal((await membersOf('fixed')).revision, revision)
     })
 
-    it('answers 503 with Retry-After while its source has never answered', async () => {
+    it('returns 503 with Retry-After while its source has never responded', async () => {
       const response = await get('/v1/topologies/broken/members')
       assert.match(response.headers.get('retry-after') ?? '', /^[1-9]\d*$/)
       assert.deepEqual(await refusal(response), [503, 'no_answer_yet'])
     })
 
-    it('keeps the last answer of a source that fails, marks it stale, and takes the next that comes', async () => {
+    it('keeps the last response of a source that fails, marks it stale, and takes the next that comes', async () => {
       upstream.say('brisk.test', ['10.0.0.1'])
       const { revision } = await briskUntil(({ outcome }) => outcome === 'complete')
       upstream.say('brisk.test', 'servfail')
@@ -169,7 +169,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       upstream.say('brisk.test', 'servfail')
     })
 
-    it('answers waiting callers even if the first caller of the query has gone', async () => {
+    it('responds to waiting callers even if the first caller of the query has gone', async () => {
       upstream.say('held.test', 'silence')
       const gone = new AbortController()
       const path = '/v1/topologies/held/members'
@@ -205,7 +205,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.equal(second.topologies.fixed?.formed, true)
     })
 
-    it('answers in text where the caller prefers it, one fact on each line', async () => {
+    it('responds in plain text where the caller prefers it, one record per line', async () => {
       const accept = { accept: 'text/plain' }
       const members = await get('/v1/topologies/fixed/members', accept)
       assert.match(members.headers.get('vary') ?? '', /accept/i)
@@ -274,7 +274,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.deepEqual([style.status, style.headers.get('content-type')], [200, 'text/css; charset=utf-8'])
     })
 
-    it('refuses hostile bodies, and continues to answer', async () => {
+    it('refuses hostile bodies, and keeps serving', async () => {
       const table: [string, number, string][] = [
         ['{"self":', 400, 'bad_body'],
         [JSON.stringify({ self: 'app@h\nevil', connected: [] }), 400, 'bad_body'],

@@ -36,7 +36,7 @@ const TIMEOUT_MS = 180_000
 const GOOD = ['https://a.test', 'https://a.test:8443/b/c', 'https://10.0.0.1:1', 'https://[fd00::1]:8443']
 const BAD = ['a.test', 'ftp://a.test']
 const SECRET = ['https://me:hunter2@a.test', 'https://a.test/?key=hunter2', 'https://a.test/#b']
-// What a server may answer instead of an answer, with the address of another one.
+// What a server may answer instead of a response, with the address of another one.
 const REDIRECTS = [301, 302, 303, 307, 308]
 const FAILURES: readonly [certificate: ServerCertificate, ca: 'ca' | 'otherCa', code: string][] = [
   ['good', 'otherCa', 'tls_untrusted'],
@@ -71,7 +71,7 @@ export function httpContract({ kind, http, self, load, parse }: HttpContractOpti
     for (const url of bad) {
       await assert.rejects(parse({ ...http.options, [http.key]: url }), (error) => {
         assert.ok(error instanceof RollcallError && error.code === 'config', String(error))
-        assert.ok(error.message.includes(`.${http.key}: expected `), error.message)
+        assert.ok(error.message.includes(`.${http.key}: `), error.message)
         assert.ok(!error.message.includes('hunter2'), error.message)
         return true
       })
@@ -137,7 +137,10 @@ export function httpContract({ kind, http, self, load, parse }: HttpContractOpti
     const options = { ...http.options, [http.key]: 'http://127.0.0.1', caFile: 'ca.pem' }
     await assert.rejects(parse(options), (error) => {
       assert.ok(error instanceof RollcallError && error.code === 'config', String(error))
-      assert.ok(error.message.includes(`.${http.key}: expected an https:// address beside caFile, got`), error.message)
+      assert.ok(
+        [`.${http.key}: `, 'https://', 'caFile'].every((fact) => error.message.includes(fact)),
+        error.message,
+      )
       return true
     })
   })

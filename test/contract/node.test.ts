@@ -46,7 +46,7 @@ describe('serve', () => {
     return response.statusCode
   }
 
-  it('without auth answers this machine only, and no foreign host name that points to it', async (t) => {
+  it('without auth serves this machine only, and no foreign host name that points to it', async (t) => {
     const { url, close } = await serve({ config: open, log, port: 0 })
     t.after(close)
     const { port } = new URL(url)
@@ -83,7 +83,7 @@ describe('serve', () => {
     }
   })
 
-  it('with auth, or with auth none, listens on the given address and answers under any name', async (t) => {
+  it('with auth, or with auth none, listens on the given address and serves any host name', async (t) => {
     const { url, close } = await serve({
       config: configOf({ topologies: TOPOLOGIES, auth: 'none' }),
       log,
@@ -101,7 +101,7 @@ describe('serve', () => {
     assert.equal((await fetch(`${url}/healthz`)).status, 200)
   })
 
-  it('is ready after its sources have answered', async (t) => {
+  it('is ready after its sources have responded', async (t) => {
     const { url, close } = await serve({ config: open, log, port: 0 })
     t.after(close)
     assert.equal((await fetch(`${url}/readyz`)).status, 200)
@@ -129,7 +129,7 @@ describe('serve', () => {
     await assert.rejects(serve({ config, log, port: 0 }), { code: 'config', message: /source exec/ })
   })
 
-  it('answers running requests when it closes, and accepts no new ones', async (t) => {
+  it('completes running requests when it closes, and accepts no new ones', async (t) => {
     const { url, close } = await serve({ config: open, log, port: 0 })
     t.after(close)
     const headers = { expect: '100-continue' }

@@ -88,7 +88,7 @@ describe('the alarm of a Durable Object', () => {
   })
   after(async () => await host?.close())
 
-  it('deletes ended leases, and is set again only while leases are left', async () => {
+  it('deletes expired leases, and is set again only while leases are left', async () => {
     const topology = 'swept'
     const instance = await host.open(topology)
     const now = Date.now()

@@ -38,7 +38,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
     return (await members()).members.find((member) => member.node === node)?.status
   }
 
-  it('lists a node as soon as it registers, with its data, and returns the length of the lease', async () => {
+  it('lists a node as soon as it registers, with its data, and returns the lease duration', async () => {
     const meta = { zone: 'x' }
     const address = { host: '10.1.0.1', port: 4370 }
     const response = await put('app@10.1.0.1', { id: 'first', status: 'up', address, meta })
@@ -71,7 +71,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
     assert.equal((await call('GET', location, { headers: { 'if-none-match': etag } })).status, 304)
   })
 
-  it('answers in text with the length of the lease', async () => {
+  it('responds in plain text with the lease duration', async () => {
     const headers = { accept: 'text/plain' }
     assert.equal(
       await (await put('app@10.1.0.7', { id: '1', ttlMs: SHORTER_MS }, { headers })).text(),
@@ -80,7 +80,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
     assert.match(await (await remove('app@10.1.0.7', '1', { headers })).text(), /^ttl \d+\n$/)
     assert.match(
       await (await put('app@10.1.0.7', { id: '1' }, { headers })).text(),
-      /^left \[registry\] expected .*\n$/,
+      /^left \[function\] .*app@10\.1\.0\.7.*\n$/,
     )
   })
 
@@ -144,7 +144,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
     )
   })
 
-  it('plans with each registration, new id and departure at once, also for a caller that has its last response', async () => {
+  it('plans with each registration, new id and deregistration at once, also for a caller that has its last response', async () => {
     const node = 'planned@10.1.0.1'
     let state: unknown
     async function eventsOfPlan(): Promise<string[]> {
@@ -165,7 +165,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
     assert.deepEqual(await eventsOfPlan(), [])
   })
 
-  it('answers a waiting caller when a node registers, or at once if it cannot wait', async () => {
+  it('ends a long poll when a node registers, or at once without long polling', async () => {
     const { revision } = await members()
     const headers = { 'if-none-match': `W/"${revision}"` }
     const path = '/v1/topologies/registered/members?wait=25s'

@@ -11,7 +11,7 @@ const URL = 'http://function.test'
 export interface StoreHost {
   /** Opens an instance that uses the store of a topology. If the store allows several instances, every call opens a new one. */
   open(topology: string): Promise<Instance>
-  /** Starts a function for a topology. Gives its `fetch`. */
+  /** Starts a function for a topology. Returns its `fetch`. */
   serve(topology: string): typeof fetch
   /** Ends every instance and the program that stores the leases. */
   restart(): Promise<void>
@@ -215,7 +215,7 @@ export function describeStore(options: StoreContractOptions): void {
         const patience = { timeoutMs: 60_000, retries: 20 }
         const clientOf = (fetch: typeof globalThis.fetch) => createClient({ url: URL, topology, fetch, ...patience })
         const registering = clientOf(host.serve(topology))
-        /** Registers nodes until one is refused. Gives the number of registered ones. */
+        /** Registers nodes until one is refused. Returns the number of registered ones. */
         async function fill(limit: number, registrationOf: (index: number) => Registration): Promise<number> {
           let taken = 0
           const atOnce = Math.ceil(maxMembers / 100)
@@ -229,7 +229,7 @@ export function describeStore(options: StoreContractOptions): void {
           }
           return taken
         }
-        // Each quote becomes four bytes in the answer of AWS Lambda, which is JSON in JSON.
+        // Each quote becomes four bytes in the response of AWS Lambda, which is JSON in JSON.
         const pad = '"'.repeat(500)
         const large = await fill(maxMembers, (index) => ({
           node: `large${index}@h`,

@@ -31,7 +31,7 @@ test('a state of the first version is continued, with its counts', () => {
       outcome: 'complete',
       members: [1, 2, 3, 4].map((number) => ({ node: node(number), status: 'up' })),
     }
-    // The config no longer has the source `spare`: it has never answered, so it would prevent every removal.
+    // The config no longer has the source `spare`: it has never responded, so it would prevent every removal.
     const web = { sources: ['dns'], intervalMs: 5_000, policy: defaultPolicy, observations: [answer] }
     const input: PlanInput = { self: node(1), now, links: [2, 3, 4, 5].map(node), topologies: { web } }
     const made = plan(known, input)
@@ -46,7 +46,7 @@ test('a state of the first version is continued, with its counts', () => {
   assert.deepEqual(absent, [55, 60])
 })
 
-test('an agent can read the answers of a function of the first version', async () => {
+test('an agent can read the responses of a function of the first version', async () => {
   const source = createFunctionSource()
   const answer = await source.look?.(source.options.parse({ url: 'http://function.test', topology: 'web' }), {
     source: 'function',
@@ -58,7 +58,7 @@ test('an agent can read the answers of a function of the first version', async (
   assert.deepEqual([answer?.outcome, answer?.members], ['partial', members.members])
 })
 
-test('an agent of the first version can read the answers of a function', async () => {
+test('an agent of the first version can read the responses of a function', async () => {
   const { now } = createClock()
   const said = { holdsMs: 60_000, most: 8, reason: 'NXDOMAIN for AAAA app.test', code: 'dns_nxdomain' }
   const { source } = createScripted(async (context) => ({ ...(await complete(node(1))(context)), ...said }))

@@ -88,7 +88,7 @@ describe('the worker', () => {
     const worker = await start({ ROLLCALL_CONFIG: '{"topologies":{},"token":"hunter2"}' })
     const response = await worker.fetch('/v1/topologies')
     assert.deepEqual(await refusal(response), [503, 'config'])
-    const logs = await logged(worker, /ROLLCALL_CONFIG: .*unknown key token/)
+    const logs = await logged(worker, /ROLLCALL_CONFIG: .*unknown .*token/)
     assert.doesNotMatch(logs, /hunter2/)
   })
 
@@ -96,7 +96,7 @@ describe('the worker', () => {
     const topologies = { web: { sources: [{ registry: {} }] } }
     const worker = await start({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
     assert.deepEqual(await refusal(await worker.fetch('/v1/topologies/web/members')), [503, 'config'])
-    await logged(worker, /a store of this host \(durable-object\), got memory/)
+    await logged(worker, /store memory \(supported: durable-object\)/)
   })
 
   it('has the same registry in every isolate, and wakes a waiting caller when a node registers through another one', async () => {
@@ -110,7 +110,7 @@ describe('the worker', () => {
     assert.equal(second.headers.get('etag'), known)
     const headers = { 'if-none-match': known }
     const waiting = worker.fetch(`${path}?wait=25s`, { headers })
-    // This request is sent after the first one. When its answer arrives, the first one is waiting.
+    // This request is sent after the first one. When its response arrives, the first one is waiting.
     assert.equal((await worker.elsewhere(`${path}?wait=50ms`, { headers })).status, 304)
     const put = await worker.elsewhere(`${path}/a@h`, { method: 'PUT', body: '{"id":"1"}' })
     const { revision } = registeredDocumentSchema.parse(await put.json())
@@ -144,7 +144,7 @@ describe('the worker', () => {
     upstream.say('mixed.test', ['10.0.0.1'])
     let latest = await other
     assert.equal(latest.status, 200)
-    // The registry has answered, so a caller waits only 1 s for DNS. With the revision from before that answer, nobody would wait.
+    // The registry has responded, so a caller waits only 1 s for DNS. With the revision from before that answer, nobody would wait.
     await until('the node from DNS', async () => {
       if ((await latest.text()).includes('app@10.0.0.1')) return true
       latest = await worker.fetch(path)

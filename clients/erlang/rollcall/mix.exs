@@ -6,7 +6,7 @@ defmodule Rollcall.MixProject do
     [
       app: :rollcall,
       version: "0.2.0",
-      description: "Keeps a BEAM node in its mesh, with the help of a rollcall function",
+      description: "Keeps a BEAM node connected to its cluster, using a rollcall discovery function",
       language: :erlang,
       erlc_options: [:debug_info],
       deps: []

@@ -21,6 +21,6 @@ test('the client says since when a member is listed, and when its registration e
 test('the client names the first entry that it cannot read, and gives the others', async () => {
   const { members, warning = '' } = await listingOf(MEMBER, { node: 'b@h', status: 'asleep' }, null)
   assert.deepEqual(members, [MEMBER])
-  assert.match(warning, /^2 of 3 entries are no members, the first is entry 2, "b@h": .* its status$/)
+  assert.match(warning, /^2 of 3 entries .* entry 2, "b@h": .* its status$/)
   assert.match((await listingOf(null, MEMBER)).warning ?? '', /entry 1, .* its form$/)
 })

@@ -25,7 +25,7 @@ const says =
     void response.writeHead(status, headers).end(body && JSON.stringify(body))
 
 const problem = (status: number, code: string, headers: Record<string, string> = {}) =>
-  says(status, { type: 'about:blank', title: code, status, code, detail: `expected no ${code}` }, headers)
+  says(status, { type: 'about:blank', title: code, status, code, detail: `It is ${code}. Some advice.` }, headers)
 
 /** A client whose server gives these answers in turn, and then repeats the last one. The clock does not move. */
 async function setUp(t: TestContext, answers: RequestListener[], options: Partial<ClientOptions> = {}) {
@@ -40,7 +40,7 @@ async function setUp(t: TestContext, answers: RequestListener[], options: Partia
   return { client: createClient({ url, topology: 'web', clock, ...options }), clock, requests, asked, url }
 }
 
-describe('the client of a function', () => {
+describe('the client of a discovery function', () => {
   it('keeps the last members, asks whether they have changed, and returns them with their new age', async (t) => {
     const etag = { ETag: 'W/"r1"' }
     const { client, clock, requests } = await setUp(
@@ -63,7 +63,7 @@ describe('the client of a function', () => {
     )
   })
 
-  it('lets the function wait after the first answer, for 30 s at most', async (t) => {
+  it('uses long polling after the first response, for 30 s at most', async (t) => {
     const { client, requests } = await setUp(t, [
       says(200, documentOf(), { ETag: 'W/"r1"' }),
       says(304, undefined, { 'Rollcall-Wait': 'no' }),
@@ -76,7 +76,7 @@ describe('the client of a function', () => {
     )
   })
 
-  it('adds the wait to the time limit for the answer', async (t) => {
+  it('adds the wait to the timeout for the response', async (t) => {
     const { client, clock, requests } = await setUp(t, [says(200, documentOf(), { ETag: 'W/"r1"' }), () => undefined], {
       retries: 0,
     })
@@ -116,17 +116,17 @@ describe('the client of a function', () => {
   })
 
   for (const [status, code, advice] of [
-    [401, 'unauthenticated', /check token/],
-    [403, 'node_forbidden', /verbs and nodes of auth/],
-    [404, 'no_registry', /give the topology a registry/],
-    [409, 'left', /start it again/],
-    [409, 'replaced', /another start of the node holds the lease/],
+    [401, 'unauthenticated', /Check token/],
+    [403, 'node_forbidden', /verbs and nodes/],
+    [404, 'no_registry', /Add a registry/],
+    [409, 'left', /new id/],
+    [409, 'replaced', /holds the lease.*agent\.listen/],
   ] as const) {
-    it(`rejects with ${code} and advice, and does not try again`, async (t) => {
+    it(`rejects with ${code} and advice, and does not retry`, async (t) => {
       const { client, requests } = await setUp(t, [problem(status, code)])
       await assert.rejects(client.leave({ node: NODE, id: 'x' }), (error: Error & { code?: string }) => {
         assert.equal(error.code, code)
-        assert.match(error.message, new RegExp(`got ${status} ${code} \\(expected no ${code}\\): `))
+        assert.match(error.message, new RegExp(` ${status} ${code} \\(It is ${code}\\)`))
         assert.match(error.message, advice)
         return true
       })
@@ -144,7 +144,7 @@ describe('the client of a function', () => {
     })
   }
 
-  it('repeats a call after a failure that may pass, after the time that the function asks for and a random part', async (t) => {
+  it('retries a call after a transient failure, after the time that the function asks for plus jitter', async (t) => {
     const { client, clock, requests } = await setUp(t, [
       problem(503, 'no_answer_yet', { 'Retry-After': '2' }),
       (request) => void request.socket.destroy(),
@@ -170,7 +170,7 @@ describe('the client of a function', () => {
     [404, 1],
     [501, 1],
   ] as const) {
-    it(`${calls === 1 ? 'does not repeat' : 'repeats'} a call after the status ${status}`, async (t) => {
+    it(`${calls === 1 ? 'does not retry' : 'retries'} a call after the status ${status}`, async (t) => {
       const { client, clock, requests } = await setUp(t, [problem(status, 'busy'), says(200, documentOf())])
       const outcomes: string[] = []
       void client.members().then(

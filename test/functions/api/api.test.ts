@@ -115,7 +115,7 @@ test('a token works to the end of its last day, its successor all the time, and 
   )
   assert.doesNotMatch(JSON.stringify(log.lines), /-one/)
   for (const until of ['2027-02-30', '2027-13-01', '31.03.2027', '2027-03-31T18:00', 2027]) {
-    assert.throws(() => start({ auth: [entry('old-one', { until })] }), /until: expected a day like/)
+    assert.throws(() => start({ auth: [entry('old-one', { until })] }), { code: 'config', message: /\.until: / })
   }
 })
 
@@ -154,7 +154,7 @@ describe('the metrics', () => {
     assert.deepEqual([text.includes('"jobs"'), text.includes('"web"'), scripted.asked()], [true, false, 0])
   })
 
-  test('are one line of the log a minute where nobody can scrape them', async () => {
+  test('are one line of the log a minute on a host that cannot be scraped', async () => {
     const { clock, log, get } = start({}, { logsFigures: true })
     for (let calls = 0; calls < 7; calls++) {
       clock.pass(20_000)

@@ -22,7 +22,7 @@ import {
   topologiesOf,
 } from '../../support/scripted.ts'
 
-const DOWN = failing(new RollcallError('dns_unreachable', '[dns] expected an answer, got none'))
+const DOWN = failing(new RollcallError('dns_unreachable', 'No DNS server responded.'))
 const MEMBERS = '/v1/topologies/web/members'
 const PLAN = '/v1/topologies/web/plan'
 
@@ -51,7 +51,7 @@ async function problemOf(response: Response): Promise<{ status: number; code: st
   const text = await response.text()
   const { status, code, detail } = problemSchema.parse(JSON.parse(text))
   assert.equal(status, response.status)
-  assert.match(detail, /^\[\w+\] expected /)
+  assert.match(detail, /^\S.*\.$/)
   return { status, code, text }
 }
 
@@ -87,7 +87,7 @@ describe('the members of a topology', () => {
     assert.equal(headers.get('access-control-allow-origin'), null)
   })
 
-  it('are 304 while the caller has the current revision, with an age that shows a new answer', async () => {
+  it('are 304 while the caller has the current revision, with an age that shows a new response', async () => {
     const { app, clock, scripted } = setUp()
     const etag = (await app.request(MEMBERS)).headers.get('etag') ?? ''
     const again = (ifNoneMatch: string) => app.request(MEMBERS, { headers: { 'if-none-match': ifNoneMatch } })
@@ -105,7 +105,7 @@ describe('the members of a topology', () => {
     assert.equal((await again(etag)).status, 200)
   })
 
-  it('are sent at once under ?wait if the host cannot wait, and say so', async () => {
+  it('are sent at once under ?wait if the host has no long polling, and say so', async () => {
     const { app } = setUp()
     const etag = (await app.request(MEMBERS)).headers.get('etag') ?? ''
     const response = await app.request(`${MEMBERS}?wait=25s`, { headers: { 'if-none-match': etag } })
@@ -113,7 +113,7 @@ describe('the members of a topology', () => {
     assert.equal((await app.request(MEMBERS)).headers.get('rollcall-wait'), null)
   })
 
-  it('are 503 with Retry-After until a source has answered, not an empty list', async () => {
+  it('are 503 with Retry-After until a source has responded, not an empty list', async () => {
     const { app, clock, scripted } = setUp()
     scripted.say(DOWN)
     const response = await app.request(MEMBERS)
@@ -127,7 +127,7 @@ describe('the members of a topology', () => {
     assert.deepEqual([empty.status, membersDocumentSchema.parse(await empty.json()).members], [200, []])
   })
 
-  it('are those of the last answer, marked as stale, while the source fails', async () => {
+  it('are those of the last response, marked as stale, while the source fails', async () => {
     const { app, clock, scripted } = setUp()
     await app.request(MEMBERS)
     scripted.say(DOWN)
@@ -193,7 +193,7 @@ describe('a plan', () => {
     assert.deepEqual([disconnect, leave], [[], false])
   })
 
-  it('removes a node that the source has omitted for long enough, with the state that the caller sends', async () => {
+  it('removes a node that the source has not listed for long enough, with the state that the caller sends', async () => {
     const { post, clock, scripted } = setUp()
     const everybody = ['a@h', 'b@h', 'c@h', 'd@h', 'e@h']
     const call = async (state?: object) => {
@@ -240,7 +240,7 @@ describe('a plan', () => {
     assert.deepEqual(await seen(), before)
   })
 
-  it('starts anew, with an event, if the state is from another node or version', async () => {
+  it('starts afresh, with an event, if the state is from another node or version', async () => {
     const { post } = setUp()
     const own = planDocumentSchema.parse(await (await post(PLAN, '{"self":"a@h","connected":[]}')).json()).state
     for (const state of [
@@ -256,11 +256,11 @@ describe('a plan', () => {
   it('says what is wrong with a body, and where', async () => {
     const { post } = setUp()
     const table: [object, RegExp][] = [
-      [[], /got another body: expected a mapping$/],
-      [{ connected: [] }, /: self: expected text$/],
-      [{ self: 'a@h', connected: ['b@h', 1] }, /: connected\[1\]: expected text$/],
-      [{ self: 'a@h', connected: [], ended: [{ node: 'b' }] }, /: ended\[0\]\.node: expected a node name like /],
-      [{ self: 'a@h', connected: Array(50_001).fill('a@h') }, /: connected: expected at most 50000 entries$/],
+      [[], /body: expected a map/],
+      [{ connected: [] }, /: self: expected (text|a string)/],
+      [{ self: 'a@h', connected: ['b@h', 1] }, /: connected\[1\]: expected (text|a string)/],
+      [{ self: 'a@h', connected: [], ended: [{ node: 'b' }] }, /: ended\[0\]\.node: .*node name/],
+      [{ self: 'a@h', connected: Array(50_001).fill('a@h') }, /: connected: .*50000/],
     ]
     for (const [body, detail] of table) {
       const said = (await (await post(PLAN, JSON.stringify(body))).json()) as { detail: string }
@@ -315,7 +315,7 @@ describe('a plan', () => {
     assert.deepEqual(await refusal(declared), [413, 'body_too_large'])
   })
 
-  it('skips connections that are no node names, and takes null for no state', async () => {
+  it('skips connections with invalid node names, and takes null for no state', async () => {
     const { post } = setUp()
     const connected = ['b@h', 'a@h\r\n', 'b', 'nonode@nohost', 'b@0.0.0.0', '']
     const response = await post(PLAN, JSON.stringify({ self: 'a@h', connected, state: null }))
@@ -350,7 +350,7 @@ describe('a plan', () => {
     assert.deepEqual(await refusal(await send(new TextEncoder().encode('{}'))), [400, 'bad_body'])
   })
 
-  it('waits for its turn if its body is large, so that other callers wait for one plan at most', async () => {
+  it('waits in the fair queue if its body is large, so that other callers wait for one plan at most', async () => {
     const { post } = setUp()
     const connected = Array.from({ length: 5_000 }, (_, index) => `app@10.1.${index >> 8}.${index & 255}`)
     const body = JSON.stringify({ self: 'a@h', connected })
@@ -396,7 +396,7 @@ describe('a plan request with one changed value', () => {
     fc.constantFrom(-1, 0, 1e308, '__proto__', 'constructor', 'a@h', [], {}, [['a@h']]),
   )
 
-  it('is answered or refused, whatever the value is', async () => {
+  it('is served or refused, whatever the value is', async () => {
     const { post, clock, scripted } = setUp()
     const body = { self: 'a@h', connected: ['c@h'] }
     const first = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(body))).json())
@@ -429,7 +429,7 @@ describe('a plan request with one changed value', () => {
   }
 })
 
-describe('the permission to call', () => {
+describe('authorization', () => {
   const tokens = { reader: 'reader-token', planner: 'planner-token' }
   const auth = [
     { name: 'reader', verbs: ['read' as const], topologies: ['web'], nodes: '*' },
@@ -538,7 +538,7 @@ describe('the app', () => {
     assert.equal(scripted.asked(), 1)
   })
 
-  it('is ready when every source has answered, and has no such route on a host that cannot know', async () => {
+  it('is ready when every source has responded, and has no such route on a host that cannot know', async () => {
     const { app, clock, scripted } = setUp({ routes: { '/readyz': readiness } })
     scripted.say(DOWN)
     assert.deepEqual(await refusal(await app.request('/readyz')), [503, 'not_ready'])
@@ -548,7 +548,7 @@ describe('the app', () => {
     assert.deepEqual(await refusal(await setUp().app.request('/readyz')), [404, 'not_found'])
   })
 
-  it('serves its description', async () => {
+  it('serves its OpenAPI document', async () => {
     const response = await setUp().app.request('/openapi.json')
     assert.equal(response.headers.get('content-type'), 'application/json')
     assert.deepEqual(await response.json(), openapi)
@@ -606,10 +606,13 @@ describe('the app', () => {
   it('refuses at the start what it can never serve', () => {
     const served = (sources: object[]) => () => setUp({ topologies: topologiesOf({ web: { sources } }) })
     const loaders = { static: async () => createScripted(DOWN).source, dns: async () => createScripted(DOWN).source }
-    assert.throws(served([{ exec: { command: ['ls'] } }]), { code: 'config', message: /source exec.*\(static\)/ })
+    assert.throws(served([{ exec: { command: ['ls'] } }]), {
+      code: 'config',
+      message: /source exec.*\(supported: static\)/,
+    })
     const nameless = () =>
       setUp({ loaders, topologies: topologiesOf({ web: { sources: [{ dns: { query: 'x.test' } }] } }) })
-    assert.throws(nameless, { code: 'config', message: /expected basename/ })
+    assert.throws(nameless, { code: 'config', message: /basename is required/ })
   })
 
   it('lets a host keep the process alive for queries that last longer than the response', async () => {
@@ -620,7 +623,7 @@ describe('the app', () => {
   })
 })
 
-it('an app that only reads serves members and plans, says that nobody can wait, and takes no registration', async () => {
+it('an app that only reads serves members and plans, has no long polling, and takes no registration', async () => {
   const { scripted, log } = setUp()
   const given = { auth: 'none', loaders: { static: async () => scripted.source }, log } as const
   const app = createReadOnlyApp({

@@ -20,8 +20,8 @@ it('each error code has a status of HTTP, with the name of that status', () => {
   // RFC 9110 has renamed it.
   const names: Record<number, string | undefined> = { ...STATUS_CODES, 413: 'Content Too Large' }
   for (const code of Object.keys(PROBLEMS) as ProblemCode[]) {
-    const { status, body } = problemReply(problem(code, 'another request'))
+    const { status, body } = problemReply(problem(code, 'It failed.'))
     const { title, detail } = JSON.parse(String(body)) as { title?: string; detail: string }
-    assert.deepEqual([title, detail], [names[status], '[function] expected another request'], code)
+    assert.deepEqual([title, detail], [names[status], 'It failed.'], code)
   }
 })

@@ -70,8 +70,8 @@ async function settled(): Promise<void> {
   }
 }
 
-describe('a caller that waits for a change', () => {
-  it('is answered when a node registers, and not before', async (t) => {
+describe('a long poll', () => {
+  it('returns when a node registers, and not before', async (t) => {
     const { app, etag, wait } = setUp(t)
     const known = await etag()
     const waiting = await wait(known)
@@ -82,7 +82,7 @@ describe('a caller that waits for a change', () => {
     assert.notEqual(response.headers.get('etag'), known)
   })
 
-  it('is answered when a source changes, because the sources are still queried at their interval', async (t) => {
+  it('returns when a source changes, because the sources are still queried at their interval', async (t) => {
     const { scripted, etag, wait, pass } = setUp(t)
     const waiting = await wait(await etag())
     const before = scripted.asked()
@@ -101,7 +101,7 @@ describe('a caller that waits for a change', () => {
     const { scripted, etag, wait, pass } = setUp(t)
     const known = await etag()
     const [short, long] = [await wait(known, { wait: '8s' }), await wait(known)]
-    scripted.say(failing(new AnyCodeError('down', '[test] expected an answer, got none')))
+    scripted.say(failing(new AnyCodeError('down', 'The source is down.')))
     await pass(5_000)
     assert.equal(short.isDone(), false)
     await pass(3_000)
@@ -112,7 +112,7 @@ describe('a caller that waits for a change', () => {
     assert.equal((await long.response).status, 304)
   })
 
-  it('is answered 304 after its time, at most 30 s, with the current age', async (t) => {
+  it('returns 304 after its time, at most 30 s, with the current age', async (t) => {
     const { etag, wait, pass } = setUp(t, { interval: 'never' })
     const known = await etag()
     const [short, long] = [await wait(known, { wait: '2s' }), await wait(known, { wait: '10h' })]
@@ -125,7 +125,7 @@ describe('a caller that waits for a change', () => {
     assert.equal((await long.response).status, 304)
   })
 
-  it('is answered at once without a revision, with an old one, and if too many callers wait', async (t) => {
+  it('returns at once without a revision, with an old one, and if too many callers wait', async (t) => {
     const { app, etag, wait } = setUp(t, { policy: { maxMembers: 2 } })
     assert.equal((await app.request(`${MEMBERS}?wait=25s`)).status, 200)
     const known = await etag()
@@ -139,7 +139,7 @@ describe('a caller that waits for a change', () => {
     )
   })
 
-  it('frees its place when it disconnects, and all are answered when the host stops', async (t) => {
+  it('frees its slot when the caller disconnects, and all return when the host stops', async (t) => {
     const { etag, wait, ending, scripted, pass } = setUp(t, { policy: { maxMembers: 1 } })
     const known = await etag()
     const gone = new AbortController()
@@ -168,7 +168,7 @@ describe('a caller that waits for a change', () => {
   })
 })
 
-describe('a server with callers that wait', () => {
+describe('a server with open long polls', () => {
   const config = parseConfig(
     { topologies: { web: { sources: [{ registry: { store: 'memory' } }] } } },
     { file: 'test', env: {} },
@@ -184,12 +184,12 @@ describe('a server with callers that wait', () => {
     return sent
   }
 
-  it('answers them when it closes, and stops without a delay', async () => {
+  it('ends them when it closes, and stops without a delay', async () => {
     const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
     const sent = await waitAt(url)
     const answered = once(sent, 'response')
     await close()
-    // If the request still waited, the server would cut the connection after 5 s without an answer.
+    // If the request still waited, the server would cut the connection after 5 s without a response.
     const [response] = await answered
     assert.equal(response.statusCode, 304)
   })

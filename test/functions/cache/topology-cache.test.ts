@@ -13,7 +13,7 @@ import {
   topologiesOf,
 } from '../../support/scripted.ts'
 
-const DOWN = failing(new RollcallError('dns_unreachable', '[dns] expected an answer, got none'))
+const DOWN = failing(new RollcallError('dns_unreachable', 'No DNS server responded.'))
 
 function setUp({
   topology = {},
@@ -64,7 +64,7 @@ describe('a cache', () => {
     assert.equal(first.asked(), 2)
   })
 
-  it('has the reasons for a partial and for an empty answer in its document', async () => {
+  it('has the reasons for a partial and for an empty response in its document', async () => {
     const { first, other, document } = setUp({ second: true })
     const said = { reason: 'NXDOMAIN for A x.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
     first.say(async ({ source, now }) => ({ source, at: now(), outcome: 'complete', members: [], ...said }))
@@ -129,7 +129,7 @@ describe('a cache', () => {
 
   it('waits as long as a source asks', async () => {
     const { cache, first, clock } = setUp()
-    first.say(failing(new RollcallError('throttled', '[x] slow down', { retryAfterMs: 3_600_000 })))
+    first.say(failing(new RollcallError('throttled', 'Slow down.', { retryAfterMs: 3_600_000 })))
     await cache.refresh()
     assert.equal(cache.retryAfterMs(), 3_600_000)
     clock.pass(3_599_999)
@@ -159,7 +159,7 @@ describe('a cache', () => {
     assert.equal(first.asked(), 2)
   })
 
-  it('has no snapshot until a source has answered, which is not the same as an empty one', async () => {
+  it('has no snapshot until a source has responded, which is not the same as an empty one', async () => {
     const { cache, first, clock, document } = setUp()
     first.say(DOWN)
     await cache.refresh()
@@ -169,14 +169,14 @@ describe('a cache', () => {
     assert.deepEqual(namesOf(await document()), [])
   })
 
-  it('keeps the last answer of a failing source, marked as stale and with its age, until it is too old', async () => {
+  it('keeps the last response of a failing source, marked as stale and with its age, until it is too old', async () => {
     const { cache, first, clock, document } = setUp({ topology: { policy: { stale: '1m' } } })
     await cache.refresh()
     first.say(DOWN)
     clock.pass(30_000)
     const { outcome, stale, ageMs, sources, ...rest } = await document()
     assert.deepEqual({ outcome, stale, ageMs }, { outcome: 'failed', stale: true, ageMs: 30_000 })
-    const error = { code: 'dns_unreachable', message: '[dns] expected an answer, got none' }
+    const error = { code: 'dns_unreachable', message: 'No DNS server responded.' }
     assert.deepEqual(sources, [{ source: 'static', outcome: 'failed', ageMs: 30_000, error }])
     assert.deepEqual(
       rest.members.map(({ node }) => node),
@@ -188,7 +188,7 @@ describe('a cache', () => {
     assert.deepEqual([observation?.outcome, observation?.members], ['failed', undefined])
   })
 
-  it('gives the plan a failure, with the members of the last answer', async () => {
+  it('gives the plan a failure, with the members of the last response', async () => {
     const { cache, first, clock } = setUp()
     await cache.refresh()
     first.say(DOWN)
@@ -200,7 +200,7 @@ describe('a cache', () => {
     assert.equal(observation?.members?.length, 2)
   })
 
-  it('answers with the known members while a source is slow, and uses the late answer when it arrives', async () => {
+  it('responds with the known members while a source is slow, and uses the late response when it arrives', async () => {
     const { cache, first, clock, document } = setUp({ freshWaitMs: 0 })
     await cache.refresh()
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -290,7 +290,7 @@ describe('a cache', () => {
     ])
   })
 
-  it('is partial while one of two sources fails, and stale only if it uses an old answer', async () => {
+  it('is partial while one of two sources fails, and stale only if it uses an old response', async () => {
     const { first, other, clock, document } = setUp({ second: true })
     other.say(DOWN)
     const never = await document()
@@ -316,7 +316,7 @@ describe('a cache', () => {
     assert.notEqual((await one.document()).revision, revision, 'an outcome is content')
   })
 
-  it('cuts an answer to maxMembers, always to the same members, and calls it partial', async () => {
+  it('truncates a response to maxMembers, always to the same members, and calls it partial', async () => {
     const { first, clock, document } = setUp({ topology: { policy: { maxMembers: 2 } } })
     first.say(complete('c@h', 'a@h', 'b@h'))
     const { outcome, members } = await document()
@@ -335,7 +335,7 @@ describe('a cache', () => {
     }
     assert.deepEqual(
       log.lines.map(({ level, message }) => `${level}: ${message}`),
-      ['warn: source failed', 'info: source answers again'],
+      ['warn: source failed', 'info: source recovered'],
     )
   })
 })

@@ -102,12 +102,12 @@ describe('the token', () => {
   })
 
   for (const [authorization, got] of [
-    [undefined, 'none'],
-    ['AWS4-HMAC-SHA256 Credential=secret', 'Authorization with AWS4-HMAC-SHA256'],
-    ['Basic secret', 'Authorization with Basic'],
+    [undefined, 'no token'],
+    ['AWS4-HMAC-SHA256 Credential=secret', 'header with AWS4-HMAC-SHA256'],
+    ['Basic secret', 'header with Basic'],
     [`Bearer ${JWT}${'secret'.repeat(100)}`, 'a JSON Web Token'],
-    ['secret', 'Authorization with no scheme'],
-    ['secret word', 'Authorization with another scheme'],
+    ['secret', 'header with no scheme'],
+    ['secret word', 'header with an unknown scheme'],
     ['Bearer "secret"', 'a token that is empty, too long or has invalid characters'],
   ]) {
     it(`is reported as "${got}", without the value of the header`, async () => {
@@ -115,7 +115,7 @@ describe('the token', () => {
       const { code, detail } = await response.json()
       const notice = got.startsWith('a token that') ? null : 'missing'
       assert.deepEqual([code, response.headers.get('rollcall-token')], ['unauthenticated', notice])
-      assert.ok(detail.endsWith(`got ${got}`) && !detail.includes('secret'), detail)
+      assert.ok(detail.includes(got) && !detail.includes('secret'), detail)
     })
   }
 

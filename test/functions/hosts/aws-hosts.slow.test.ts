@@ -57,22 +57,22 @@ describe('a host', { timeout: 600_000 }, () => {
     for (const source of [EC2, CLOUDMAP]) {
       assert.throws(() => parseFunctionConfig(withSources(source), origin), {
         code: 'config',
-        message: new RegExp(`sources\\[0\\].*unknown source ${Object.keys(source).join()}; known: static, dns, `),
+        message: new RegExp(`sources\\[0\\].*unknown source.*${Object.keys(source).join()}.*static, dns, `),
       })
     }
   })
 
   it('refuses sources without a basename at its start, because a function has no node name', () => {
     for (const source of [{ ec2: {} }, { cloudmap: { namespace: 'prod', service: 'web' } }]) {
-      assert.throws(() => cacheOf([source]), { code: 'config', message: /expected basename, got none/ })
+      assert.throws(() => cacheOf([source]), { code: 'config', message: /basename is required/ })
     }
   })
 
   it('trusts the CA in caFile, and no other', { skip: withoutTls }, async (t) => {
     const { ca, otherCa } = certificateFiles()
     const instances = [{ InstanceId: 'a', Attributes: { AWS_INSTANCE_IPV4: '10.0.0.1' } }]
-    const answer = JSON.stringify({ Instances: instances })
-    const { url } = await serveTls(t, 'good', (_request, response) => void response.end(answer))
+    const response = JSON.stringify({ Instances: instances })
+    const { url } = await serveTls(t, 'good', (_request, response) => void response.end(response))
     const outcomes = [ca, otherCa].map(async (caFile) => {
       const { cache } = cacheOf([{ cloudmap: { ...CLOUDMAP.cloudmap, endpoint: url, caFile } }], transports)
       await cache.refresh()
@@ -147,7 +147,7 @@ describe('a host', { timeout: 600_000 }, () => {
   it('without files refuses caFile at its start', () => {
     assert.throws(() => cacheOf([{ ec2: { ...EC2.ec2, caFile: 'ca.pem' } }]), {
       code: 'config',
-      message: '[config] topologies.web: source ec2: expected no caFile: this host has no files',
+      message: /topologies\.web: source ec2: .*caFile/,
     })
   })
 

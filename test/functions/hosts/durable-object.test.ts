@@ -97,7 +97,7 @@ test('a topology whose leases are in a Durable Object needs the binding REGISTRY
   assert.equal(ownerOf('web', { ...topology, sources: [] }, {}), undefined)
 })
 
-test('an object that nobody has written to sleeps on', async () => {
+test('an object without writes sets no alarm', async () => {
   const storage = createStorage()
   await sweep(storage, Date.UTC(2026, 0, 1))
   assert.equal(storage.alarm, null)

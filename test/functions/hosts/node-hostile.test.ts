@@ -20,12 +20,12 @@ async function served(t: TestContext): Promise<URL> {
 /** The host's answer to these bytes, until it closes the connection. */
 async function answerTo(url: URL, bytes: string): Promise<string> {
   const socket = connect({ host: url.hostname, port: Number(url.port) })
-  let answer = ''
-  socket.on('data', (chunk: Buffer) => (answer += chunk.toString()))
+  let response = ''
+  socket.on('data', (chunk: Buffer) => (response += chunk.toString()))
   socket.on('error', () => {})
   socket.write(bytes)
   await new Promise((resolve) => socket.once('close', resolve))
-  return answer
+  return response
 }
 
 const head = (url: URL) => `POST /v1/topologies/web/plan HTTP/1.1\r\nHost: ${url.host}\r\n`
@@ -37,9 +37,9 @@ for (const [what, send] of [
   test(`${what} ends only its own connection, and others are answered meanwhile`, async (t) => {
     const url = await served(t)
     const slow = Promise.all(Array.from({ length: 50 }, () => answerTo(url, send(url))))
-    const answer = await fetch(new URL('/v1/topologies/web/members', url))
-    assert.equal(answer.status, 200)
-    await answer.body?.cancel()
+    const response = await fetch(new URL('/v1/topologies/web/members', url))
+    assert.equal(response.status, 200)
+    await response.body?.cancel()
     for (const text of await slow) assert.match(text, /^HTTP\/1\.1 408 /)
   })
 }
@@ -48,12 +48,12 @@ test('a flood of headers is refused before it is read', async (t) => {
   const url = await served(t)
   const flood = `${head(url)}${'X-Flood: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n'.repeat(100_000)}\r\n`
   assert.match(await answerTo(url, flood), /^(HTTP\/1\.1 431 .*)?$/s)
-  const answer = await fetch(new URL('/healthz', url))
-  assert.equal(answer.status, 200)
-  await answer.body?.cancel()
+  const response = await fetch(new URL('/healthz', url))
+  assert.equal(response.status, 200)
+  await response.body?.cancel()
 })
 
-test('a request that is no HTTP gets 400, and its connection is closed', async (t) => {
+test('a request that is not HTTP gets 400, and its connection is closed', async (t) => {
   const url = await served(t)
   assert.match(await answerTo(url, '\0\x01\x02 nonsense\r\n\r\n'), /^HTTP\/1\.1 400 /)
 })

@@ -5,7 +5,7 @@ import type { AuthEntry } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
-import { createGate } from '../../../functions/http/rate-limit.ts'
+import { withRateLimit } from '../../../functions/http/rate-limit.ts'
 
 const TOKEN = 'zB3fQ1nV0y8aVxJ5tqH6mYw2rKcE7uPdLsGiOhNbXk4'
 
@@ -69,9 +69,9 @@ describe('authentication', () => {
   it('says whether a caller has no token or an unknown one', async () => {
     const authenticate = createAuthenticate([entry()])
     for (const [header, got] of [
-      [undefined, /got none/],
-      [TOKEN, /got Authorization with no scheme/],
-      [`Bearer ${TOKEN}x`, /got an unknown token/],
+      [undefined, /has no token/],
+      [TOKEN, /Authorization header with no scheme/],
+      [`Bearer ${TOKEN}x`, /Unknown token/],
     ] as const)
       await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated', message: got })
   })
@@ -90,7 +90,7 @@ describe('authentication', () => {
 })
 
 describe('authorization', () => {
-  it('allows only what the verb, the topology and the node pattern all allow', () => {
+  it('allows only what the scope, the topology and the node pattern all allow', () => {
     const caller = entry({ topologies: ['web'], verbs: ['plan'], nodes: 'app@10.0.*' })
     const table: [Parameters<typeof authorize>[1], string | undefined][] = [
       [{ verb: 'plan', topology: 'web', node: 'app@10.0.0.1' }, undefined],
@@ -119,7 +119,7 @@ describe('the hash of a token in a config', () => {
   it('is refused if the token is easy to guess', () => {
     for (const word of GUESSABLE.split(' ')) {
       const sha256 = createHash('sha256').update(word).digest('hex')
-      assert.throws(() => parse(sha256), /sha256: expected the hash of a random token, .*: run rollcall token/, word)
+      assert.throws(() => parse(sha256), /sha256: .*rollcall token/, word)
     }
   })
 
@@ -139,10 +139,10 @@ describe('the rate limit', () => {
   let now = 0
   const authenticate = async (authorization?: string) => {
     if (authorization === 'ours') return ours
-    throw new RollcallError('unauthenticated', '[function] expected a token, got another')
+    throw new RollcallError('unauthenticated', 'Unknown token.')
   }
   /** Calls at one instant until the first that is refused. Returns how many there were before it. */
-  async function callsOf(gate: ReturnType<typeof createGate>, authorization: string): Promise<number> {
+  async function callsOf(gate: ReturnType<typeof withRateLimit>, authorization: string): Promise<number> {
     for (let count = 0; count < 20_000; count++) {
       const code = await Promise.resolve(gate(authorization)).then(
         () => undefined,
@@ -151,19 +151,19 @@ describe('the rate limit', () => {
       if (code === 'too_many_requests') return count
       assert.equal(code, authorization === 'ours' ? undefined : 'unauthenticated')
     }
-    return assert.fail('expected a limit, got none')
+    return assert.fail('the rate limit was never reached')
   }
 
   it('lets a token make 10,000 calls at once, however long it was idle, and 5,000 a second', async () => {
-    const gate = createGate(authenticate, [ours], () => now)
+    const gate = withRateLimit(authenticate, [ours], () => now)
     now += 3_600_000
     assert.equal(await callsOf(gate, 'ours'), 10_000)
     now += 100
     assert.equal(await callsOf(gate, 'ours'), 500)
   })
 
-  it('lets all strangers together make 1,000 calls at once and 100 a second, and no token waits for them', async () => {
-    const gate = createGate(authenticate, [ours], () => now)
+  it('lets all unauthenticated callers together make 1,000 calls at once and 100 a second, and no token waits for them', async () => {
+    const gate = withRateLimit(authenticate, [ours], () => now)
     assert.equal(await callsOf(gate, 'wrong'), 1_000)
     now += 1_000
     assert.equal(await callsOf(gate, 'other'), 100)

@@ -35,7 +35,7 @@ function setUp(name = 'static') {
     return text.slice(0, -1).split('\n')
   }
 
-  /** Gives the lines of a plan without its last one, and the state in that. */
+  /** Returns the lines of a plan without its last one, and the state in that. */
   async function plan(connected: readonly string[], state: unknown = null, self = 'a@h') {
     const body = JSON.stringify({ self, connected, state })
     const lines = await read('/v1/topologies/web/plan', { method: 'POST', body })
@@ -46,7 +46,7 @@ function setUp(name = 'static') {
   return { app, clock, scripted, read, plan }
 }
 
-describe('an answer as text', () => {
+describe('a plain-text response', () => {
   it('lists the outcome and the members, and no text from a source begins a line', async () => {
     const { read } = setUp()
     assert.deepEqual(await read('/v1/topologies/web/members'), [
@@ -81,7 +81,7 @@ describe('an answer as text', () => {
     assert.deepEqual(lines.slice(2, -1), ['skipped 1', 'connect d@h:4000 new'])
   })
 
-  it('gives a plan with one fact on each line, and its state at the end', async () => {
+  it('gives a plan with one record per line, and its state at the end', async () => {
     const { scripted, plan } = setUp()
     const address = { host: 'fd00::1', port: 4370 }
     scripted.say(complete('a@h', 'b@h', { node: 'c@h', status: 'up', address }))
@@ -129,13 +129,17 @@ describe('an answer as text', () => {
 
   it('names the error of a source that fails, and gives an error as one line', async () => {
     const { scripted, plan, read } = setUp()
-    scripted.say(failing(new RollcallError('dns_servfail', '[dns] expected an answer, got SERVFAIL')))
+    scripted.say(failing(new RollcallError('dns_servfail', 'The DNS server returned SERVFAIL.')))
     assert.deepEqual((await plan([])).lines.slice(0, 2), ['formed no', 'source static failed dns_servfail'])
-    assert.match((await read('/v1/topologies/web/members')).join('\n'), /^no_answer_yet \[function\] expected .*$/)
-    assert.match((await read('/nowhere')).join('\n'), /^not_found \[function\] expected .*$/)
-    assert.match((await read('/v1/topologies/web/plan')).join('\n'), /^method_not_allowed .* POST, got another$/)
+    // Deployed Erlang clients read the code only if the second word starts with a bracket.
+    assert.match((await read('/v1/topologies/web/members')).join('\n'), /^no_answer_yet \[function\] .+$/)
+    assert.match((await read('/nowhere')).join('\n'), /^not_found \[function\] .*\/openapi\.json.*$/)
+    assert.match((await read('/v1/topologies/web/plan')).join('\n'), /^method_not_allowed .* POST\.$/)
     const body = JSON.stringify({ self: 'a@h', connected: [], state: 'x' })
-    assert.match((await read('/v1/topologies/web/plan', { method: 'POST', body })).join('\n'), /^bad_state .*$/)
+    assert.match(
+      (await read('/v1/topologies/web/plan', { method: 'POST', body })).join('\n'),
+      /^bad_state \[function\] .+$/,
+    )
   })
 
   it('has the revision of its members, from which a caller can wait for the next change', async () => {

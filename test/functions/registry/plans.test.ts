@@ -78,7 +78,7 @@ describe('a plan between two queries of the registry', () => {
     assert.deepEqual([connect, events], [[B], [`member_renewed ${B}`]])
   })
 
-  it('counts no further miss for a node that the response omits, however many others register', async () => {
+  it('counts no further miss for a node that the response does not list, however many others register', async () => {
     const { one, clock } = setUp()
     await one.register(B)
     for (let round = 0; round < 8; round++) {
@@ -119,7 +119,7 @@ describe('a plan between two queries of the registry', () => {
     assert.deepEqual([events, Object.keys(source.leavingClocks)], [[], [B]])
   })
 
-  it('has a departure although the next query failed', async () => {
+  it('has a deregistration although the next query failed', async () => {
     const { one, store, clock } = setUp()
     await one.register(B)
     await one.plan([B])

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Member } from '../../../core/model/member.ts'
-import { createRoom } from '../../../functions/registry/quota.ts'
+import { createQuota } from '../../../functions/registry/quota.ts'
 import { openMemoryStore as openMemory } from '../../../functions/stores/memory.ts'
 import type { OpenStore } from '../../../functions/stores/store.ts'
 import { createInstance, MAX_MEMBERS } from '../../contract/store-instance.ts'
@@ -12,51 +12,51 @@ function memberOf(index: number, bytes = 0): Member {
   return { node: `app@10.${index >> 16}.${(index >> 8) & 255}.${index & 255}`, status: 'up', id: 'x'.repeat(bytes) }
 }
 
-it('long registrations leave room for a short one of every other member', () => {
-  const room = createRoom(10_000)
+it('large registrations leave enough quota for a small one from every other member', () => {
+  const quota = createQuota(10_000)
   let count = 0
-  while (room.take(memberOf(count, 10_000), OURS) === undefined) count++
+  while (quota.take(memberOf(count, 10_000), OURS) === undefined) count++
   assert.equal(count, 248)
-  assert.match(room.take(memberOf(count, 10_000), OURS) ?? '', /5000000 bytes together: with less meta/)
-  while (count < 10_000) assert.equal(room.take(memberOf(count++), OURS), undefined)
-  assert.match(room.take(memberOf(count), OURS) ?? '', /at most 10000 members/)
+  assert.match(quota.take(memberOf(count, 10_000), OURS) ?? '', /5000000 bytes.*less meta/)
+  while (count < 10_000) assert.equal(quota.take(memberOf(count++), OURS), undefined)
+  assert.match(quota.take(memberOf(count), OURS) ?? '', / 10000 members \(maxMembers\)/)
 })
 
 it('a node may register again with as much as before, and with a little more', () => {
-  const room = createRoom(3)
-  for (const index of [1, 2]) assert.equal(room.take(memberOf(index, 2_000_000), OURS), undefined)
+  const quota = createQuota(3)
+  for (const index of [1, 2]) assert.equal(quota.take(memberOf(index, 2_000_000), OURS), undefined)
   for (const bytes of [2_000_000, 2_000_100, 1_000_000])
-    assert.equal(room.take(memberOf(1, bytes), OURS), undefined, String(bytes))
-  assert.match(room.take(memberOf(2, 4_500_000), OURS) ?? '', /5000000 bytes together/)
+    assert.equal(quota.take(memberOf(1, bytes), OURS), undefined, String(bytes))
+  assert.match(quota.take(memberOf(2, 4_500_000), OURS) ?? '', /5000000 bytes/)
 })
 
-it('a token has as many nodes as it may register, and a node that is there already needs no further seat', () => {
-  const room = createRoom(10)
+it('a token has as many nodes as it may register, and a node that is there already needs no further quota', () => {
+  const quota = createQuota(10)
   const two = { by: 'ci', maxNodes: 2 }
-  for (const index of [1, 2, 1]) assert.equal(room.take(memberOf(index), two), undefined)
-  assert.match(room.take(memberOf(3), two) ?? '', /at most 2 nodes of token ci/)
-  assert.equal(room.take(memberOf(3), { by: 'other', maxNodes: 2 }), undefined)
+  for (const index of [1, 2, 1]) assert.equal(quota.take(memberOf(index), two), undefined)
+  assert.match(quota.take(memberOf(3), two) ?? '', / ci .* 2 nodes \(maxNodes\)/)
+  assert.equal(quota.take(memberOf(3), { by: 'other', maxNodes: 2 }), undefined)
 })
 
-it('a count that does not find a node keeps its seat if the store had it only after the count had begun', () => {
-  const room = createRoom(3)
+it('a recount keeps the entry of a node that was stored after the recount began', () => {
+  const quota = createQuota(3)
   const [first, second, third] = [memberOf(1), memberOf(2), memberOf(3)]
-  for (const member of [first, second]) assert.equal(room.take(member, OURS), undefined)
-  room.stored(first.node)
-  room.recount()([first], new Map())
-  const refill = room.recount()
-  room.stored(second.node)
+  for (const member of [first, second]) assert.equal(quota.take(member, OURS), undefined)
+  quota.stored(first.node)
+  quota.recount()([first], new Map())
+  const refill = quota.recount()
+  quota.stored(second.node)
   assert.deepEqual(refill([first], new Map()), [first])
-  assert.equal(room.take(third, OURS), undefined)
-  assert.match(room.take(memberOf(4), OURS) ?? '', /at most 3 members/)
-  room.stored(third.node)
-  room.recount()([first], new Map())
-  assert.equal(room.take(memberOf(4), OURS), undefined, 'the others have left')
+  assert.equal(quota.take(third, OURS), undefined)
+  assert.match(quota.take(memberOf(4), OURS) ?? '', / 3 members \(maxMembers\)/)
+  quota.stored(third.node)
+  quota.recount()([first], new Map())
+  assert.equal(quota.take(memberOf(4), OURS), undefined, 'the others have left')
 })
 
-it('of a list that is too long, the longest members are left out, and the others keep their order', () => {
+it('of a list that is too long, the largest members are dropped, and the others keep their order', () => {
   const members = [memberOf(1, 3_000_000), memberOf(2, 10), memberOf(3, 2_000_000), memberOf(4, 2_500_000)]
-  const kept = createRoom(10).recount()(members, new Map())
+  const kept = createQuota(10).recount()(members, new Map())
   assert.deepEqual(kept, [members[1], members[2], members[3]])
 })
 

@@ -37,6 +37,6 @@ interface Setting {
 /** The status and the code of a problem. */
 export async function refusal(response: Response | Promise<Response>): Promise<[number, string]> {
   const { status, code, detail } = problemSchema.parse(await (await response).json())
-  assert.match(detail, /^\[\w+\] expected /)
+  assert.match(detail, /^\S+ \S/)
   return [status, code]
 }

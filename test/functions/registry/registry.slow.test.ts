@@ -226,13 +226,13 @@ describe('a registration', () => {
     const unwritable: OpenStore = async () => ({
       read: async () => ({ clock: { since: 0, lastWriteAt: 0, extendedMs: 0 }, leases: [] }),
       change: async () => {
-        throw new RollcallError('store_unavailable', '[registry] expected a store to answer, got none', { cause })
+        throw new RollcallError('store_unavailable', 'Cannot reach the store.', { cause })
       },
     })
     const unreadable: OpenStore = async (options) => ({
       ...(await openMemoryStore(options)),
       read: async () => {
-        throw new RollcallError('timeout', '[registry] expected a store to answer within 5000 ms, got none', { cause })
+        throw new RollcallError('timeout', 'The store timed out after 5000 ms.', { cause })
       },
     })
     for (const memory of [unwritable, unreadable]) {
@@ -243,7 +243,7 @@ describe('a registration', () => {
       const text = await response.text()
       assert.match(text, /store_unavailable/)
       assert.doesNotMatch(text, /secret/)
-      const failure = log.lines.find(({ message }) => message === 'a request failed')
+      const failure = log.lines.find(({ message }) => message === 'request failed')
       assert.match(inspect(failure?.fields), /secret/)
     }
   })
@@ -264,23 +264,23 @@ describe('a topology with a registry', () => {
     )
     assert.throws(() => topologiesOf({ web: { sources: [{ registry: {} }, { registry: { name: 'b' } }] } }), {
       code: 'config',
-      message: /sources\[1\]\.registry: expected one registry in a topology, got a second/,
+      message: /sources\[1\]\.registry: .*one registry/,
     })
   })
 
   it('is refused if the host has no such store, or if the options belong to another one', () => {
-    assert.throws(() => setUp({ stores: {} }), { code: 'config', message: /a store of this host \(none\), got memory/ })
+    assert.throws(() => setUp({ stores: {} }), { code: 'config', message: /store memory \(supported: none\)/ })
     const wrong: [object, RegExp][] = [
-      [{ store: 'dynamodb' }, /expected table beside store: dynamodb/],
-      [{ table: 't' }, /expected table beside store: dynamodb/],
-      [{ region: 'eu-west-1' }, /region and endpoint only beside store: dynamodb/],
-      [{ caFile: 'ca.pem' }, /caFile only beside store: dynamodb or postgres/],
-      [{ store: 'postgres' }, /expected url beside store: postgres/],
-      [{ store: 'sqlite', url: 'postgres://h/d' }, /expected url beside store: postgres/],
-      [{ store: 'postgres', url: 'mysql://h/d' }, /expected an address like postgres:/],
+      [{ store: 'dynamodb' }, /^(?=.*\btable\b).*store: dynamodb/],
+      [{ table: 't' }, /^(?=.*\btable\b).*store: dynamodb/],
+      [{ region: 'eu-west-1' }, /^(?=.*region).*store: dynamodb/],
+      [{ caFile: 'ca.pem' }, /^(?=.*caFile).*dynamodb or postgres/],
+      [{ store: 'postgres' }, /^(?=.*\burl\b).*store: postgres/],
+      [{ store: 'sqlite', url: 'postgres://h/d' }, /^(?=.*\burl\b).*store: postgres/],
+      [{ store: 'postgres', url: 'mysql://h/d' }, /url: .*postgres:\/\//],
       [{ store: 'dynamodb', table: 't', endpoint: 'nowhere' }, /endpoint/],
       [{ store: 'redis' }, /memory, sqlite, durable-object, dynamodb or postgres/],
-      [{ ttl: '10ms' }, /expected at least 1s/],
+      [{ ttl: '10ms' }, /ttl: .*\b1s\b/],
     ]
     for (const [registry, message] of wrong) {
       assert.throws(() => topologiesOf({ web: { sources: [{ registry }] } }), { code: 'config', message })
@@ -320,7 +320,7 @@ describe('the rate limit', () => {
   })
 })
 
-describe('the leave of a registered node', () => {
+describe('deregistration', () => {
   it('requires the id of the registration, and returns the revision that shows it', async () => {
     const { app, put, members } = setUp()
     await put('a@h', { id: '1' })

@@ -91,7 +91,7 @@ test('a topology without a registry has no command to register', async () => {
   assert.match(await (await appWith('none', source).request('/')).text(), /0 members(?!.*curl)/s)
 })
 
-test('one member is no plural', async () => {
+test('one member is not written as a plural', async () => {
   const source = looking(async (_options, { now }) => ({
     source: 'dns',
     at: now(),
@@ -112,7 +112,7 @@ test('with auth the page asks for a token, and shows only the topologies of that
   assert.equal(stranger, 401)
   assert.match(form, /type="password"/)
   assert.doesNotMatch(form, /web|role="alert"/)
-  assert.match((await ask('Bearer wrong')).join(), /^401,.*role="alert">\[auth\] expected a token listed under auth/s)
+  assert.match((await ask('Bearer wrong')).join(), /^401,.*role="alert">Unknown token/s)
   const [status, page] = await ask(`Bearer ${TOKEN}`)
   assert.equal(status, 200)
   assert.match(page, /<h2>web</)
@@ -122,7 +122,7 @@ test('with auth the page asks for a token, and shows only the topologies of that
 test('without auth in the config the page says so', async () => {
   const response = await appWith(undefined).request('/')
   assert.equal(response.status, 503)
-  assert.match(await response.text(), /expected auth in the config/)
+  assert.match(await response.text(), /config has no auth/)
 })
 
 test('a Worker serves the same files of the page as every other host: npm run build writes them', async () => {

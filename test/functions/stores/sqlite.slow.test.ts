@@ -15,7 +15,7 @@ before(async () => {
 })
 after(async () => await folder?.remove())
 
-/** Starts `rollcall serve` in the folder. */
+/** Starts `rollcall serve` in the directory. */
 async function start(): Promise<Running & { url: string }> {
   const running = startCli(['serve', '--port', '0'], { cwd: folder.path })
   const [, url = ''] = await running.says(/curl (http:\S+\/v1\/topologies\/web\/members)$/m)
@@ -52,10 +52,10 @@ it('the function loses no acknowledged registration when it is killed while many
   assert.equal(outcome, 'partial', 'it may not know every node yet')
 
   const file = `${folder.path}/rollcall.db`
-  const locked = `[registry] expected no other process to use ${file}, got process ${second.child.pid}: `
+  const locked = `${file} is locked by process ${second.child.pid}.`
   const third = await startCli(['serve', '--port', '0', '--config', 'named.yaml'], { cwd: folder.path }).ended
   assert.equal(third.code, 1)
-  assert.ok(third.stderr.startsWith(locked), third.stderr)
+  assert.ok(third.stderr.includes(locked), third.stderr)
   // A config that names no store is served nevertheless, with a registry of its own.
   const fourth = await start()
   assert.equal((await fetch(`${fourth.url}/own@h`, { method: 'PUT', body: '{"id":"1"}' })).status, 200)

@@ -41,7 +41,7 @@ test('topologies share a file, and each keeps its own nodes, even if only the ca
   assert.deepEqual(await Promise.all(again.clients.map(nodesOf)), [['n0@h'], ['n1@h'], ['n2@h'], ['n3@h']])
 })
 
-test('a damaged file is set aside with a warning, and the new registry does not claim to know every node', async (t) => {
+test('a corrupt file is moved aside with a warning, and the new registry does not claim to know every node', async (t) => {
   const folder = await folderOf(t)
   const file = join(folder, 'rollcall.db')
   const first = await start(t, folder, { web: {} })
@@ -73,15 +73,15 @@ test('without a file that can be written, the registry uses memory with one warn
   const other = join(folder, 'rollcall.db')
   await writeFile(other, 'a file of another program\n'.repeat(100))
   for (const [place, got] of [
-    [join(folder, 'missing'), /got ENOENT/],
-    [folder, /got file is not a database/],
+    [join(folder, 'missing'), /\(ENOENT\)/],
+    [folder, /\(file is not a database\)/],
   ] as const) {
     const { clients, warnings } = await start(t, place, { web: {}, data: {} })
     await clients[0]?.register({ node: 'a@h', id: '1' })
     assert.deepEqual(await Promise.all(clients.map(nodesOf)), [['a@h'], []])
     const [warning, ...more] = warnings()
     assert.match(warning?.message ?? '', got)
-    assert.match(warning?.message ?? '', /set file .*, or store: memory\. .* in memory, and a restart loses them$/)
+    assert.match(warning?.message ?? '', /file to another path.*store: memory\..* in memory.*restart/)
     assert.deepEqual(more, [])
     for (const registry of [{ store: 'sqlite' }, { file: 'rollcall.db' }]) {
       await assert.rejects(start(t, place, { web: registry }), { code: 'store_not_opened', message: got })

@@ -1,21 +1,21 @@
-%% @private Calls a function over HTTP.
+%% @private Calls the discovery function over HTTP.
 -module(rollcall_http).
 
 -export([open/1, call/2]).
 
-%% The function answers from what it has within a second.
+%% The function responds from its cache within a second.
 -define(TIMEOUT, 5000).
-%% Most proxies close a request without an answer after a minute. The function waits for 30 s at most.
+%% Most proxies close a request without a response after a minute. The function waits for 30 s at most.
 -define(WAIT, 25000).
 %% A body above this size is compressed. The state of a thousand nodes has 100 kB.
 -define(LARGE, 2000).
 
-%% Starts what the calls need. Gives an error where this machine has no CA certificates.
+%% Starts what the calls need. Returns an error if this machine has no CA certificates.
 open(#{url := Url, topology := Topology, token := Token, cacertfile := CaFile, proxy := Proxy}) ->
     IsSecure = lists:prefix("https:", Url),
     case IsSecure andalso authorities(CaFile) of
-        {error, Sentence} ->
-            {error, Sentence};
+        {error, Message} ->
+            {error, Message};
         _ ->
             {ok, _} = application:ensure_all_started(inets),
             [{ok, _} = application:ensure_all_started(ssl) || IsSecure],
@@ -39,13 +39,13 @@ authorities(none) ->
     catch
         error:_ ->
             {error,
-                "expected the CA certificates of this system, got none: install them (the package "
-                "ca-certificates), or set the option cacertfile"}
+                "This system has no CA certificates. Install the ca-certificates package, "
+                "or set the cacertfile option."}
     end;
 authorities(File) ->
     case file:read_file_info(File) of
         {ok, _} -> {cacertfile, File};
-        {error, Why} -> {error, ["expected a PEM file as cacertfile, got ", file:format_error(Why)]}
+        {error, Why} -> {error, ["Cannot read cacertfile (", file:format_error(Why), "). Set it to the path of a PEM file."]}
     end.
 
 %% The host as RFC 9110 wants it. httpc leaves out the brackets of an IPv6 address.
@@ -61,7 +61,7 @@ host(Url) ->
         _ -> Shown
     end.
 
-%% Makes a call. The result is {ok, Headers, Text}, unchanged, or {error, Code, Sentence}.
+%% Makes a call. The result is {ok, Headers, Text}, unchanged, or {error, Code, Message}.
 call(Http, {plan, Request}) ->
     request(Http, post, "/plan", [], rollcall_text:plan_request(Request));
 call(Http, {wait, Revision}) ->
@@ -74,18 +74,18 @@ call(Http, {deregister, Id}) ->
 member() ->
     ["/members/", uri_string:quote(atom_to_list(node()))].
 
-%% The token goes into a second header only once a proxy is known to replace the first: many access logs hide no other.
+%% The token goes into a second header only once a proxy is known to replace the first: many access logs redact only Authorization.
 request(#{base := Base, headers := Common} = Http, Method, Path, Headers, Body) ->
     Key = {?MODULE, authorization_replaced, Base},
     IsReplaced = persistent_term:get(Key, false),
     Second = [{"rollcall-token", Token} || {"authorization", "Bearer " ++ Token} <- Common],
-    Answer = request_with_retry(Http, Method, Path, [Header || IsReplaced, Header <- Second] ++ Headers, Body),
-    case not IsReplaced andalso Second =/= [] andalso is_token_missing(Answer) of
+    Response = request_with_retry(Http, Method, Path, [Header || IsReplaced, Header <- Second] ++ Headers, Body),
+    case not IsReplaced andalso Second =/= [] andalso is_token_missing(Response) of
         true ->
             persistent_term:put(Key, true),
             request(Http, Method, Path, Headers, Body);
         false ->
-            answer(Answer)
+            result(Response)
     end.
 
 is_token_missing({ok, {{_, 401, _}, Headers, _}}) -> proplists:is_defined("rollcall-token", Headers);
@@ -93,16 +93,16 @@ is_token_missing(_) -> false.
 
 request_with_retry(Http, Method, Path, Headers, Body) ->
     case request_once(Http, Method, Path, Headers, Body) of
-        %% The server closed a connection that was idle. Every call may be made twice.
+        %% The server closed a connection that was idle. Every call is idempotent.
         {error, Why} when Why =:= socket_closed_remotely; Why =:= session_remotly_closed; Why =:= closed ->
             request_once(Http, Method, Path, Headers, Body);
-        Answer ->
-            Answer
+        Response ->
+            Response
     end.
 
 request_once(#{base := Base, headers := Common, ca := Ca, options := Options}, Method, Path, Headers, Body) ->
     Url = lists:flatten([Base, Path]),
-    %% httpc lets a call wait behind others of its profile, so the one that waits for a change has its own.
+    %% httpc queues the calls of a profile, so the long poll has a profile of its own.
     {Profile, Timeout} =
         case Method of
             get -> {rollcall_wait, ?WAIT + ?TIMEOUT};
@@ -136,35 +136,36 @@ encoded(Url, Headers, Body) ->
             {Url, Headers, "application/json", Small}
     end.
 
-answer({ok, {{_, 200, _}, Headers, Text}}) ->
+result({ok, {{_, 200, _}, Headers, Text}}) ->
     {ok, Headers, Text};
-answer({ok, {{_, 304, _}, Headers, _}}) ->
+result({ok, {{_, 304, _}, Headers, _}}) ->
     {unchanged, Headers};
-answer({ok, {{_, Status, _}, Headers, Text}}) ->
+result({ok, {{_, Status, _}, Headers, Text}}) ->
     case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>], [global])} of
+        %% The function's errors have the form `CODE [function] DETAIL'. The bracket tells them from a proxy's.
         {"text/plain" ++ _, [Code, <<"[", _/binary>> | _]} ->
             {error, Code, string:trim(string:slice(Text, 0, 500))};
         _ ->
             {error, <<"http_", (integer_to_binary(Status))/binary>>,
-                io_lib:format("expected an answer of a rollcall function, got status ~b: check the url", [Status])}
+                io_lib:format("The response (HTTP ~b) is not from a rollcall function. Check the url.", [Status])}
     end;
-answer({error, Why}) ->
-    {error, <<"unreachable">>, ["expected an answer of the function, got ", cause(Why)]}.
+result({error, Why}) ->
+    {error, <<"unreachable">>, ["Cannot reach the function ", cause(Why)]}.
 
 cause(timeout) ->
-    "none in time";
+    "(timeout).";
 cause({failed_connect, Attempts}) ->
     case lists:last(Attempts) of
         {_, _, {tls_alert, {Alert, _}}} ->
             io_lib:format(
-                "the TLS alert ~s: the certificate must be for the host of the url, and signed by a CA of this "
-                "system or in cacertfile",
+                "(TLS alert ~s). Its certificate must be valid for the host in the url, and signed by a CA of this "
+                "system or in cacertfile.",
                 [Alert]
             );
         {_, _, nxdomain} ->
-            "no address for the host of the url (nxdomain)";
+            "(nxdomain). Check the host in the url.";
         {_, _, Why} ->
-            io_lib:format("no connection (~0P): check the url, and whether the function runs", [Why, 8])
+            io_lib:format("(~0P). Check the url, and that the function is running.", [Why, 8])
     end;
 cause(Why) ->
-    io_lib:format("an error (~0P)", [Why, 8]).
+    io_lib:format("(~0P).", [Why, 8]).

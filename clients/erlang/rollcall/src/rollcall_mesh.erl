@@ -7,12 +7,12 @@
 -define(MARK, rollcall_agent).
 -define(TIMEOUT, 5000).
 
-%% Connects to a node. Gives the cause as {error, Code, Sentence}.
+%% Connects to a node. Returns a failure as {error, Code, Message}.
 connect(Node) ->
     case net_kernel:connect_node(Node) of
         true -> ok;
         false -> diagnose(Node, net_kernel:epmd_module());
-        ignored -> {error, not_alive, "expected a distributed node, got one that stops its distribution"}
+        ignored -> {error, not_alive, "Cannot connect, because this node's distribution is stopping."}
     end.
 
 diagnose(Node, erl_epmd) ->
@@ -23,7 +23,7 @@ diagnose(Node, erl_epmd) ->
         _ ->
             {error, not_registered,
                 io_lib:format(
-                    "expected ~s at ~s, got no such node from epmd: does it run, and can this machine reach its epmd?",
+                    "Cannot find node ~s in epmd at ~s. Check that it is running, and that this machine can reach its epmd.",
                     [Name, Host]
                 )}
     end;
@@ -34,13 +34,13 @@ diagnose(Node, Module) ->
 no_connection(Node, Check) ->
     {error, connect_failed,
         io_lib:format(
-            "expected a connection to ~s, got none: compare the cookies, and check that the node runs and that ~s",
+            "Cannot connect to ~s. Check that both sides use the same cookie, that the node is running, and that ~s.",
             [Node, Check]
         )}.
 
-%% Takes another node out of the mesh. A node with a client or an agent of its own takes itself out. If this node
-%% disconnected it instead, `global' would also disconnect others: a mesh of three would lose all connections.
-%% With `not_chosen' the other node stays in the mesh, and only this connection ends.
+%% Removes another node from the cluster. A node with its own client or agent removes itself. If this node
+%% disconnected it instead, `global' would also disconnect others: a cluster of three would lose all connections.
+%% With `not_chosen' the other node stays in the cluster, and only this connection ends.
 evict(Node, <<"not_chosen">>) ->
     case application:get_env(kernel, connect_all) of
         {ok, false} ->
@@ -48,8 +48,8 @@ evict(Node, <<"not_chosen">>) ->
             ok;
         _ ->
             {error, full_mesh_node, [
-                "expected a node that leaves its connections to rollcall, because the mesh is not full, got one that "
-                "connects to all others: start it with -connect_all false, or remove mesh from the function's config"
+                "The topology is a partial mesh, but this node connects to all others. "
+                "Start it with -connect_all false, or remove mesh from the function's config."
             ]}
     end;
 evict(Node, _) ->
@@ -68,17 +68,17 @@ ask_to_leave(Node) ->
             disconnect(Node);
         _ ->
             {error, disputed,
-                io_lib:format("expected ~s to have no client, got one: it leaves by itself when its own sources omit it", [Node])}
+                io_lib:format("Did not remove ~s, because it has its own client or agent. It leaves when its own sources stop listing it.", [Node])}
     catch
         _:Why ->
             case is_connected(Node) of
-                true -> {error, peer_not_asked, io_lib:format("expected ~s to leave the mesh, got an error (~0P)", [Node, Why, 8])};
+                true -> {error, peer_not_asked, io_lib:format("Cannot ask ~s to leave the cluster (~0P).", [Node, Why, 8])};
                 false -> ok
             end
     end.
 
-%% The other node ends all its connections, this one too. So no answer can come back: the end of the connection is the answer.
-%% Another client may have taken the node out since. Then a call to it, or monitor_node, would connect it again.
+%% The other node ends all its connections, this one too. So no reply can come back, and `nodedown' is the confirmation.
+%% Another client may have removed the node since. Then a call to it, or monitor_node, would connect it again.
 disconnect(Node) ->
     ok = net_kernel:monitor_nodes(true),
     [erpc:cast(Node, global, disconnect, []) || is_connected(Node)],
@@ -91,13 +91,14 @@ wait_for_end(Node, true) ->
         {nodedown, Node} -> ok
     after ?TIMEOUT ->
         {error, still_connected,
-            io_lib:format("expected ~s to leave the mesh, got no end of its connection: has it Erlang/OTP 25.1 or later?", [Node])}
+            io_lib:format("~s is still connected after it was asked to leave the cluster. Check that it runs Erlang/OTP 25.1 or later.", [Node])}
     end.
 
 is_connected(Node) ->
     lists:member(Node, nodes()).
 
-%% Takes this node out of the mesh. OTP has this function since 25.1. It does not end connections to hidden nodes: some are no members.
+%% Removes this node from the cluster. `global:disconnect/0' (OTP 25.1) ignores hidden nodes, so the hidden members are disconnected here.
+%% Other hidden nodes, such as a remote shell, stay connected.
 leave(Members) ->
     global:disconnect(),
     [erlang:disconnect_node(Node) || Node <- nodes(hidden), lists:member(Node, Members)],

@@ -5,30 +5,30 @@
 
 -define(DEFAULTS, #{token => none, register => false, cacertfile => none, proxy => none, on_event => none}).
 
-%% Gives the options with all keys and with texts as strings, or a sentence that says what is wrong.
-%% Gives `none' without a url.
+%% Returns the options with defaults filled in and all text converted to strings, or an error message.
+%% Returns `none' without a url.
 check(Options) when is_map(Options) ->
     Given = maps:filter(fun(_, Value) -> not is_unset(Value) end, Options),
     Unknown = maps:keys(maps:without([url, topology | maps:keys(?DEFAULTS)], Given)),
     case maps:merge(?DEFAULTS, Given) of
         _ when Unknown =/= [] ->
             Known = "url, topology, token, register, cacertfile, proxy and on_event",
-            {error, format("expected the options ~s, got ~0p", [Known, hd(Unknown)])};
+            {error, format("Unknown option ~0p. The options are ~s.", [hd(Unknown), Known])};
         #{url := _, topology := _} = All ->
             check_values(maps:to_list(All), #{});
         #{topology := _} ->
             none;
         _ ->
-            {error, "expected the option topology, the name of a topology in the function's config, got none"}
+            {error, "Missing option topology. Set it to the name of a topology in the function's config."}
     end;
 check(Options) ->
     try maps:from_list(Options) of
         Map -> check(Map)
     catch
-        error:_ -> {error, "expected a map or a list of {Key, Value} as options, got something else"}
+        error:_ -> {error, "The options must be a map or a list of {Key, Value}."}
     end.
 
-%% What a program reads from a variable that is not set counts as not given.
+%% These are what programs get for an unset environment variable, so they count as not given.
 is_unset(Value) ->
     lists:member(Value, [undefined, nil, "", <<>>]).
 
@@ -37,7 +37,7 @@ check_values([], Checked) ->
 check_values([{Key, Value} | Rest], Checked) ->
     case value(Key, Value) of
         {ok, Usable} -> check_values(Rest, Checked#{Key => Usable});
-        Expected -> {error, format("expected ~s as the option ~s, got something else", [Expected, Key])}
+        Expected -> {error, format("Invalid option ~s. It must be ~s.", [Key, Expected])}
     end.
 
 value(_, none) ->
@@ -53,10 +53,10 @@ value(url, Value) ->
                 ->
                     {ok, string:trim(Url, trailing, "/")};
                 _ ->
-                    "an address like https://discovery.example.com"
+                    "a URL like https://discovery.example.com"
             end;
         _ ->
-            "an address like https://discovery.example.com"
+            "a URL like https://discovery.example.com"
     end;
 value(register, Value) when is_boolean(Value) ->
     {ok, Value};
@@ -84,7 +84,7 @@ value(on_event, _) ->
 value(_, Value) ->
     case string(Value) of
         [_ | _] = Text -> {ok, Text};
-        _ -> "a text"
+        _ -> "a string"
     end.
 
 are_texts(Pairs) ->

@@ -1,18 +1,18 @@
-%% @private Writes the requests to a function, and reads its answers in plain text.
+%% @private Encodes the JSON requests to the function, and parses its plain-text responses.
 -module(rollcall_text).
 
 -export([plan_request/1, plan/1, registration/2, lease/1, is_name/1]).
 
-%% A function may list 10,000 members. A longer answer is not from a rollcall function.
+%% A function may list 10,000 members. A longer response is not from a rollcall function.
 -define(MAX_LINES, 10000).
 
 %% The body of `POST plan'. `state' is that of the last plan, or none.
-plan_request(#{self := Self, connected := Connected, ended := Ended, farewells := Farewells, state := State}) ->
+plan_request(#{self := Self, connected := Connected, ended := Ended, farewells := Notices, state := State}) ->
     [
         <<"{\"self\":">>, quoted(Self),
         <<",\"connected\":">>, list([quoted(Name) || Name <- Connected]),
         <<",\"ended\":">>, list([dial(Name, Result) || {Name, Result} <- Ended]),
-        <<",\"farewells\":{">>, lists:join($,, [[quoted(Name), $:, integer_to_binary(Ms)] || {Name, Ms} <- Farewells]), $},
+        <<",\"farewells\":{">>, lists:join($,, [[quoted(Name), $:, integer_to_binary(Ms)] || {Name, Ms} <- Notices]), $},
         [[<<",\"state\":">>, State] || State =/= none],
         $}
     ].
@@ -32,7 +32,7 @@ registration(Id, Register) ->
         <<",\"meta\":{">>, lists:join($,, Meta), <<"}}">>
     ].
 
-%% Reads a plan. The state is the last line. Without its line break the answer was cut off, so it is an error.
+%% Reads a plan. The state is the last line. Without its line break the response was truncated, so it is an error.
 plan(Text) ->
     plan(Text, #{formed => false, sources => #{}, skipped => 0, connect => [], disconnect => [], leave => false}, ?MAX_LINES).
 
@@ -65,11 +65,11 @@ line([<<"recheck">>, Ms], Plan) ->
         {Number, <<>>} when Number > 0 -> Plan#{recheck => Number};
         _ -> Plan
     end;
-%% A later function may say more.
+%% A later version of the function may send other lines.
 line(_, Plan) ->
     Plan.
 
-%% Reads the length of a lease in ms.
+%% Reads the lease duration in ms.
 lease(<<"ttl ", Rest/binary>>) ->
     case string:to_integer(Rest) of
         {Ttl, <<"\n">>} when Ttl > 0 -> {ok, Ttl};

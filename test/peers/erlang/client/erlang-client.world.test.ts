@@ -102,7 +102,7 @@ for (const otp of releases) {
       }
     })
 
-    it('takes a node out when it leaves, and it stays out', async () => {
+    it('removes a node when it leaves, and it stays out', async () => {
       const leaver = peers.pop()
       assert.ok(leaver)
       const losses = await lossesDuring(peers, async () => {

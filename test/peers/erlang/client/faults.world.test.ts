@@ -66,7 +66,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
   })
 
   for (const otp of releases) {
-    it(`finds its mesh over https on OTP ${otp}, and asks no function whose certificate another CA has signed`, {
+    it(`finds its cluster over https on OTP ${otp}, and asks no function whose certificate another CA has signed`, {
       skip: missingReleases([otp]),
     }, async (t) => {
       const folder = await temporaryFolder({})
@@ -140,7 +140,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.ok(without >= 2 && without <= 4, `${without} requests without it`)
   })
 
-  it('cuts no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
+  it('disconnects no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
     upstream.say(QUERY, ALL)
     const url = await serveWeb(t, dns(), { grace: '500ms' })
     const peers = await startNodes(t, ALL)
@@ -167,7 +167,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     await meshOf(peers)
   })
 
-  it('takes out the one node that the sources omit, also one without a client, and brings it back', async (t) => {
+  it('removes the one node that the sources no longer list, even one without a client, and brings it back', async (t) => {
     const last = '127.0.0.14'
     upstream.say(QUERY, [...ALL, last])
     const url = await serveWeb(t, dns(), { grace: '300ms', confirm: '1s' })
@@ -201,7 +201,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.deepEqual(await lostBy([first, second]), Array(2).fill(`[{'${third.node}'},{'${bare.node}'}]`))
   })
 
-  it('does not connect to a node in order to take it out, if it has left since the plan', async (t) => {
+  it('does not connect to a node in order to remove it, if it has left since the plan', async (t) => {
     const [first, second] = await startNodes(t, [FIRST, SECOND])
     assert.ok(first && second)
     await first.evaluate(COUNT_NODEDOWN)
@@ -263,7 +263,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.equal(await first.evaluate(`lists:map(fun rollcall_text:is_name/1, ${names})`), '[false,false,true,true]')
   })
 
-  it('obeys only a whole answer of a rollcall function', async (t) => {
+  it('acts only on a complete response from a rollcall function', async (t) => {
     const order = 'formed yes\nleave\nrecheck 50\nstate {}'
     const answers: ((response: ServerResponse) => void)[] = [
       (response) => response.end(order),
@@ -306,10 +306,10 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const web = 'topology => web, url => "http://127.0.0.1:1"'
     assert.equal(await start('#{topology => web, url => nil}'), 'ignore')
     const table: [options: string, expected: RegExp][] = [
-      ['#{url => "http://127.0.0.1:1"}', /expected the option topology/],
-      [`#{${web}, regsiter => true}`, /expected the options url, topology, .* got regsiter/],
-      ['[{topology, web}, {url, "https://me:hunter2@a.test"}]', /expected an address like .* as the option url/],
-      [`#{${web}, register => #{meta => #{zone => 1}}}`, /expected true, false or .* as the option register/],
+      ['#{url => "http://127.0.0.1:1"}', /Missing option topology/],
+      [`#{${web}, regsiter => true}`, /regsiter.*url, topology, /],
+      ['[{topology, web}, {url, "https://me:hunter2@a.test"}]', /option url.*https:/],
+      [`#{${web}, register => #{meta => #{zone => 1}}}`, /option register.*true, false or/],
       ['#{topology => web, url => "https://a.test", cacertfile => "/nowhere"}', /no such file or directory/],
     ]
     for (const [options, expected] of table) assert.match((await start(options)) ?? '', expected)

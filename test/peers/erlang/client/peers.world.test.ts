@@ -71,7 +71,7 @@ for (const otp of releases) {
 
     const statusOf = (peer: Peer, key: string) => peer.evaluate(`maps:get(${key}, rollcall:status())`)
 
-    it('takes out a node that has no client, and reports that as a success', async (t) => {
+    it('removes a node that has no client, and reports that as a success', async (t) => {
       const { orders, client: options } = await serveOrders(t)
       const [first, second, bare] = await Promise.all([start(t, FIRST), start(t, SECOND), start(t, THIRD)])
       await first.evaluate(`[net_kernel:connect_node(Node) || Node <- ['${SECOND}', '${THIRD}']]`)
@@ -108,13 +108,13 @@ for (const otp of releases) {
         orders.set(FIRST, `connect ${SECOND} new\n`)
         const first = await start(t, FIRST, ['-epmd_module', name])
         await startClient(first, options)
-        await until('the trouble', async () => (await statusOf(first, 'troubles')) !== '#{}')
-        const sentence = new RegExp(`compare the cookies, .* that ${name} \\(-epmd_module\\) finds`)
-        assert.match(await statusOf(first, 'troubles'), sentence)
+        await until('the error', async () => (await statusOf(first, 'troubles')) !== '#{}')
+        const message = new RegExp(`same cookie, .* that ${name} \\(-epmd_module\\) finds`)
+        assert.match(await statusOf(first, 'troubles'), message)
       })
     }
 
-    it('does not dial a node that leaves, until it has started again or a source lists it anew', async (t) => {
+    it('does not dial a node that leaves, until it has started again or a source lists it again', async (t) => {
       const { orders, client: options, when } = await serveOrders(t)
       const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
@@ -148,8 +148,8 @@ for (const otp of releases) {
     it('dials a node again 5 minutes after it left', async (t) => {
       const first = await start(t, FIRST)
       const said = (minutes: number) => `{leaves, erlang:monotonic_time(millisecond) - ${minutes * 60_000}}`
-      const words = `#{a => ${said(4)}, b => ${said(5)}, c => stays}`
-      const left = await first.evaluate(`[Node || Node <- [a, b, c], rollcall_words:has_left(Node, ${words})]`)
+      const intents = `#{a => ${said(4)}, b => ${said(5)}, c => stays}`
+      const left = await first.evaluate(`[Node || Node <- [a, b, c], rollcall_intents:has_left(Node, ${intents})]`)
       assert.equal(left, '[a]')
     })
 
@@ -178,7 +178,7 @@ for (const otp of releases) {
       for (const peer of [first, second]) await startClient(peer, options)
       orders.set(SECOND, 'leave\n')
       await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')
-      // Without an answer of the function, only the word of the other node is left.
+      // Without a response of the function, only the word of the other node is left.
       orders.set(SECOND, 'silence')
       await when('a request without an answer', SECOND, () => true)
       await first.evaluate(`net_kernel:connect_node('${SECOND}')`)

@@ -41,7 +41,7 @@ for (const otp of releases) {
     await sidecar.connect(good, { signal: t.signal })
     await assert.rejects(sidecar.connect(bad, { signal: t.signal }), {
       code: 'connect_refused',
-      message: new RegExp(`the peer's certificate, which has no ${wanted}:127\\.0\\.0\\.1 \\(OTP`),
+      message: new RegExp(`certificate.* ${wanted}:127\\.0\\.0\\.1`),
     })
   })
 }

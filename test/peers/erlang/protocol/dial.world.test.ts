@@ -139,7 +139,7 @@ function testDials(otp: string): void {
       evaluateLinked(await dial(node.node, options), 'this is not Erlang', () => {}),
       {
         code: 'rpc_failed',
-        message: /parsing/,
+        message: /parser/,
       },
     )
   })
@@ -147,7 +147,7 @@ function testDials(otp: string): void {
   test('each kind of failure has its own code', async () => {
     const dead = await freePort()
     await assert.rejects(dial(node.node, { ...options, cookie: 'wrong' }), { code: 'cookie_rejected' })
-    const missing = { code: 'not_registered', message: /got no such name \(registered there: a\)/ }
+    const missing = { code: 'not_registered', message: /\(registered: a\)/ }
     await assert.rejects(dial('b@127.0.0.2', options), missing)
     await assert.rejects(dial(node.node, { ...options, epmd: { port: dead } }), { code: 'epmd_unreachable' })
     await assert.rejects(dial(node.node, { ...options, port: dead }), { code: 'port_unreachable' })
@@ -167,11 +167,11 @@ function testDials(otp: string): void {
     try {
       await assert.rejects(dial('kind@127.0.0.1', options), {
         code: 'name_kind_mismatch',
-        message: /the node calls itself kind@localhost: a short name; set RELEASE_DISTRIBUTION=name/,
+        message: /kind@localhost.*short name.*RELEASE_DISTRIBUTION=name/,
       })
       await assert.rejects(dial('kinds@localhost', { ...options, host: '127.0.0.2' }), {
         code: 'name_kind_mismatch',
-        message: /the node calls itself kinds@127\.0\.0\.2: a long name; set RELEASE_DISTRIBUTION=sname/,
+        message: /kinds@127\.0\.0\.2.*long name.*RELEASE_DISTRIBUTION=sname/,
       })
     } finally {
       await Promise.all([short.kill(), long.kill()])
@@ -183,7 +183,7 @@ function testDials(otp: string): void {
     t.after(() => empty.stop())
     await assert.rejects(dial(node.node, { ...options, epmd: { port: empty.port } }), {
       code: 'not_registered',
-      message: /registered there: none/,
+      message: /registered: none/,
     })
   })
 

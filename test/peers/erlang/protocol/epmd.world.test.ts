@@ -58,7 +58,7 @@ suite('Our epmd and the real one', { skip: missingPrograms('erl'), timeout: 600_
   })
 
   /**
-   * The answer of an epmd, and whether it keeps the connection open, without values that always differ: port, creations, file descriptors.
+   * The response of an epmd, and whether it keeps the connection open, without values that always differ: port, creations, file descriptors.
    */
   async function behave(port: number, request: Uint8Array): Promise<string> {
     const { socket, whole } = await say(port, request)

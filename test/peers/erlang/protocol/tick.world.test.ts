@@ -17,7 +17,7 @@ for (const otp of releases) {
         await node.kill()
         await epmd.stop()
       })
-      // Ten minutes would be too long. The clock of the connection is driven by hand; the handshake and the answers are real.
+      // Ten minutes would be too long. The clock of the connection is driven by hand; the handshake and the responses are real.
       t.mock.timers.enable({ apis: ['setInterval'] })
       await until('a connection that lasts for two minutes without a tick', async () => {
         await member.ping(node.node)

@@ -1,51 +1,53 @@
+// The middleware around every route. It assigns the request id, handles CORS, turns errors into problem details and logs the request. It is a plain
+// wrapper, not Hono middleware, so that a synchronous handler can respond without a promise.
 import { routePath } from 'hono/route'
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Call } from './context.ts'
+import type { RequestContext } from './context.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
-import { noticeOfMissingToken } from '../http/credentials.ts'
+import { missingTokenHeader } from '../http/credentials.ts'
 import { problemReply, type Reply } from '../http/problem.ts'
 import type { Compress } from '../cache/snapshot.ts'
 import { prefersText } from '../http/plain-text.ts'
 
-/** The answer of a route, or the response of the instance that owns the topology. */
+/** The reply of a route, or the response of the instance that owns the topology. */
 type Outgoing = Reply | Response
 
 /** What all routes of an app share. */
-export interface AnsweringOptions {
+export interface MiddlewareOptions {
   readonly log: Log
   readonly now: () => number
   readonly cors?: readonly string[] | undefined
   readonly compress?: Compress | undefined
   readonly guard?: ((request: Request) => void) | undefined
-  /** Called for each answer. `route` is `other` where the app has none, so that callers cannot invent names. */
-  readonly answered: (route: string, status: number) => void
+  /** Called for each response. `route` is `other` for an unknown path, so that callers cannot create metric labels. */
+  readonly onResponse: (route: string, status: number) => void
 }
 
 const REQUEST_ID = /^[\w.-]{1,64}$/
 
-/** Makes the wrapper of each route. Every call gets a request id, a response (problem details after an error) and a line in the log. */
-export function createAnswering({ log, now, cors, compress, guard, answered }: AnsweringOptions) {
+/** Creates the wrapper of each route. Every call gets a request id, a response (problem details after an error) and a line in the log. */
+export function createMiddleware({ log, now, cors, compress, guard, onResponse }: MiddlewareOptions) {
   const vary = ['Accept', compress && 'Accept-Encoding', cors && 'Origin'].filter(Boolean).join(', ')
 
-  return (handle: (c: Call) => Outgoing | Promise<Outgoing>) => (c: Call) => {
+  return (handle: (c: RequestContext) => Outgoing | Promise<Outgoing>) => (c: RequestContext) => {
     const startedAt = now()
     const { method } = c.req
-    const asked = c.req.header('x-request-id') ?? ''
-    const id = REQUEST_ID.test(asked) ? asked : crypto.randomUUID()
+    const givenId = c.req.header('x-request-id') ?? ''
+    const id = REQUEST_ID.test(givenId) ? givenId : crypto.randomUUID()
     const shared = cors && corsHeaders(cors, c.req.header('origin'))
 
-    function send(answer: Outgoing): Response {
+    function send(outgoing: Outgoing): Response {
       // The owner of the topology has made this response, and has logged it.
-      if (answer instanceof Response) return answer
-      const { status, headers, body } = answer
+      if (outgoing instanceof Response) return outgoing
+      const { status, headers, body } = outgoing
       const level = status >= 500 ? 'error' : status >= 400 ? 'warn' : 'info'
       const { token } = c
       const path = c.req.path.slice(0, 256)
       log[level]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
       const route = routePath(c)
-      answered(route ? `${method} ${route}` : 'other', status)
-      const notice = status === 401 && noticeOfMissingToken(c.req)
+      onResponse(route ? `${method} ${route}` : 'other', status)
+      const notice = status === 401 && missingTokenHeader(c.req)
       return new Response(body, {
         status,
         headers: { ...headers, ...shared, ...notice, Vary: vary, 'X-Request-Id': id },
@@ -53,10 +55,10 @@ export function createAnswering({ log, now, cors, compress, guard, answered }: A
     }
 
     function fail(error: unknown): Response {
-      const reply = problemReply(error, isTextFor(c))
+      const reply = problemReply(error, wantsText(c))
       // Every error that does not become a 500 is a RollcallError.
       if (reply.status === 500 || (error as RollcallError).cause !== undefined)
-        log.error({ id, err: error }, 'a request failed')
+        log.error({ id, err: error }, 'request failed')
       return send(reply)
     }
 
@@ -71,6 +73,6 @@ export function createAnswering({ log, now, cors, compress, guard, answered }: A
 }
 
 /** Whether the caller prefers text to JSON. */
-export function isTextFor(c: Call): boolean {
+export function wantsText(c: RequestContext): boolean {
   return prefersText(c.req.header('accept'))
 }

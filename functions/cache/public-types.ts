@@ -1,12 +1,12 @@
-// The types of a cache as programs see them. A program may build such a cache itself, for example to test a route, with only the members
-// of the release that it was written for.
+// The public types of a cache. A program may implement them itself, for example to test a route, with only the properties of the release
+// that it was written for. Properties added since are therefore optional.
 import type { Added, WithAdded } from '../../core/common/added.ts'
 import type { CachedSource } from './cached-source.ts'
 import type { MembersSnapshot } from './snapshot.ts'
 import type { TopologyCache } from './topology-cache.ts'
 
-/** The sources of one topology with their last answers: from `createTopologyCache`, or a program's own. */
-export interface OwnCache extends Omit<TopologyCache, 'sources'> {
+/** The sources of one topology with their last responses: from `createTopologyCache`, or a program's own. */
+export interface CustomCache extends Omit<TopologyCache, 'sources'> {
   /** One cache for each source. */
   readonly sources: readonly WithAdded<CachedSource, 'answeredAt' | 'expire' | 'listedSince'>[]
   /** @deprecated It is `sources`. */
