@@ -54,8 +54,11 @@ export function describeStore(options: StoreContractOptions): void {
       const { one, other, now } = await openTwo()
       const meta = { b: '2', a: '1' }
       const claim = { node: 'a@h', id: '1', address: { host: '10.0.0.1', port: 4370 }, meta }
-      assert.deepEqual(await one.claim(claim, now), { ttlMs: TTL_MS, isNews: true })
-      assert.deepEqual(await other.claim({ node: 'b@h', id: '2', ttlMs: 5_000 }, now), { ttlMs: 5_000, isNews: true })
+      assert.deepEqual(await one.claim(claim, now), { ttlMs: TTL_MS, isChanged: true })
+      assert.deepEqual(await other.claim({ node: 'b@h', id: '2', ttlMs: 5_000 }, now), {
+        ttlMs: 5_000,
+        isChanged: true,
+      })
       const looks = [await one.look(now), await other.look(now)]
       for (const look of looks) {
         assert.equal(look.outcome, 'complete')
@@ -78,7 +81,7 @@ export function describeStore(options: StoreContractOptions): void {
       }
       assert.deepEqual(names(await one.look(now + TTL_MS + 1)), ['b@h up', 'keeper@h up'])
       assert.deepEqual(names(await other.look(now + TTL_MS + 1)), ['b@h up', 'keeper@h up'])
-      assert.equal((await one.claim({ node: 'a@h', id: '1' }, now + TTL_MS + 1)).isNews, true)
+      assert.equal((await one.claim({ node: 'a@h', id: '1' }, now + TTL_MS + 1)).isChanged, true)
     })
 
     it('that have ended stay so when nobody writes for a while, and after the next write, also those of nodes that left', async () => {
@@ -99,20 +102,20 @@ export function describeStore(options: StoreContractOptions): void {
     it('become tombstones when their node leaves, which last longer and refuse the old id', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: 'old' }, now)
-      assert.equal((await other.release({ node: 'a@h', id: 'old' }, now)).isNews, true)
+      assert.equal((await other.release({ node: 'a@h', id: 'old' }, now)).isChanged, true)
       assert.deepEqual(names(await one.look(now)), ['a@h leaving', 'keeper@h up'])
       await assert.rejects(one.claim({ node: 'a@h', id: 'old' }, now + 1), { code: 'left' })
-      assert.equal((await one.release({ node: 'a@h', id: 'old' }, now + 1)).isNews, false)
+      assert.equal((await one.release({ node: 'a@h', id: 'old' }, now + 1)).isChanged, false)
       await one.claim({ node: 'a@h', id: 'new' }, now + 2)
       await assert.rejects(other.release({ node: 'a@h', id: 'old' }, now + 3), { code: 'replaced' })
       assert.deepEqual(names(await other.look(now + 3)), ['a@h up', 'keeper@h up'])
-      assert.equal((await other.release({ node: 'unknown@h', id: 'x' }, now + 3)).isNews, false)
+      assert.equal((await other.release({ node: 'unknown@h', id: 'x' }, now + 3)).isChanged, false)
     })
 
     it('are not written while more than three quarters of them are left', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: '1' }, now)
-      assert.equal((await other.claim({ node: 'a@h', id: '1' }, now + 1_000)).isNews, false)
+      assert.equal((await other.claim({ node: 'a@h', id: '1' }, now + 1_000)).isChanged, false)
       await one.claim({ node: 'keeper@h', id: 'k' }, now + TTL_MS / 3)
       await one.claim({ node: 'keeper@h', id: 'k' }, now + (2 * TTL_MS) / 3)
       await one.claim({ node: 'keeper@h', id: 'k' }, now + TTL_MS)
@@ -147,7 +150,7 @@ export function describeStore(options: StoreContractOptions): void {
       const nodes = Array.from({ length: 30 }, (_, index) => `n${index}@h`)
       // The first call of an instance also connects it, which would delay its side of the race.
       await Promise.all(nodes.map((node, index) => (index % 2 === 0 ? one : other).claim({ node, id: '1' }, now)))
-      const meta = { renewed: 'with news, so that it is written' }
+      const meta = { renewed: 'changed, so that it is written' }
       // A store may write all changes of an instance at once. Whichever instance is the last one, it also renews.
       const races = nodes.flatMap((node, index) => {
         const [renewing, leaving] = index % 2 === 0 ? [one, other] : [other, one]
@@ -204,7 +207,7 @@ export function describeStore(options: StoreContractOptions): void {
       const { one, now } = await openTwo()
       for (let index = 1; index < MAX_MEMBERS; index++) await one.claim({ node: `n${index}@h`, id: '1' }, now)
       await assert.rejects(one.claim({ node: 'z@h', id: '1' }, now), { code: 'registry_full' })
-      assert.equal((await one.claim({ node: 'n7@h', id: '2' }, now)).isNews, true)
+      assert.equal((await one.claim({ node: 'n7@h', id: '2' }, now)).isChanged, true)
     })
 
     itInFullRun(

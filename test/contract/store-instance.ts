@@ -16,8 +16,8 @@ const TIMEOUT_MS = 120_000
 
 /** One instance of a function with a store. The test gives the time of each call. */
 export interface Instance {
-  claim(claim: Claim, now: number): Promise<{ ttlMs: number; isNews: boolean }>
-  release(claim: Pick<Claim, 'node' | 'id'>, now: number): Promise<{ ttlMs: number; isNews: boolean }>
+  claim(claim: Claim, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
+  release(claim: Pick<Claim, 'node' | 'id'>, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
   look(now: number): Promise<Observation>
 }
 
@@ -36,13 +36,13 @@ export function createInstance(registry: { store: string }, stores: Stores, topo
   return {
     async claim(claim, now) {
       time = now
-      const { ttlMs, news } = await made.claim(claim)
-      return { ttlMs, isNews: news !== undefined }
+      const { ttlMs, update } = await made.claim(claim)
+      return { ttlMs, isChanged: update !== undefined }
     },
     async release(claim, now) {
       time = now
-      const { ttlMs, news } = await made.release(claim)
-      return { ttlMs, isNews: news !== undefined }
+      const { ttlMs, update } = await made.release(claim)
+      return { ttlMs, isChanged: update !== undefined }
     },
     async look(now) {
       time = now

@@ -27,13 +27,13 @@ const says =
 const problem = (status: number, code: string, headers: Record<string, string> = {}) =>
   says(status, { type: 'about:blank', title: code, status, code, detail: `It is ${code}. Some advice.` }, headers)
 
-/** A client whose server gives these answers in turn, and then repeats the last one. The clock does not move. */
-async function setUp(t: TestContext, answers: RequestListener[], options: Partial<ClientOptions> = {}) {
+/** A client whose server gives these responses in turn, and then repeats the last one. The clock does not move. */
+async function setUp(t: TestContext, responses: RequestListener[], options: Partial<ClientOptions> = {}) {
   const requests: { method: string; url: string; headers: IncomingMessage['headers']; body: string }[] = []
   async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '', headers } = request
     requests.push({ method, url, headers, body: (await request.toArray()).join('') })
-    answers[Math.min(requests.length, answers.length) - 1]?.(request, response)
+    responses[Math.min(requests.length, responses.length) - 1]?.(request, response)
   }
   const { url, asked } = await serveLoopback(t, (request, response) => void handle(request, response))
   const clock = createManualClock()

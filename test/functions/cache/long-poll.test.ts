@@ -38,7 +38,7 @@ function setUp(t: TestContext, { policy = {}, interval = '5s' }: { policy?: obje
     return (await app.request(MEMBERS)).headers.get('etag') ?? ''
   }
 
-  /** Sends a request that waits. Returns once it waits; an immediate answer would have arrived by then. */
+  /** Sends a request that waits. Returns once it waits; an immediate response would have arrived by then. */
   async function wait(known: string, init: RequestInit & { wait?: string } = {}) {
     const { wait: ms = '25s', ...rest } = init
     let isDone = false

@@ -71,8 +71,8 @@ describe('a host', { timeout: 600_000 }, () => {
   it('trusts the CA in caFile, and no other', { skip: withoutTls }, async (t) => {
     const { ca, otherCa } = certificateFiles()
     const instances = [{ InstanceId: 'a', Attributes: { AWS_INSTANCE_IPV4: '10.0.0.1' } }]
-    const response = JSON.stringify({ Instances: instances })
-    const { url } = await serveTls(t, 'good', (_request, response) => void response.end(response))
+    const body = JSON.stringify({ Instances: instances })
+    const { url } = await serveTls(t, 'good', (_request, response) => void response.end(body))
     const outcomes = [ca, otherCa].map(async (caFile) => {
       const { cache } = cacheOf([{ cloudmap: { ...CLOUDMAP.cloudmap, endpoint: url, caFile } }], transports)
       await cache.refresh()

@@ -17,8 +17,8 @@ async function served(t: TestContext): Promise<URL> {
   return new URL(url)
 }
 
-/** The host's answer to these bytes, until it closes the connection. */
-async function answerTo(url: URL, bytes: string): Promise<string> {
+/** The host's response to these bytes, until it closes the connection. */
+async function responseTo(url: URL, bytes: string): Promise<string> {
   const socket = connect({ host: url.hostname, port: Number(url.port) })
   let response = ''
   socket.on('data', (chunk: Buffer) => (response += chunk.toString()))
@@ -36,7 +36,7 @@ for (const [what, send] of [
 ] as const) {
   test(`${what} ends only its own connection, and others are answered meanwhile`, async (t) => {
     const url = await served(t)
-    const slow = Promise.all(Array.from({ length: 50 }, () => answerTo(url, send(url))))
+    const slow = Promise.all(Array.from({ length: 50 }, () => responseTo(url, send(url))))
     const response = await fetch(new URL('/v1/topologies/web/members', url))
     assert.equal(response.status, 200)
     await response.body?.cancel()
@@ -47,7 +47,7 @@ for (const [what, send] of [
 test('a flood of headers is refused before it is read', async (t) => {
   const url = await served(t)
   const flood = `${head(url)}${'X-Flood: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n'.repeat(100_000)}\r\n`
-  assert.match(await answerTo(url, flood), /^(HTTP\/1\.1 431 .*)?$/s)
+  assert.match(await responseTo(url, flood), /^(HTTP\/1\.1 431 .*)?$/s)
   const response = await fetch(new URL('/healthz', url))
   assert.equal(response.status, 200)
   await response.body?.cancel()
@@ -55,7 +55,7 @@ test('a flood of headers is refused before it is read', async (t) => {
 
 test('a request that is not HTTP gets 400, and its connection is closed', async (t) => {
   const url = await served(t)
-  assert.match(await answerTo(url, '\0\x01\x02 nonsense\r\n\r\n'), /^HTTP\/1\.1 400 /)
+  assert.match(await responseTo(url, '\0\x01\x02 nonsense\r\n\r\n'), /^HTTP\/1\.1 400 /)
 })
 
 test('an idle connection is closed after a while', async (t) => {
@@ -69,7 +69,7 @@ test('an idle connection is closed after a while', async (t) => {
 test('without auth, a web page cannot call through a host name of its own (DNS rebinding)', async (t) => {
   const url = await served(t)
   const ask = (host: string) =>
-    answerTo(url, `GET /v1/topologies/web/members HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`)
+    responseTo(url, `GET /v1/topologies/web/members HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`)
   const refused = await ask(`rebound.example:${url.port}`)
   assert.match(refused, /^HTTP\/1\.1 403 /)
   assert.match(refused, /"code":"host_forbidden"/)
@@ -79,5 +79,5 @@ test('without auth, a web page cannot call through a host name of its own (DNS r
 
 test('HTTP/1.0 without a Host, as some load balancers check the health, is answered', async (t) => {
   const url = await served(t)
-  assert.match(await answerTo(url, 'GET /healthz HTTP/1.0\r\n\r\n'), /^HTTP\/1\.1 200 /)
+  assert.match(await responseTo(url, 'GET /healthz HTTP/1.0\r\n\r\n'), /^HTTP\/1\.1 200 /)
 })

@@ -38,10 +38,10 @@ function setUp({ topology = {}, ...options } = {}) {
       async plan(connected = []) {
         const made = await (await ask(connected)).json()
         state = made.state
-        const news = made.events.filter(({ type }) => type.startsWith('member_'))
+        const events = made.events.filter(({ type }) => type.startsWith('member_'))
         return {
           connect: made.connect.map(({ node }) => node),
-          events: news.map(({ type, node }) => `${type} ${node}`),
+          events: events.map(({ type, node }) => `${type} ${node}`),
           source: state.topologies.web.sources.registry,
         }
       },

@@ -45,19 +45,19 @@ for (const otp of releases) {
     }
 
     /** A function that gives each node its orders, again and again. As those of earlier releases it knows no farewells. */
-    async function serveOrders(t: TestContext) {
-      const orders = new Map<string, string>()
+    async function servePlans(t: TestContext) {
+      const plans = new Map<string, string>()
       const waiting = new Set<(asked: Asked) => void>()
       async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
         const asked = (await json(request)) as Asked
         for (const tell of waiting) tell(asked)
-        const order = orders.get(asked.self)
+        const order = plans.get(asked.self)
         response.setHeader('Content-Type', 'text/plain')
         if (order !== 'silence') response.end(`formed yes\n${order ?? ''}recheck 100\nstate {}\n`)
       }
       const { url } = await serveLoopback(t, (request, response) => void answer(request, response))
       return {
-        orders,
+        plans,
         client: `url => "${url}", topology => web`,
         /** Resolves when the client of a node sends what `fits`. */
         when: async (what: string, node: string, fits: (asked: Asked) => boolean): Promise<void> => {
@@ -72,13 +72,13 @@ for (const otp of releases) {
     const statusOf = (peer: Peer, key: string) => peer.evaluate(`maps:get(${key}, rollcall:status())`)
 
     it('removes a node that has no client, and reports that as a success', async (t) => {
-      const { orders, client: options } = await serveOrders(t)
+      const { plans, client: options } = await servePlans(t)
       const [first, second, bare] = await Promise.all([start(t, FIRST), start(t, SECOND), start(t, THIRD)])
       await first.evaluate(`[net_kernel:connect_node(Node) || Node <- ['${SECOND}', '${THIRD}']]`)
       await meshOf([first, second, bare])
       const onEvent = 'fun([_, About, End], _, _) -> persistent_term:put(About, End); (_, _, _) -> ok end'
       await startClient(first, `${options}, on_event => ${onEvent}`)
-      orders.set(FIRST, `disconnect ${THIRD} absent\n`)
+      plans.set(FIRST, `disconnect ${THIRD} absent\n`)
       await until('the end of the removal', async () => {
         return (await first.evaluate('persistent_term:get(disconnect_node, none)')) !== 'none'
       })
@@ -104,8 +104,8 @@ for (const otp of releases) {
           ${functions}`
         await writeFile(join(client.folder, `${name}.erl`), source)
         await compile(otp, client.folder, join(client.folder, `${name}.erl`))
-        const { orders, client: options } = await serveOrders(t)
-        orders.set(FIRST, `connect ${SECOND} new\n`)
+        const { plans, client: options } = await servePlans(t)
+        plans.set(FIRST, `connect ${SECOND} new\n`)
         const first = await start(t, FIRST, ['-epmd_module', name])
         await startClient(first, options)
         await until('the error', async () => (await statusOf(first, 'troubles')) !== '#{}')
@@ -115,7 +115,7 @@ for (const otp of releases) {
     }
 
     it('does not dial a node that leaves, until it has started again or a source lists it again', async (t) => {
-      const { orders, client: options, when } = await serveOrders(t)
+      const { plans, client: options, when } = await servePlans(t)
       const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
 
@@ -123,11 +123,11 @@ for (const otp of releases) {
       const isDialled = ({ ended }: Asked) => ended.some(({ ok }) => ok)
 
       async function leaveFirst(node: Peer): Promise<void> {
-        orders.delete(FIRST)
+        plans.delete(FIRST)
         await node.evaluate(`net_kernel:connect_node('${FIRST}')`)
         await meshOf([first, node])
         assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
-        orders.set(FIRST, `connect ${SECOND} lost\n`)
+        plans.set(FIRST, `connect ${SECOND} lost\n`)
         await when('a dial that is not made', FIRST, isRefused)
         await when('the farewell', FIRST, ({ farewells }) => (farewells[SECOND] ?? -1) >= 0)
       }
@@ -141,7 +141,7 @@ for (const otp of releases) {
       await when('a dial of the node that has started again', FIRST, isDialled)
 
       await leaveFirst(again)
-      orders.set(FIRST, `connect ${SECOND} new\n`)
+      plans.set(FIRST, `connect ${SECOND} new\n`)
       await when('a dial of the node that is listed anew', FIRST, isDialled)
     })
 
@@ -154,7 +154,7 @@ for (const otp of releases) {
     })
 
     it('ends its connections to hidden members when it leaves, and to no other hidden node', async (t) => {
-      const { client: options } = await serveOrders(t)
+      const { client: options } = await servePlans(t)
       const [first, member, shell] = await Promise.all([
         start(t, FIRST),
         start(t, SECOND, ['-hidden']),
@@ -173,13 +173,13 @@ for (const otp of releases) {
     })
 
     it('leaves again as soon as a node that connects it has heard that it leaves', async (t) => {
-      const { orders, client: options, when } = await serveOrders(t)
+      const { plans, client: options, when } = await servePlans(t)
       const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
-      orders.set(SECOND, 'leave\n')
+      plans.set(SECOND, 'leave\n')
       await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')
       // Without a response of the function, only the word of the other node is left.
-      orders.set(SECOND, 'silence')
+      plans.set(SECOND, 'silence')
       await when('a request without an answer', SECOND, () => true)
       await first.evaluate(`net_kernel:connect_node('${SECOND}')`)
       await until('the node to leave again', async () => (await second.evaluate('nodes()')) === '[]')
