@@ -36,7 +36,6 @@ const TIMEOUT_MS = 180_000
 const GOOD = ['https://a.test', 'https://a.test:8443/b/c', 'https://10.0.0.1:1', 'https://[fd00::1]:8443']
 const BAD = ['a.test', 'ftp://a.test']
 const SECRET = ['https://me:hunter2@a.test', 'https://a.test/?key=hunter2', 'https://a.test/#b']
-// The redirect statuses.
 const REDIRECTS = [301, 302, 303, 307, 308]
 const FAILURES: readonly [certificate: ServerCertificate, ca: 'ca' | 'otherCa', code: string][] = [
   ['good', 'otherCa', 'tls_untrusted'],

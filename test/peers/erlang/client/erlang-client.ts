@@ -10,7 +10,7 @@ import { until } from '../../../support/until.ts'
 
 const SOURCES = fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url))
 
-/** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */
+/** The client for Erlang, compiled into `folder`. `flags` make its modules known to `erl`. */
 export interface CompiledClient {
   readonly flags: readonly string[]
   readonly folder: string

@@ -178,7 +178,7 @@ for (const otp of releases) {
       for (const peer of [first, second]) await startClient(peer, options)
       plans.set(SECOND, 'leave\n')
       await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')
-      // Without a response of the function, only the word of the other node is left.
+      // Without a response from the function, only the leave notice of the other node is left.
       plans.set(SECOND, 'silence')
       await when('a request without an answer', SECOND, () => true)
       await first.evaluate(`net_kernel:connect_node('${SECOND}')`)
