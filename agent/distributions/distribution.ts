@@ -1,3 +1,12 @@
+// A distribution is how the agent's loop lists, opens and closes connections. The loop decides; the distribution acts. There are four:
+//
+// - sidecar/ controls one BEAM node over a hidden connection.
+// - member.ts is a JavaScript node in the agent's own process.
+// - exec.ts runs the user's programs.
+// - controller/ connects all nodes to each other, and is not a node itself.
+//
+// open.ts picks one from the config, and erlang/ has what the Erlang ones share. The public `Distribution` combines three interfaces: what all
+// distributions have, what only the agent of a single node has, and what only a controller has.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
@@ -5,28 +14,115 @@ import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
 
-/** What a node says to the peers that it cannot connect to. */
+/**
+ * Opens, lists and closes the connections of one node, or of all nodes if it is a controller. libcluster calls these functions connect, disconnect
+ * and list_nodes.
+ */
+export interface Distribution extends NodeDistribution, ControllerDistribution {}
+
+/** What every kind of distribution has. */
+export interface BaseDistribution {
+  /** The name of the node. */
+  readonly self: NodeName
+  /** The node names that it supports. The plan skips all others. @default those of the distribution in the config, else every node name */
+  readonly names?: NameRule
+  /** The nodes that are connected now, without this one. */
+  list(): Promise<NodeName[]>
+  /** Connects to a node. Throws a `RollcallError` whose code and message say what to change. */
+  connect(node: NodeName, options: { address?: HostPort; signal: AbortSignal }): Promise<void>
+  /**
+   * Disconnects from a node. With `not_chosen`, only this connection ends. Otherwise the node is removed from the cluster; throws `disputed` if it
+   * has its own agent, which decides for it.
+   */
+  disconnect(node: NodeName, options: { reason: DisconnectReason; signal: AbortSignal }): Promise<void>
+  /** Removes this node from the cluster. `members` are the connected nodes that belong to the cluster. Other connections may stay. */
+  leave(members?: readonly NodeName[]): Promise<void>
+  /** Yields each connect and disconnect until `signal` aborts. Without it, the agent polls `list` at each interval. */
+  changes?(signal: AbortSignal): AsyncIterable<LinkChange>
+  /**
+   * Asks each of these nodes for its connections, and returns the results in the same order. It uses existing connections only, and opens none.
+   * Without it, the agent sees only the connections of its own node.
+   */
+  linksOf?(nodes: readonly NodeName[], options: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks[]>
+  /** The age in ms of each node's leave notice. Without it, the agent dials a node that has left for as long as a source lists it. */
+  farewells?(): Readonly<Record<NodeName, number>>
+  /** Releases everything that the distribution holds open. */
+  close(): Promise<void>
+}
+
+/** The distribution of an agent that manages a single node: a sidecar, a JavaScript node, or `exec`. */
+export interface NodeDistribution extends BaseDistribution {
+  /** Whether the node stops when the distribution closes, as a JavaScript node does. The agent then leaves the cluster before it stops. */
+  readonly isNode?: boolean
+  /** Where peers dial this node, if they cannot find that out from its name. */
+  readonly address?: HostPort
+  /** Lets peers connect to this node again after `leave`. Without it, only `connect` does so. Never rejects. */
+  stay?(): Promise<void>
+  /** Without it, two nodes that cannot connect to each other both stay in the cluster, and `global` disconnects others because of them. */
+  readonly pairs?: PairProbe
+  /**
+   * The node's incarnation: it differs at each start, and is undefined before the first connection. Without it, the node and the agent are taken
+   * to start together.
+   */
+  life?(): number | undefined
+}
+
+/** The distribution of a controller. */
+export interface ControllerDistribution extends BaseDistribution {
+  /**
+   * Whether this agent connects all nodes to each other, and is not a node itself. `self` is then only the agent's name, and "connected" means
+   * connected to all other nodes.
+   */
+  readonly isController?: boolean
+  /** Called after each plan. */
+  notePlan?(members: PlannedMembers): void
+  /** Checks that a node from the last `list` is still connected, by asking it. Rejects with the cause if not. Without it, the last list counts. */
+  confirm?(node: NodeName): Promise<void>
+  /** The nodes whose part in the cluster does not match what the sources list. */
+  oddNodes?(): UnexpectedNodes
+  /** The creation of a node that the controller is connected to. It differs for each incarnation. */
+  creationOf?(node: NodeName): number | undefined
+  /** The label of a node's cookie in reports, if it is not the current cookie. */
+  cookieLabelOf?(node: NodeName): string | undefined
+  /** Why the last `list` may be stale. Undefined if it is up to date. */
+  trouble?(): ErrorInfo | undefined
+  /** The nodes that were down at their last dial, and respond now. */
+  awake?(): ReadonlySet<NodeName>
+  /** Joins the nodes that call while they boot, until `close`. Only a long-running agent calls it. */
+  answerBootCalls?(rules: BootRules): Promise<void>
+}
+
+/** A node was connected (`up`) or disconnected. */
+export interface LinkChange {
+  node: NodeName
+  up: boolean
+}
+
+/** A node's unreachability report, which it sends to the peers that it cannot connect to. */
 export interface UnreachableReport {
   readonly node: NodeName
   /** The members that it cannot connect to. */
   readonly apart: readonly NodeName[]
-  /** Whether it stays out of the mesh because of them. */
+  /** Whether it stays out of the cluster because of them. */
   readonly isOut: boolean
 }
 
-/** What a node can find out about a peer that it cannot connect to, without a connection that others notice. */
+/**
+ * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/loop/pair-partition.ts explains
+ * the protocol.
+ */
 export interface PairProbe {
   /**
-   * Sends the complaint of this node to the agents of these peers, over the connections of witnesses, and keeps it as the answer to theirs. Resolves
-   * with their answers. A peer gives none if no witness is connected to it, if it is out, or if it has no agent.
+   * Sends this node's report to the agents of `peers`, and stores it as the reply to their reports. `witnesses` are the nodes that relay it over
+   * their own connections. Resolves with the peers' reports. A peer sends none if no relay is connected to it, if it is out, or if it has no agent.
    */
   exchange(
     own: UnreachableReport,
     options: { peers: readonly NodeName[]; witnesses: readonly NodeName[]; signal: AbortSignal },
   ): Promise<UnreachableReport[]>
-  /** Sets the function that gets the complaints that peers send. */
-  listen(hear: (complaint: UnreachableReport) => void): void
-  /** Whether this node can connect to a peer. */
+  /** Sets the listener for the reports that peers send. */
+  listen(listener: (report: UnreachableReport) => void): void
+  /** Probes whether this node can connect to a peer. */
   canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** Why the last `canMeet` for a peer failed, and what to check. */
   causeOf?(peer: NodeName): string | undefined
@@ -46,13 +142,13 @@ export interface PlannedMembers {
 
 /** Nodes that an operator should know about, sorted by name. */
 export interface UnexpectedNodes {
-  /** Visible nodes in the cluster that no source lists, such as a removed node that has connected itself again. */
+  /** Visible nodes in the cluster that no source lists, such as a removed node that has reconnected by itself. */
   readonly unlisted: readonly NodeName[]
   /** Listed nodes that run with `-hidden`. No other node has them in `nodes()`. */
   readonly hidden: readonly NodeName[]
 }
 
-/** How the call of a booting node ended. After `refused` and `failed`, the node boots without having joined. */
+/** How a boot call ended. After `refused` and `failed`, the node boots without having joined. */
 export type BootResult = { readonly node: NodeName; readonly waitedMs: number } & (
   | { readonly result: 'joined'; readonly peers: number }
   | { readonly result: 'refused' | 'failed'; readonly error: unknown }
@@ -62,9 +158,9 @@ export type BootResult = { readonly node: NodeName; readonly waitedMs: number } 
 export interface BootRules {
   /** How long a caller may be unlisted before it is reported. */
   readonly graceMs: number
-  /** Whether `refusal` is right before the sources have responded. */
+  /** Whether `refusal` is reliable before the sources have responded. */
   canDecide(node: NodeName): boolean
-  /** Why a caller is not joined. Undefined if it is. */
+  /** Why a caller must not be joined. Undefined if it may be. */
   refusal(node: NodeName): RollcallError | undefined
   /** Whether the topology's `hosts` allow the controller to dial a caller at this address. */
   mayDial(node: NodeName, host: string): boolean
@@ -75,65 +171,4 @@ export interface BootRules {
   readonly onStranger: (error: unknown, address: string | undefined) => void
   /** Called when a caller has been in the cluster for `graceMs`, and no source has listed it. */
   onUnlisted(node: NodeName): void
-}
-
-/** Makes, lists and cuts the connections of one node. libcluster calls these functions connect, disconnect and list_nodes. */
-export interface Distribution {
-  /** The name of the node. */
-  readonly self: NodeName
-  /** Whether the node stops when the distribution closes, as a member does. The agent then leaves the mesh before it stops. */
-  readonly isNode?: boolean
-  /**
-   * Whether this agent connects all nodes to each other, and is none of them. Then `self` is only the name of the agent, and "connected" means
-   * connected to all others.
-   */
-  readonly isController?: boolean
-  /** The names that it can take. The plan skips all others. @default those of the distribution in the config, else every node name */
-  readonly names?: NameRule
-  /** Where peers dial this node, if they cannot find that out by its name. */
-  readonly address?: HostPort
-  /** The nodes that are connected now, without this one. */
-  list(): Promise<NodeName[]>
-  /** Connects to a node. Throws a `RollcallError` whose code and message say what to change. */
-  connect(node: NodeName, options: { address?: HostPort; signal: AbortSignal }): Promise<void>
-  /**
-   * Disconnects from a node. With `not_chosen` only this connection ends. Otherwise the node leaves the mesh; throws `disputed` if it has an
-   * agent of its own, which decides for itself.
-   */
-  disconnect(node: NodeName, options: { reason: DisconnectReason; signal: AbortSignal }): Promise<void>
-  /** Takes this node out of the mesh. `members` are the connected nodes that belong to the mesh. Other connections may stay. */
-  leave(members?: readonly NodeName[]): Promise<void>
-  /** Lets peers connect to this node again after `leave`. Without it, only `connect` does so. Never rejects. */
-  stay?(): Promise<void>
-  /** The changes of the connections, until `signal` aborts. Without it, the agent lists the connections at each interval. */
-  changes?(signal: AbortSignal): AsyncIterable<{ node: NodeName; up: boolean }>
-  /**
-   * Asks each of these nodes for its connections, and gives the answers in the same order. It asks only over connections that stand, and makes
-   * none. Without it, the agent sees only the connections of its own node.
-   */
-  linksOf?(nodes: readonly NodeName[], options: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks[]>
-  /** Called after each plan. */
-  notePlan?(members: PlannedMembers): void
-  /** Asks a node of the last list whether it is still connected. Rejects with the cause if it is not. Without it, the last list counts. */
-  confirm?(node: NodeName): Promise<void>
-  /** The nodes that are in the cluster in another way than the sources say. */
-  oddNodes?(): UnexpectedNodes
-  /** The creation of a node to which a controller has a connection. It differs for each incarnation. */
-  creationOf?(node: NodeName): number | undefined
-  /** How reports name the cookie of a node, if it is not the current one. */
-  cookieLabelOf?(node: NodeName): string | undefined
-  /** Why the last list may be old. Undefined if it is right. */
-  trouble?(): ErrorInfo | undefined
-  /** The nodes whose last dial failed because they were down, and that answer now. */
-  awake?(): ReadonlySet<NodeName>
-  /** How many ms ago each node said that it leaves. Without it, the agent dials a node that has left while a source lists it. */
-  farewells?(): Readonly<Record<NodeName, number>>
-  /** Without it, two nodes that cannot connect to each other both stay in the mesh, and `global` disconnects others because of them. */
-  readonly pairs?: PairProbe
-  /** Differs at each start of the node; undefined before the first connection. Without it, the node and the agent start together. */
-  life?(): number | undefined
-  /** Joins the nodes that call while they boot, until `close`. Only an agent that keeps running calls it. */
-  answerBootCalls?(rules: BootRules): Promise<void>
-  /** Frees what the distribution holds open. */
-  close(): Promise<void>
 }

@@ -1,3 +1,4 @@
+// The `exec` distribution, for clusters that do not use the Erlang distribution: the user's programs connect, disconnect and list.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { ExecDistributionConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -5,31 +6,32 @@ import { excerpt } from '../../core/common/excerpt.ts'
 import { hostOf, isNodeName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { readName } from '../../core/model/parse-name.ts'
 import { runProgram } from '../../runtime/run-program.ts'
-import type { Distribution } from './distribution.ts'
+import type { NodeDistribution } from './distribution.ts'
 
-// Every plan needs the list and waits at most 10 s for it. The other calls also end by the signal of their caller.
+// Every plan needs the list and waits at most 10 s for it. The other calls can also be aborted by their caller.
 const LIST_TIMEOUT_MS = 8_000
 const CALL_TIMEOUT_MS = 60_000
 
 /**
- * A distribution that runs programs to connect, to disconnect and to list. It replaces `{node}`, `{host}` and `{port}` in their
- * arguments. The host is that of the peer's address, else the one in its name. The program `list` prints one node name a line.
- * To leave the mesh, it disconnects from each node.
+ * Creates the distribution. It replaces `{node}`, `{host}` and `{port}` in the programs' arguments. The host comes from the peer's address, or else
+ * from its name. The `list` program prints one node name per line. To leave the cluster, it disconnects from each node.
  *
  * No argument gets a value that a shell would evaluate, not even as a whole argument: `ssh` and many scripts pass theirs on to a shell.
  */
-export function createExecDistribution(config: ExecDistributionConfig, { self }: { self: NodeName }): Distribution {
+export function createExecDistribution(config: ExecDistributionConfig, { self }: { self: NodeName }): NodeDistribution {
   const closing = new AbortController()
 
   async function list(): Promise<NodeName[]> {
     const text = await runProgram(config.list, { part: 'exec', signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
     const lines = text.split('\n').flatMap((line) => line.trim() || [])
     const names = lines.map((line) => readName(line) ?? line)
-    // Do not skip a line without a name: it may stand for a connection, which would look lost.
+    // Do not skip a line without a name: it may be a connection, which would then look lost.
     const bad = names.find((name) => !/^[!-~]+@[!-~]+$/.test(name))
-    if (bad !== undefined)
-      throw new RollcallError('bad_output', `[exec] expected node names of list, got ${excerpt(bad)}`)
-    // The other names belong to no member.
+    if (bad !== undefined) {
+      const message = `distribution.exec.list printed ${excerpt(bad)}, which is not a node name. Print one node name per line.`
+      throw new RollcallError('bad_output', message)
+    }
+    // No member can have an invalid or unsafe name.
     return names.filter((node) => isNodeName(node) && isShellSafe(node) && node !== self)
   }
 
@@ -72,7 +74,7 @@ function fillIn(template: readonly string[], { node, address }: Peer): string[] 
       if (value === undefined) {
         throw new RollcallError(
           'no_address',
-          `[exec] expected an address for {port} of ${node}, got none: its source gives no ports`,
+          `Cannot fill in {port} for ${node}, because its source gives no port. Add ports to the source, or remove {port} from distribution.exec.`,
         )
       }
       // The plan skips unsafe names, but the host of an address can be any string.

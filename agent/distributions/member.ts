@@ -1,62 +1,73 @@
+// The distribution of a JavaScript node (`mode: member`): the agent and the node share one process, so the agent calls the node directly.
 import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
 import { type MemberNode, type StartedMember, startMember } from '../../beam/member.ts'
-import { atom, isAtom, isKind, isTuple, tuple } from '../../beam/etf/term.ts'
+import { atom, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
-import type { Distribution } from './distribution.ts'
-import { createLeaveNotices, SPEAKER, type Intent } from './erlang/leave-notices.ts'
+import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
+import { AGENT_PROCESS, createLeaveNotices, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notLinked, type PeerLinks } from './erlang/peer-links.ts'
 
-/** A program's own node may lack these. Without `whereis`, it sends no leave notices. */
+/** A custom node may lack these. Without `whereis`, it sends no leave notices. */
 type Optional = 'stay' | 'whereis'
 
-/** Starts a member node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
+/** Starts a JavaScript node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
 export async function openMemberDistribution(
   { cookie, port, listen, hidden, tls, allow, epmd = {} }: BeamConfig,
   { self, log }: { self: NodeName; log: Log },
-): Promise<Distribution> {
+): Promise<NodeDistribution> {
   const node = await startMember({ name: self, cookie, port, listen, hidden, tls, allow, epmd, log })
   return { ...distributionOf(node), isNode: true, close: () => node.stop() }
 }
 
 /**
- * The distribution of a member node that runs already, for an agent: `createAgent(config, { distribution: distributionOf(node) })`.
- * The node continues when the agent stops.
+ * Returns the distribution of a running JavaScript node, so that an agent can manage its connections. The node keeps running when the agent stops.
+ *
+ * @example
+ * ```ts
+ * import { createAgent, distributionOf } from 'rollcall/agent'
+ * import { startMember } from 'rollcall/beam'
+ * import { parseConfig } from 'rollcall/core'
+ *
+ * const node = await startMember({ name: 'cart@127.0.0.1', cookie: 'secret' })
+ * const sources = [{ static: { nodes: ['cart@127.0.0.1', 'stock@127.0.0.1'] } }]
+ * const config = parseConfig({ topologies: { shop: { sources } } }, { file: 'shop', env: process.env })
+ * const agent = createAgent(config, { distribution: distributionOf(node) })
+ * await agent.start()
+ * ```
  */
 export function distributionOf(given: MemberNode): Distribution {
   const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given
-  const farewells = createLeaveNotices(Date.now)
-  let word: Intent = 'stays'
+  const leaveNotices = createLeaveNotices(Date.now)
+  let intent: Intent = 'stays'
 
-  /** Tells peers whether this node stays or leaves. */
-  function tell(peers: readonly NodeName[]): void {
-    const speaker = node.whereis?.(SPEAKER)
-    if (speaker === undefined) return
+  /** Sends this node's intent to peers. erlang/leave-notices.ts explains the protocol. */
+  function announce(peers: readonly NodeName[]): void {
+    const sender = node.whereis?.(AGENT_PROCESS)
+    if (sender === undefined) return
     for (const peer of peers) {
-      // The connection may have ended since. Then nobody has to know.
+      // The connection may have ended meanwhile. The notice is best effort.
       node
-        .send({ node: peer, name: SPEAKER }, tuple(atom('says'), atom(node.name), atom(word), speaker))
+        .send({ node: peer, name: AGENT_PROCESS }, tuple(atom('says'), atom(node.name), atom(intent), sender))
         .catch(() => {})
     }
   }
 
-  /** Starts the process that speaks for this node, and hears the others. A second agent at the same node leaves this to the first one. */
-  function speak(): () => void {
-    if (node.whereis === undefined || node.whereis(SPEAKER) !== undefined) return () => undefined
-    const unregister = node.register(SPEAKER, {
+  /** Registers the agent process, which sends and receives leave notices. If the node has two agents, only the first one does this. */
+  function startAgentProcess(): () => void {
+    if (node.whereis === undefined || node.whereis(AGENT_PROCESS) !== undefined) return () => undefined
+    const unregister = node.register(AGENT_PROCESS, {
       info(message, peer) {
-        const [says, about, said, speaker] = isTuple(message, 4) ? message.elements : []
-        // A node can speak only for itself. Its process is there too: a message to another node would connect to that one.
-        if (!isAtom(says, 'says') || !isAtom(about, peer) || !isKind(speaker, 'pid') || speaker.node !== peer) return
-        if (isAtom(said, 'stays')) farewells.note(peer, 'stays')
-        if (!isAtom(said, 'leaves')) return
-        farewells.note(peer, 'leaves')
-        node.send(speaker, atom('heard')).catch(() => {})
+        const notice = readNotice(message, peer)
+        // The sender must be a process on that peer: an acknowledgement to another node would connect to it.
+        if (notice === undefined || notice.sender.node !== peer) return
+        leaveNotices.note(peer, notice.intent)
+        if (notice.intent === 'leaves') node.send(notice.sender, atom('heard')).catch(() => {})
       },
     })
-    tell(node.nodes())
+    announce(node.nodes())
     return unregister
   }
 
@@ -78,29 +89,29 @@ export function distributionOf(given: MemberNode): Distribution {
     address: { host: hostOf(node.name), port: node.port },
     list: async () => node.nodes(),
     async connect(peer, { address, signal }) {
-      word = 'stays'
+      intent = 'stays'
       await node.connect(peer, { address, signal })
     },
     // Closing one connection is safe here: `global` ignores hidden nodes, so it does not disconnect others because of this.
     disconnect: async (peer) => node.disconnect(peer),
     async leave() {
-      word = 'leaves'
-      tell(node.nodes())
+      intent = 'leaves'
+      announce(node.nodes())
       node.leave()
     },
     async stay() {
-      word = 'stays'
+      intent = 'stays'
       node.stay?.()
     },
-    farewells: farewells.ages,
+    farewells: leaveNotices.ages,
     linksOf: (peers, options) => Promise.all(peers.map((peer) => linksOf(peer, options))),
 
     async *changes(signal) {
-      const queue: { node: NodeName; up: boolean }[] = []
+      const queue: LinkChange[] = []
       const { wake, read } = createStream(() => queue.shift(), signal)
-      const end = speak()
+      const unregister = startAgentProcess()
       const off = node.onLink((change) => {
-        if (change.up) tell([change.node])
+        if (change.up) announce([change.node])
         queue.push(change)
         wake()
       })
@@ -108,7 +119,7 @@ export function distributionOf(given: MemberNode): Distribution {
         yield* read()
       } finally {
         off()
-        end()
+        unregister()
       }
     },
 

@@ -1,3 +1,4 @@
+// Opens the distribution that the config names. Each is imported on demand, so an agent loads only the one that it uses.
 import type { Config } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { ControllerSeams } from './controller/controller.ts'
@@ -8,7 +9,7 @@ export function fullMeshes(topologies: Config['topologies']): string[] {
   return Object.keys(topologies).filter((topology) => (topologies[topology]?.mesh ?? 'full') === 'full')
 }
 
-/** Opens the distribution in the config, and loads only its code. Throws `config` if the config has none. */
+/** Opens the configured distribution. Throws `config` if the config has none. */
 export async function openDistribution(
   { distribution, topologies, node, isDefaultName = node === undefined }: Config,
   {
@@ -20,7 +21,7 @@ export async function openDistribution(
   if (distribution === undefined) {
     throw new RollcallError(
       'config',
-      '[config] distribution: expected beam or exec, got none: an agent needs a mesh to dial in',
+      'Missing section "distribution". For Erlang or Elixir nodes add: distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }',
     )
   }
   if ('beam' in distribution && distribution.beam.mode === 'member') {

@@ -1,3 +1,4 @@
+// A fake of Cloudflare's VPC Network binding, for tests of the Worker's sockets.
 import type { NetworkBinding } from '../../agent/cloudflare/network-binding.ts'
 
 /** One call of `connect`, and its other end. */
@@ -12,7 +13,7 @@ export interface FakeConnection {
   readonly state: { isEnded: boolean; isClosed: boolean }
 }
 
-/** A VPC Network binding whose connections a test opens by hand. A socket that is still opening cannot be closed before that has ended. */
+/** A VPC Network binding whose connections the test opens itself. A socket that is still opening cannot be closed before that has ended. */
 export function createFakeNetwork(): NetworkBinding & { readonly connections: FakeConnection[] } {
   const connections: FakeConnection[] = []
   return {

@@ -1,3 +1,4 @@
+// A scripted TCP server, and the frames of the distribution handshake, for tests that need a peer that misbehaves.
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'

@@ -1,7 +1,14 @@
-// Joins the nodes that call the controller while they boot. docs/design/controller.md explains the protocol.
+// Boot calls: joins a node before its applications start.
 //
-// Invariant: a caller is released as joined only after it has exchanged its `global` names with every member whose applications may run. That includes
-// the callers released before it, so of two nodes that boot together, the later one knows the earlier one.
+// With `sync_nodes_optional`, a booting node's kernel pings the controller's boot name, and starts no application until the ping ends. The listener
+// (beam/boot-listener.ts) checks the caller's cookie, and holds back the last message of the handshake. Meanwhile this module opens the usual hidden
+// connection to the caller, joins it (plan-joins.ts), makes it sync `global`, and sets `rollcall_joined`. Then the listener closes the socket, the
+// ping fails as if nobody had been listening, and the boot continues. agent/loop/boot-rules.ts decides which callers are admitted.
+//
+// Invariants:
+// - No connection to the boot name ever comes up. So the node's `net_setuptime` ends the wait, whatever happens to the controller.
+// - A caller is released as joined only after it has exchanged its `global` names with every member whose applications may be running. That includes
+//   the callers released before it, so of two nodes that boot together, the later one knows the earlier one.
 import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
@@ -33,8 +40,8 @@ export interface BootCallsOptions {
   readonly nodes: WatchedNodes
   readonly joins: Joins
   readonly rules: BootRules
-  /** Whether the names come from the nodes. The controller may be unable to resolve their hosts then. */
-  readonly asksNames: boolean
+  /** Whether the controller asks the nodes for their names. It may then be unable to resolve the hosts in those names. */
+  readonly discoversNames: boolean
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -47,14 +54,14 @@ interface BootCall extends BootCaller {
 
 // A node gives up by itself after `net_setuptime`, 7 s by default. This limit is for one that has vanished, or that would wait for minutes.
 const HOLD_MS = 30_000
-// A healthy node answers within milliseconds. A listed host that is off must not hold up the callers of a controller that has just started.
+// A healthy node responds within milliseconds. A listed host that is off must not hold up the callers of a controller that has just started.
 const FIRST_ATTEMPT_MS = 2_000
 // While many nodes join, the largest mesh can consist of held callers only. A caller that was released within this time still counts.
 const RECENT_MS = 10_000
-const AGAIN_MS = 10
+const POLL_MS = 10
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal }: BootCallsOptions): BootCalls {
+export function createBootCalls({ nodes, joins, rules, discoversNames, clock, signal }: BootCallsOptions): BootCalls {
   const { views } = nodes
   /** The last call of each node that the plan does not know. */
   const callers = new Map<NodeName, BootCall>()
@@ -62,7 +69,7 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
   const releasedAt = new Map<NodeName, number>()
   let listed: ReadonlySet<NodeName> = new Set()
   /** When every source had first responded. */
-  let answeredAt: number | undefined
+  let respondedAt: number | undefined
 
   const isRunning = (node: NodeName) => !held.has(node) && views.get(node)?.isStopping === false
   const hasRunningMember = (group: WatchedGroup) => [...group.mesh()].some(isRunning)
@@ -78,18 +85,18 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
   /** A controller that has just started must not take a caller for the first node of the cluster. */
   function knowsCluster(group: WatchedGroup): boolean {
     // The nodes of the state file can show where the cluster is, even if no source responds.
-    if (answeredAt === undefined) return hasRunningMember(group) && !group.isOpening()
-    const isTried = (node: NodeName) => nodes.hasAnswered(node) || nodes.errorOf(node) !== undefined
-    return clock.now() - answeredAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
+    if (respondedAt === undefined) return hasRunningMember(group) && !group.isOpening()
+    const isTried = (node: NodeName) => nodes.hasResponded(node) || nodes.errorOf(node) !== undefined
+    return clock.now() - respondedAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
   }
 
-  async function until(isDone: () => boolean, own: AbortSignal): Promise<void> {
-    while (!isDone()) await pause(own)
+  async function until(isDone: () => boolean, callSignal: AbortSignal): Promise<void> {
+    while (!isDone()) await pause(callSignal)
   }
 
-  async function pause(own: AbortSignal): Promise<void> {
-    await clock.sleep(AGAIN_MS, own)
-    own.throwIfAborted()
+  async function pause(callSignal: AbortSignal): Promise<void> {
+    await clock.sleep(POLL_MS, callSignal)
+    callSignal.throwIfAborted()
   }
 
   async function watch({ name, creation, address }: BootCall): Promise<WatchedNode> {
@@ -97,12 +104,13 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
     if (views.get(name)?.creation !== creation) views.get(name)?.close()
     const listedAt = nodes.addressOf(name)
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
-    const isLocated = asksNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
+    const dialsCaller =
+      discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
     // The first attempt may also be one that began before the node ran.
-    return await nodes.open(name, isLocated ? { host: address } : listedAt).catch(() => nodes.open(name, listedAt))
+    return await nodes.open(name, dialsCaller ? { host: address } : listedAt).catch(() => nodes.open(name, listedAt))
   }
 
-  /** Brings the caller and the running nodes into one mesh. A running node that cannot join is left out, unless no other one is in. */
+  /** Brings the caller and the running nodes into one mesh. A running node that cannot join is skipped, unless the mesh has no other running node. */
   async function connect(node: NodeName, group: WatchedGroup): Promise<void> {
     if (!nodes.isInMesh(node)) await joins.join(node)
     const outside = runningNodes(group).filter((other) => !nodes.isInMesh(other))
@@ -116,21 +124,21 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
   }
 
   /** Resolves with the number of the caller's peers. */
-  async function join(call: BootCall, own: AbortSignal): Promise<number> {
+  async function join(call: BootCall, callSignal: AbortSignal): Promise<number> {
     const { name } = call
-    for (; ; await pause(own)) {
+    for (; ; await pause(callSignal)) {
       call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
       const watched = await watch(call)
       const group = nodes.groupOf(name)
       call.waitsFor = 'the first response of the sources'
-      await until(() => knowsCluster(group), own)
+      await until(() => knowsCluster(group), callSignal)
       call.waitsFor = 'its connections to the members. Check the firewall between them'
       // A member that restarts or stops meanwhile makes a join fail without a broken pair.
       await connect(name, group).catch((error: unknown) => {
         if (describeError(error).code !== 'not_joined') throw error
       })
       call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
-      const synced = await watched.syncGlobal([...views.keys()], own)
+      const synced = await watched.syncGlobal([...views.keys()], callSignal)
       // No await between this check and the release: the next caller's check must see this one as running.
       if (!nodes.isInMesh(name) || !runningNodes(group).every((other) => synced.has(other))) continue
       held.delete(name)
@@ -140,16 +148,16 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
     }
   }
 
-  async function admit(call: BootCall, own: AbortSignal): Promise<number | RollcallError> {
+  async function admit(call: BootCall, callSignal: AbortSignal): Promise<number | RollcallError> {
     const { name } = call
-    await until(() => answeredAt !== undefined || rules.canDecide(name), own)
+    await until(() => respondedAt !== undefined || rules.canDecide(name), callSignal)
     const refusal = rules.refusal(name)
     if (refusal !== undefined) return refusal
     rules.onAdmitted(name)
     held.set(name, call)
     callers.set(name, call)
     void reportIfUnlisted(call)
-    return await join(call, own)
+    return await join(call, callSignal)
   }
 
   async function reportIfUnlisted(call: BootCall): Promise<void> {
@@ -164,8 +172,8 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
       const startedAt = clock.now()
       const ended = () => ({ node: call.name, waitedMs: clock.now() - startedAt })
       try {
-        const limits = { ms: HOLD_MS, signal: gone, clock, expected: '[boot] expected a join' }
-        const outcome = await withDeadline((own) => admit(call, own), limits)
+        const limits = { ms: HOLD_MS, signal: gone, clock, expected: 'the join' }
+        const outcome = await withDeadline((callSignal) => admit(call, callSignal), limits)
         if (typeof outcome === 'number') rules.onResult({ ...ended(), result: 'joined', peers: outcome })
         else rules.onResult({ ...ended(), result: 'refused', error: outcome })
       } catch (thrown) {
@@ -179,7 +187,7 @@ export function createBootCalls({ nodes, joins, rules, asksNames, clock, signal 
 
     notePlan(members) {
       listed = members.listed
-      if (members.sources === 'answered') answeredAt ??= clock.now()
+      if (members.sources === 'answered') respondedAt ??= clock.now()
       for (const node of callers.keys()) {
         const isAlive = held.has(node) || views.has(node) || nodes.isInMesh(node)
         if (members.known.has(node) || !isAlive) callers.delete(node)

@@ -1,16 +1,16 @@
-// What the nodes say about their connections, and the mesh that follows from it. This module does no I/O.
+// The connections that the nodes report, and the mesh that follows from them: the largest fully connected set. This module does no I/O.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { LinkType } from '../erlang/link-types.ts'
 import { largestMesh } from './largest-mesh.ts'
 
-/** What a node says about itself. */
+/** What a node reports about itself. */
 export interface LinkView {
   readonly links: ReadonlyMap<NodeName, LinkType>
   /** Whether `init:stop/0` has begun. */
   readonly isStopping?: boolean
 }
 
-/** The views of the nodes that answer. The node that answered first comes first. */
+/** The views of the nodes that respond, in the order in which they first responded. */
 export type Views<View extends LinkView = LinkView> = ReadonlyMap<NodeName, View>
 
 /**
@@ -21,7 +21,7 @@ export function haveStrayLink(views: Views, a: NodeName, b: NodeName): boolean {
   return views.get(a)?.links.get(b) === 'hidden' && views.get(b)?.links.get(a) === 'hidden'
 }
 
-/** Whether two nodes have a connection of the mesh. Each of the two that answers must say so. */
+/** Whether two nodes have a connection that counts for the mesh. Each of the two that responds must report it. */
 export function areLinked(views: Views, a: NodeName, b: NodeName): boolean {
   const [ofA, ofB] = [views.get(a)?.links.has(b), views.get(b)?.links.has(a)]
   return ofA !== false && ofB !== false && (ofA ?? ofB) === true && !haveStrayLink(views, a, b)
@@ -36,8 +36,8 @@ export interface ClusterView<View extends LinkView> {
   update(node: NodeName, peer: NodeName): void
   delete(node: NodeName): void
   /**
-   * The largest set of nodes that are all connected to each other. Those of `listed` that do not answer belong to it if all others say that they
-   * are connected.
+   * The largest set of nodes that are all connected to each other. A `listed` node that does not respond belongs to it if all others report a
+   * connection to it.
    */
   mesh(listed?: Iterable<NodeName>): Set<NodeName>
 }
@@ -77,11 +77,11 @@ export function createClusterView<View extends LinkView>(
 
     mesh(listed = []) {
       // A stopping node must lose a tie. Otherwise it could be the mesh, and the healthy node would be connected to it again.
-      const rank = ([node]: [NodeName, unknown]) => Number(views.get(node)?.isStopping === true)
-      const answering = [...largestMesh(new Map([...graph].sort((a, b) => rank(a) - rank(b))))]
+      const rank = ([node]: [NodeName, unknown]) => (views.get(node)?.isStopping === true ? 1 : 0)
+      const responding = [...largestMesh(new Map([...graph].sort((a, b) => rank(a) - rank(b))))]
       const isVouchedFor = (node: NodeName) =>
-        !views.has(node) && answering.length > 0 && answering.every((member) => views.get(member)?.links.has(node))
-      return new Set([...answering, ...Array.from(listed).filter(isVouchedFor)])
+        !views.has(node) && responding.length > 0 && responding.every((member) => views.get(member)?.links.has(node))
+      return new Set([...responding, ...Array.from(listed).filter(isVouchedFor)])
     },
   }
 }

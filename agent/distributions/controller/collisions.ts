@@ -1,5 +1,5 @@
 // A node does one handshake at a time for each name. If two processes with one name dial it at the same moment, as overlapping scheduled runs do,
-// it answers one of them with `nok`, or closes its socket at any step or just after the last. A socket that closes at the last step looks like a
+// it rejects one of them with `nok`, or closes its socket at any step or just after the last. A socket that closes at the last step looks like a
 // rejected cookie. The next attempt shows the real cause: it succeeds, finds the name in use, or fails in the same way.
 import { describeError } from '../../../core/common/error.ts'
 import type { ErrorCode } from '../../../core/common/error-code.ts'
@@ -12,7 +12,7 @@ const MAX_ATTEMPTS: ReadonlyMap<string, number> = new Map<ErrorCode, number>([
   ['connection_lost', 2],
   ['cookie_rejected', 2],
 ])
-// Several times as long as a handshake, so that two attempts with random delays rarely meet again.
+// Several times as long as a handshake, so that two attempts with random delays rarely collide again.
 const MAX_DELAY_MS = 150
 
 /** Runs a handshake, and repeats it after an error that a collision with another handshake can cause. Rejects with the last error. */

@@ -21,7 +21,7 @@ import { type WatchedNode, type WatchListeners, watchNode } from './watched-node
 /** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
 export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
 
-/** Opens hidden connections. The simulator has one of its own. */
+/** Opens hidden connections. The simulator has its own. */
 export interface Connector {
   /** Connects to a node and starts the watcher there. Rejects with the errors of `dial` and `watchNode`, and with `name_in_use`. */
   watch(
@@ -32,12 +32,12 @@ export interface Connector {
   forget(node: NodeName): void
 }
 
-/** What {@link createConnector} needs beside the config. */
+/** What {@link createConnector} needs besides the config. */
 export interface ConnectorOptions extends SocketSeam {
   readonly identity: Identity
   readonly cookies: Cookies
-  /** Whether the names and ports come from the nodes. A node that restarts then has another port, or another name. */
-  readonly asksNames: boolean
+  /** Whether the controller asks the nodes for their names and ports. A node that restarts may then have a different port or name. */
+  readonly discoversNames: boolean
   readonly log: Log
   readonly clock: Clock
   readonly env: Readonly<Record<string, string | undefined>>
@@ -48,7 +48,7 @@ const EPMD_TIMEOUT_MS = 1_500
 /** Creates the connector of one controller. */
 export function createConnector(
   config: BeamConfig,
-  { identity, cookies, asksNames, log, clock, env, openSocket }: ConnectorOptions,
+  { identity, cookies, discoversNames, log, clock, env, openSocket }: ConnectorOptions,
 ): Connector {
   const epmd = { port: epmdOf(config, env).port }
   const transport = { tls: config.tls, epmd, openSocket, challenges: cookies.challenges }
@@ -70,9 +70,9 @@ export function createConnector(
       })
     } catch (error) {
       const isOtherNode = ['wrong_node', 'name_kind_mismatch'].includes(describeError(error).code)
-      if (!asksNames || !(isOtherNode || isRefusal(error))) throw error
+      if (!discoversNames || !(isOtherNode || isRefusal(error))) throw error
       if (target.port !== config.port) return await dial(node, { ...target, port: config.port })
-      const message = `[mesh] ${node} does not run at ${target.host} any more. Another node has taken its place.`
+      const message = `${node} no longer runs at ${target.host}. Another node has replaced it.`
       throw isOtherNode ? new RollcallError('not_registered', message, { cause: error }) : error
     }
   }
@@ -89,13 +89,13 @@ export function createConnector(
     taken.delete(node)
     connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
     const isRegistered = async () =>
-      (asksNames ? config.port : port) === undefined &&
+      (discoversNames ? config.port : port) === undefined &&
       (await lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS }).then(
         Boolean,
         () => false,
       ))
     const watched = await watchNode(connection, { ...options, clock, isRegistered })
-    if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes().`)
+    if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
     return watched
   }
 
@@ -111,7 +111,7 @@ export function createConnector(
   }
 }
 
-/** Whether the host itself said that a node does not run. */
+/** Whether the host itself replied that a node is not running. */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof RollcallError)) return false
   return error.code === 'not_registered' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'

@@ -17,11 +17,11 @@ export interface Cookies {
   readonly challenges: Set<number>
   /** The cookie that a node last accepted. The current one if it has accepted none. */
   of(node: NodeName): string
-  /** Tells the node's cookie from the current one in reports, as `previous cookie`. Undefined if it is the current one. */
+  /** The label of the node's cookie in reports, such as `previous cookie`. Undefined if it is the current cookie. */
   labelOf(node: NodeName): string | undefined
   noteAccepted(node: NodeName, cookie: string): void
   forget(node: NodeName): void
-  /** Reads the file again and again until the signal aborts. */
+  /** Polls the file until the signal aborts. */
   watch(options: { clock: Clock; signal: AbortSignal; onChange: () => void }): Promise<void>
 }
 
@@ -30,7 +30,7 @@ const POLL_MS = 1_000
 
 /** Creates the cookies of one controller. Throws `config` if its `cookieFile` cannot be read. */
 export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log): Cookies {
-  /** The readings of the file: see `readCookieFile`. */
+  /** The cookies that the file can stand for: see `readCookieFile`. */
   let current: readonly [string, ...string[]] = file === undefined ? [cookie] : readCookieFile(file)
   let previous: readonly string[] = []
   const accepted = new Map<NodeName, string>()
@@ -41,7 +41,7 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
   function dropUnused(): void {
     if (previous.every(isInUse)) return
     previous = previous.filter(isInUse)
-    log.info({}, 'the last node with a previous cookie is gone, so that cookie is no longer accepted')
+    log.info({}, 'previous cookie no longer accepted: its last node is gone')
   }
 
   /** Returns whether the cookie has changed. */
@@ -60,7 +60,11 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
       return true
     } catch (error) {
       if (!isUnreadable)
-        emitEvent(log, { type: 'cookie_unreadable' }, `${describeError(error).message} The cookie stays as it was.`)
+        emitEvent(
+          log,
+          { type: 'cookie_unreadable' },
+          `${describeError(error).message} The controller keeps the current cookie.`,
+        )
       isUnreadable = true
       return false
     }
@@ -77,11 +81,12 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
       return of(node) === current[0] ? undefined : 'cookie with another line ending'
     },
 
-    noteAccepted(node, own) {
-      accepted.set(node, own)
+    noteAccepted(node, nodeCookie) {
+      accepted.set(node, nodeCookie)
       // The file may have changed during the handshake.
-      if (!current.includes(own) && !previous.includes(own)) previous = [own, ...previous]
-      if (current.includes(own) && !isInUse(current[0])) current = [own, ...current.filter((each) => each !== own)]
+      if (!current.includes(nodeCookie) && !previous.includes(nodeCookie)) previous = [nodeCookie, ...previous]
+      if (current.includes(nodeCookie) && !isInUse(current[0]))
+        current = [nodeCookie, ...current.filter((each) => each !== nodeCookie)]
       dropUnused()
     },
 

@@ -1,11 +1,12 @@
-// A host that loses power closes no connection, and OTP's ticks need a minute to notice. A heartbeat each second makes a restarted host reset the
-// old connection at once. While a host is away, TCP retransmits ever more slowly, so the connection also ends after some silence.
+// Detects dead hosts. A host that loses power closes no connection, and OTP's ticks need a minute to notice. A heartbeat each second makes a
+// restarted host reset the old connection at once. While a host is down, TCP backs off its retransmissions, so the controller also closes a
+// connection that stays silent.
 import type { Connection } from '../../../beam/connection.ts'
 
 /** How a heartbeat reaches its node. */
 export interface NodeHeartbeatOptions {
   readonly send: () => void
-  /** Whether the node's host is up and knows the node. Never rejects. */
+  /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
   readonly isRegistered: () => Promise<boolean>
 }
 
@@ -20,7 +21,7 @@ export function startHeartbeat(connection: Connection, { send, isRegistered }: N
   async function beat(): Promise<void> {
     send()
     if (missed++ < MAX_MISSED || (missed - 1) % MAX_MISSED !== 0) return
-    // A node that only hangs keeps its connection. A new handshake would end it if its process table is full.
+    // A node that only hangs keeps its connection. A new handshake would crash the node if its process table is full.
     if (!(await isRegistered()) && missed > MAX_MISSED) connection.close()
   }
 

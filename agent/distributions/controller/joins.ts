@@ -24,13 +24,13 @@ export interface Joins {
 
 // Nodes that are reached within this time join together.
 const GATHER_MS = 50
-// `global` connects the others within this time.
-const GLOBAL_MS = 1_000
+/** `global` connects a node to the other members within this time. */
+export const GLOBAL_MS = 1_000
 // Hundreds of nodes are reached within this time.
 const START_MS = 5_000
-// The dials that all joining nodes make at once. Where each of 100 makes three, some take longer than the 7 s after which net_kernel gives up, and
-// `global` then disconnects others.
-const DIALS_AT_ONCE = 16
+// Shared by all joining nodes. If each of 100 nodes makes three dials at once, some take longer than net_kernel's timeout of 7 s, and `global` then
+// disconnects others.
+const MAX_CONCURRENT_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
 export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal: AbortSignal }): Joins {
@@ -38,9 +38,9 @@ export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal
 
   function joinsOf(node: NodeName): GroupJoins {
     const group = nodes.groupOf(node)
-    const own = byGroup.get(group) ?? createGroupJoins(group, nodes, options)
-    byGroup.set(group, own)
-    return own
+    const joins = byGroup.get(group) ?? createGroupJoins(group, nodes, options)
+    byGroup.set(group, joins)
+    return joins
   }
 
   return {
@@ -66,7 +66,7 @@ function createGroupJoins(
   const admissions = new Set<readonly NodeName[]>()
   /** The newcomers that came after the last refresh of the views. They wait for the next one. */
   const arrivals = new Set<NodeName>()
-  /** Aborts when all probes of one plan have ended, so that their results wait for no others. */
+  /** Aborts when all probes of one plan have ended, so that the next plan starts without delay. */
   let probesEnded = new AbortController()
   let isDue = false
   let isRunning = false
@@ -77,7 +77,7 @@ function createGroupJoins(
     isRunning = true
     while (isDue && !signal.aborted) {
       if (arrivals.size > 0) await gather()
-      // Results that come together share one plan.
+      // Debounce: results that arrive together share one plan.
       else await clock.sleep(GATHER_MS / 5, probesEnded.signal)
       if (probesEnded.signal.aborted) probesEnded = new AbortController()
       isDue = arrivals.size > 0
@@ -115,14 +115,14 @@ function createGroupJoins(
     if (plan.admit.length > 0) void connectAll(plan, mesh)
   }
 
-  /** Ends the attempt of a node. Its next attempt probes anew. */
+  /** Ends the attempt of a node. Its next attempt starts with new probes. */
   function conclude(node: NodeName, error?: RollcallError): void {
-    const ticket = newcomers.get(node)
+    const deferred = newcomers.get(node)
     newcomers.delete(node)
     probes.delete(node)
-    for (const own of probes.values()) if (error !== undefined && own.get(node) === 'failed') own.delete(node)
-    if (error === undefined) ticket?.resolve()
-    else ticket?.reject(error)
+    for (const states of probes.values()) if (error !== undefined && states.get(node) === 'failed') states.delete(node)
+    if (error === undefined) deferred?.resolve()
+    else deferred?.reject(error)
   }
 
   async function probeAll(all: readonly Pair[]): Promise<void> {
@@ -165,14 +165,14 @@ function createGroupJoins(
 
   function explain(node: NodeName, refusal: Refusal): RollcallError {
     if (refusal.reason === 'pair_failed') return pairApart(node, refusal.pair)
-    if (refusal.reason === 'no_answer') return whyNotJoined(node)
-    return new RollcallError('node_stopping', `[mesh] ${node} is shutting down, so it is not connected again.`)
+    if (refusal.reason === 'no_response') return whyNotJoined(node)
+    return new RollcallError('node_stopping', `${node} is shutting down, so it is not connected again.`)
   }
 
   function pairApart(node: NodeName, [a, b]: Pair): RollcallError {
     const why = `${a} and ${b} cannot connect to each other. ${pairs.failed.get(a)?.get(b) ?? ''}`.trimEnd()
     const message = a === node ? why : `${node} stays out, because it would bring in ${a}. ${why}`
-    return new RollcallError('pair_apart', `[mesh] ${message}`)
+    return new RollcallError('pair_apart', message)
   }
 
   function whyNotJoined(node: NodeName): RollcallError {
@@ -182,34 +182,34 @@ function createGroupJoins(
     if (other !== undefined) return pairApart(node, [node, other])
     const missing = [...mesh].filter((member) => !areLinked(views, node, member))
     const why = views.has(node) ? `is not connected to ${listNames(missing)}` : 'does not respond to the controller'
-    return new RollcallError('not_joined', `[mesh] ${node} has not joined: it ${why}.`)
+    return new RollcallError('not_joined', `${node} has not joined: it ${why}.`)
   }
 
   return {
     isConnecting: () => admissions.size > 0,
 
     join(node) {
-      const ticket = newcomers.get(node) ?? Promise.withResolvers<void>()
-      newcomers.set(node, ticket)
+      const deferred = newcomers.get(node) ?? Promise.withResolvers<void>()
+      newcomers.set(node, deferred)
       arrivals.add(node)
       void run()
-      return ticket.promise
+      return deferred.promise
     },
 
     forget(node) {
-      conclude(node, new RollcallError('not_listed', `[mesh] ${node} is not listed by any source.`))
+      conclude(node, new RollcallError('not_listed', `${node} is not listed by any source.`))
       pairs.forget(node)
     },
   }
 }
 
-/** Calls `work` for each pair. Each joining node works through its own pairs in order, and all share {@link DIALS_AT_ONCE}. */
+/** Calls `work` for each pair. Each joining node works through its own pairs in order, and all share {@link MAX_CONCURRENT_DIALS}. */
 async function forEachPair(pairs: readonly Pair[], work: (a: NodeName, b: NodeName) => Promise<void>): Promise<void> {
   const byNode = Map.groupBy(pairs, ([node]) => node)
-  const atOnce = Math.max(1, Math.floor(DIALS_AT_ONCE / byNode.size))
-  const workers = [...byNode.values()].flatMap((own) => {
-    const queue = own.values()
-    return Array.from({ length: atOnce }, async () => {
+  const concurrency = Math.max(1, Math.floor(MAX_CONCURRENT_DIALS / byNode.size))
+  const workers = [...byNode.values()].flatMap((nodePairs) => {
+    const queue = nodePairs.values()
+    return Array.from({ length: concurrency }, async () => {
       for (const [a, b] of queue) await work(a, b)
     })
   })

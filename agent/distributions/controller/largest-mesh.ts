@@ -1,3 +1,4 @@
+// Finds the largest fully connected set of nodes. The exact problem (maximum clique) is NP-hard, so this is a greedy approximation.
 import type { NodeName } from '../../../core/model/node-name.ts'
 
 /** The peers of each node, among the nodes of the graph. Symmetric: if `a` has `b`, then `b` has `a`. */
@@ -11,8 +12,8 @@ export function graphOf(nodes: readonly NodeName[], areLinked: (a: NodeName, b: 
 }
 
 /**
- * Finds a large set of nodes that are all connected to each other. It drops the node that lacks most connections until none lacks one. Of equal
- * nodes the later one in the graph is dropped, so that a mesh stays as it was.
+ * Finds a large set of nodes that are all connected to each other. It drops the node with the most missing connections until none is missing.
+ * In a tie it drops the later node in the graph, so that an existing mesh stays as it is.
  *
  * It takes one pass over the nodes, and another for each dropped node.
  */

@@ -1,3 +1,5 @@
+// Probes and connects pairs of nodes for joins.ts. Firewalls can be asymmetric, so each attempt is made from one node and, if that fails, from the
+// other. A pair is dialled in the direction in which its probe passed.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
@@ -6,7 +8,7 @@ import { areLinked, haveStrayLink } from './cluster-view.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
-/** `unknown`: one of the two nodes stopped, restarted or stopped answering meanwhile. That says nothing about the pair. */
+/** `unknown`: one of the two nodes stopped, restarted or stopped responding meanwhile. That says nothing about the pair. */
 export type PairOutcome = 'passed' | 'failed' | 'unknown'
 
 /** Probes and connects two nodes, and remembers the pairs that failed. Neither method rejects. */
@@ -49,7 +51,7 @@ export function createPairs(group: WatchedGroup, { clock, signal }: { clock: Clo
       if (areLinked(views, a, b)) return record(a, b, undefined)
       const from = views.get(ends.from)
       if (from === undefined) continue
-      // A call that gets no answer gives no cause.
+      // If the call itself fails, the step is unknown.
       const step = await attempt(from, ends).catch(() => 'dial' as const)
       if (step === undefined && causes.size > 0 && group.isWanted(ends.from)) outboundOnly.add(ends.from)
       if (step === undefined) return record(a, b, undefined)
@@ -60,7 +62,7 @@ export function createPairs(group: WatchedGroup, { clock, signal }: { clock: Clo
     return isSame ? record(a, b, [...causes.values()].join(' ')) : 'unknown'
   }
 
-  /** Records why two nodes cannot connect to each other, or without a cause that they can. */
+  /** Records why two nodes cannot connect to each other, or clears that record if `cause` is undefined. */
   function record(a: NodeName, b: NodeName, cause: string | undefined): PairOutcome {
     const isKept = cause !== undefined && group.isWanted(a) && group.isWanted(b)
     for (const [node, other] of [
@@ -84,7 +86,7 @@ export function createPairs(group: WatchedGroup, { clock, signal }: { clock: Clo
         const rules = await views.get(to)?.handshakeRules(from, signal)
         const peer = { node: to, rules: rules ?? { hasAllowList: false } }
         const limit = { ms: rules === undefined ? UNREACHABLE_PROBE_MS : Infinity, signal, clock }
-        const step = await withTimeout(limit, (own) => prober.preflight(peer, own))
+        const step = await withTimeout(limit, (callSignal) => prober.preflight(peer, callSignal))
         if (step === undefined && from === b && group.isWanted(a))
           probedBy.set(a, (probedBy.get(a) ?? new Set<NodeName>()).add(b))
         return step

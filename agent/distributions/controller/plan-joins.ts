@@ -1,16 +1,24 @@
-// The controller's join decision, as a pure function: who is probed, who connects to whom, and who stays out. joins.ts carries it out, and calls it
-// again with the results.
+// The join protocol. planJoins() is the controller's join decision, as a pure function: which pairs are probed, who connects to whom, and who stays
+// out. joins.ts carries out the result, and calls it again as the probes end.
 //
-// When a node connects to one member, OTP's `global` has it dial all others, together with every node that it is already connected to. If one of
-// these dials fails, `global` makes the cluster disconnect both ends, and one of them is a healthy member.
+// When a node connects to one member, OTP's `global` makes it dial all other members, and does the same for every node that it is already connected
+// to. If one of these dials fails, `global` makes the cluster disconnect both ends, and one of them is a healthy member. So a join has three steps:
+//
+// 1. Probe. Each pair that the join would connect checks that it can, without connecting (erlang/preflight.ts). Newcomers that are connected to each
+//    other form a component, which joins or stays out as a whole.
+// 2. Admit. When all its probes have passed, the component's pairs are dialled. One failed probe keeps it out until its next attempt.
+// 3. Undo. A dial can still fail after its probe passed. planUndo() then picks the newcomers that must leave again.
 //
 // Invariant: while a cluster exists, a newcomer gets its first connection only after it, and every node that it would pull in, has passed a probe
-// with each member and each newcomer that was admitted before it.
+// with each member and with each newcomer admitted before it.
+//
+// There are gaps. A member that has stopped responding is not probed, and neither is a pair of which the controller can reach neither node. In a cold
+// start, where no two nodes are connected, there is no cluster to protect, and most probes are skipped.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { areLinked, type LinkView, type Views } from './cluster-view.ts'
 import { type Graph, graphOf, largestMesh } from './largest-mesh.ts'
 
-/** What the decision needs to know about a node that answers. */
+/** What the decision needs to know about a node that responds. */
 export interface JoinView extends LinkView {
   /** Whether its `global` connects it to all peers of its peers, and disconnects nodes if that fails. */
   readonly preventsPartitions: boolean
@@ -41,7 +49,7 @@ export type Pair = readonly [joining: NodeName, other: NodeName]
 
 /** Why a newcomer stays out. The `pair` may name a node that it would pull in, instead of itself. */
 export type Refusal =
-  | { readonly reason: 'stopping' | 'no_answer' }
+  | { readonly reason: 'stopping' | 'no_response' }
   | { readonly reason: 'pair_failed'; readonly pair: Pair }
 
 /** The result of {@link planJoins}. A newcomer that is neither admitted nor out waits for a probe. */
@@ -63,44 +71,44 @@ export function planJoins(input: JoinInput): JoinPlan {
     if (mesh.has(node) || connecting.has(node)) return false
     if (views.get(node)?.isStopping) plan.out.set(node, { reason: 'stopping' })
     else if (!views.has(node) && (!unreachable.has(node) || views.size === 0))
-      plan.out.set(node, { reason: 'no_answer' })
+      plan.out.set(node, { reason: 'no_response' })
     return !plan.out.has(node)
   })
-  const isFromNothing = mesh.size < 2 && connecting.size === 0 && newcomers.some((node) => views.has(node))
-  if (isFromNothing) startCluster(newcomers, input, plan)
+  const isColdStart = mesh.size < 2 && connecting.size === 0 && newcomers.some((node) => views.has(node))
+  if (isColdStart) startCluster(newcomers, input, plan)
   else growCluster(newcomers, input, plan)
   return plan
 }
 
 /**
- * No two nodes are connected, so a failed dial disturbs nobody, and the one node in `mesh` has no priority. Only the pairs that failed before are
+ * A cold start. No two nodes are connected, so a failed dial disturbs nobody, and the one node in `mesh` has no priority. Only the pairs that failed before are
  * probed. A single pair is probed too, because that costs little and a failed probe names its cause.
  */
 function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
   const { views, mesh, failedPairs, probeOf } = input
-  const asking = new Set(newcomers)
-  // A node that failed before waits for its next attempt. If it were left out, two healthy nodes might only ever be tried with a broken one.
+  const requested = new Set(newcomers)
+  // Include the nodes that are in backoff after a failure. Otherwise each of two healthy nodes might only ever be tried with a broken one.
   const nodes = [...views]
-    .filter(([node, view]) => !view.isStopping && (asking.has(node) || mesh.has(node) || failedPairs.has(node)))
+    .filter(([node, view]) => !view.isStopping && (requested.has(node) || mesh.has(node) || failedPairs.has(node)))
     .map(([node]) => node)
-  const doubtful = pairsWithin(nodes).filter(([a, b]) => nodes.length === 2 || failedPairs.get(a)?.has(b))
-  plan.probe.push(...doubtful.filter(([a, b]) => probeOf(a, b) === undefined))
-  if (doubtful.some(([a, b]) => (probeOf(a, b) ?? 'running') === 'running')) return
+  const suspect = pairsWithin(nodes).filter(([a, b]) => nodes.length === 2 || failedPairs.get(a)?.has(b))
+  plan.probe.push(...suspect.filter(([a, b]) => probeOf(a, b) === undefined))
+  if (suspect.some(([a, b]) => (probeOf(a, b) ?? 'running') === 'running')) return
   const chosen = largestMesh(graphOf(nodes, (a, b) => probeOf(a, b) !== 'failed'))
   if (chosen.size > 1) admit([...chosen], pairsWithin([...chosen]), plan)
   for (const node of newcomers) {
     if (!views.has(node) || (chosen.has(node) && chosen.size > 1)) continue
     const other = nodes.find((each) => probeOf(node, each) === 'failed')
-    plan.out.set(node, other === undefined ? { reason: 'no_answer' } : { reason: 'pair_failed', pair: [node, other] })
+    plan.out.set(node, other === undefined ? { reason: 'no_response' } : { reason: 'pair_failed', pair: [node, other] })
   }
 }
 
 /** Established members win: a component that fails with one of them stays out, however large it is. */
 function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
   const { views, mesh, connecting, unreachable, probeOf } = input
-  // A member that has stopped answering is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
+  // A member that has stopped responding is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
   const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || unreachable.has(node))
-  /** The nodes whose components passed with all members. Each probes those before it now, so that none waits for the verdict of another. */
+  /** The nodes whose components passed with all members. Each probes the earlier ones right away, so that none waits for another's result. */
   const qualified: NodeName[] = []
   for (const component of componentsOf(newcomers, input)) {
     const withMembers = missingPairs(component, members, input)
@@ -109,7 +117,7 @@ function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Joi
     const hasPassed = ([a, b]: Pair) => probeOf(a, b) === 'passed'
     if (failed[0] !== undefined) {
       for (const node of component) {
-        plan.out.set(node, { reason: 'pair_failed', pair: failed.find(([own]) => own === node) ?? failed[0] })
+        plan.out.set(node, { reason: 'pair_failed', pair: failed.find(([joining]) => joining === node) ?? failed[0] })
       }
     } else if (!withMembers.every(hasPassed)) {
       plan.probe.push(...nextProbes(withMembers, input))
@@ -123,7 +131,7 @@ function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Joi
 
 function admit(nodes: Component, pairs: readonly Pair[], plan: JoinPlan): void {
   plan.admit.push(...nodes)
-  // Not push(...pairs): a start of 1,000 nodes has more pairs than a call has room for.
+  // Not push(...pairs): a start of 1,000 nodes has more pairs than a call can take as arguments.
   for (const pair of pairs) plan.connect.push(pair)
 }
 
@@ -164,10 +172,8 @@ function outsideNeighbours({ views, mesh, connecting, unreachable }: JoinInput):
  */
 function nextProbes(pairs: readonly Pair[], { views, failedPairs, probeOf }: JoinInput): Pair[] {
   const isFirstOfNode = (index: number) => pairs[index - 1]?.[0] !== pairs[index]?.[0]
-  const doubtful = pairs.filter(
-    ([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)),
-  )
-  const next = doubtful.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : doubtful
+  const suspect = pairs.filter(([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)))
+  const next = suspect.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : suspect
   return next.filter(([a, b]) => probeOf(a, b) === undefined)
 }
 
@@ -186,7 +192,7 @@ function isMissing([a, b]: Pair, views: Views): boolean {
   return (views.has(a) || views.has(b)) && !areLinked(views, a, b)
 }
 
-/** Each pair once. All nodes meet the first ones first: otherwise `global` has many partitions to merge, which takes twice as long. */
+/** Each pair once. All nodes connect to the first ones first: otherwise `global` has many partitions to merge, which takes twice as long. */
 function pairsWithin(nodes: Component): Pair[] {
   return nodes.flatMap((node, index) => nodes.slice(index + 1).map((other): Pair => [node, other]))
 }

@@ -9,19 +9,19 @@ import type { WatchedNode } from './watched-node.ts'
 export interface Failure {
   readonly code: string
   readonly message: string
-  /** Whether the host itself said that the node does not run. Then the network between them works. */
+  /** Whether the host itself replied that the node is not running. Then the network between them works. */
   readonly isRefusal: boolean
 }
 
-/** How far the controller has come with one node. */
+/** The state of the controller's attempts to reach one node. */
 export interface Attempts {
   attempt?: Promise<WatchedNode> | undefined
   failure?: Failure | undefined
-  hasAnswered: boolean
+  hasResponded: boolean
   isRetrying: boolean
 }
 
-/** The nodes of one group, and what they say about their connections. */
+/** The nodes of one group, and the connections that they report. */
 export interface WatchedGroup {
   /** Its nodes with a hidden connection. */
   readonly views: Views<WatchedNode>
@@ -32,17 +32,17 @@ export interface WatchedGroup {
   /** The nodes that are all connected to each other. */
   mesh(): ReadonlySet<NodeName>
   /**
-   * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is open: the nearest node alone looks
-   * like a whole mesh.
+   * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is pending: the nearest node alone would
+   * look like a full mesh.
    */
   readonly isMeshKnown: () => boolean
-  /** The nodes that may run although the controller cannot watch them. A member that answered earlier is not among them: it is dead or hangs. */
+  /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
   unreachable(): ReadonlySet<NodeName>
   /** Whether a node is connected to any other node of the group. */
   hasLinks(node: NodeName): boolean
 }
 
-/** A group as the watched nodes change it. */
+/** The mutable side of a group, for watched-nodes.ts. */
 export interface GroupState extends WatchedGroup {
   readonly entries: Map<NodeName, Attempts>
   readonly cluster: ClusterView<WatchedNode>
@@ -50,28 +50,33 @@ export interface GroupState extends WatchedGroup {
   invalidate(): void
 }
 
-/** Creates an empty group. `isAnyAnswering` says whether the controller has a connection to a node of any group. */
-export function createWatchedGroup(isAnyAnswering: () => boolean): GroupState {
+/** The nodes in the meshes of these groups. */
+export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
+  return groups.flatMap((group) => [...group.mesh()])
+}
+
+/** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
+export function createWatchedGroup(isAnyResponding: () => boolean): GroupState {
   const cluster = createClusterView<WatchedNode>()
   const { views } = cluster
   const entries = new Map<NodeName, Attempts>()
-  /** The mesh, until something changes. */
+  /** The cached mesh. */
   let current: ReadonlySet<NodeName> | undefined
   let last: ReadonlySet<NodeName> = new Set()
 
   /** A hidden connection may be a stray one. Only the node at its other end can tell, so the first attempt to reach that node must have ended. */
   function canBeVouchedFor(node: NodeName): boolean {
-    const { hasAnswered, failure } = entries.get(node) ?? {}
+    const { hasResponded, failure } = entries.get(node) ?? {}
     return (
-      hasAnswered || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
+      hasResponded || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
     )
   }
 
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
-    // If no node answers, this machine has probably lost its network. The mesh stands without it.
+    // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
     const mayRun = (node: NodeName) => entries.has(node) && !entries.get(node)?.failure?.isRefusal
-    last = isAnyAnswering()
+    last = isAnyResponding()
       ? cluster.mesh([...entries.keys()].filter(canBeVouchedFor))
       : new Set([...last].filter(mayRun))
     return (current = last)
@@ -88,7 +93,7 @@ export function createWatchedGroup(isAnyAnswering: () => boolean): GroupState {
 
     isMeshKnown: () =>
       2 * mesh().size > entries.size ||
-      [...entries.values()].every(({ hasAnswered, failure }) => hasAnswered || failure),
+      [...entries.values()].every(({ hasResponded, failure }) => hasResponded || failure),
 
     hasLinks: (node) =>
       [...(views.get(node)?.links.keys() ?? [])].some((peer) => entries.has(peer) && !haveStrayLink(views, node, peer)),
@@ -97,8 +102,8 @@ export function createWatchedGroup(isAnyAnswering: () => boolean): GroupState {
       const mayRun = ({ code, isRefusal }: Failure) =>
         !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
       const found = [...entries].filter(
-        ([node, { failure, hasAnswered }]) =>
-          !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasAnswered && mesh().has(node)),
+        ([node, { failure, hasResponded }]) =>
+          !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasResponded && mesh().has(node)),
       )
       return new Set(found.map(([node]) => node))
     },

@@ -1,3 +1,4 @@
+// The controller's handle on one node: what the node's watcher has reported, and the calls that the controller makes over the hidden connection.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
@@ -6,7 +7,7 @@ import { callServer } from '../../../beam/gen.ts'
 import { call, evaluate } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { SPEAKER } from '../erlang/leave-notices.ts'
+import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
@@ -16,29 +17,29 @@ import { startWatcher } from './watcher.ts'
 
 /** A node to which the controller has a hidden connection. */
 export interface WatchedNode extends JoinView {
-  /** Whether this controller decides about the node. The controller that reached it first does, until its connection ends. */
+  /** Whether this controller owns the node. The controller that reached it first does, until its connection ends. */
   readonly isOwned: boolean
   /** Whether the node runs with `-hidden`. */
   readonly isHidden: boolean
   /** Differs for each incarnation of the node. */
   readonly creation: number
-  /** Has the node connect to a peer. Resolves with false if it could not. */
+  /** Makes the node connect to a peer. Resolves with false if it could not. */
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** What the node requires in the handshake with a peer. */
   handshakeRules(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules>
-  /** Has the node check that it can connect to a peer, which has these rules for it. Resolves with the step that fails, if one does. */
+  /** Makes the node check that it can connect to a peer with these rules. Resolves with the step that fails, if one does. */
   preflight(peer: { node: NodeName; rules: HandshakeRules }, signal: AbortSignal): Promise<FailedStep | undefined>
-  /** Has the node end its connection to a peer, if that connection is hidden. */
+  /** Makes the node close its connection to a peer, if that connection is hidden. */
   disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
-  /** Has the node end its connections to all `members`. Rejects with `disputed` if it has an agent of its own, which decides for itself. */
+  /** Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which decides for it. */
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
-  /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not answer within `timeoutMs`. */
+  /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within `timeoutMs`. */
   refresh(timeoutMs: number): Promise<void>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
   requireAnswer(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */
   setListed(isListed: boolean): void
-  /** Whether the sources of another controller list the node. Only the owner gets a true answer. */
+  /** Whether the sources of another controller list the node. The result is correct only for the owner. */
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
   /** Waits until the node has exchanged its `global` names with those of `members` that it is connected to. Resolves with them. */
   syncGlobal(members: readonly NodeName[], signal: AbortSignal): Promise<ReadonlySet<NodeName>>
@@ -48,7 +49,7 @@ export interface WatchedNode extends JoinView {
   close(): void
 }
 
-/** What the controller hears from a node. */
+/** The controller's listeners for one node. */
 export interface WatchListeners {
   /** Called when the node's connection to `peer` has changed, or without a peer when anything else may have. */
   readonly onChange: (peer?: NodeName) => void
@@ -60,14 +61,14 @@ export interface WatchListeners {
 export interface WatchOptions extends WatchListeners {
   readonly clock: Clock
   readonly signal: AbortSignal
-  /** Whether the node's host is up and knows the node. Never rejects. */
+  /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
   readonly isRegistered: () => Promise<boolean>
 }
 
 // net_kernel:connect_node/1 gives up after 7 s.
 const CONNECT_TIMEOUT_MS = 10_000
-// A healthy node answers within milliseconds. One that hangs would keep newcomers out.
-const ANSWER_MS = 2_000
+// A healthy node responds within milliseconds. One that hangs would keep newcomers out.
+const RESPONSE_TIMEOUT_MS = 2_000
 
 // global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
 const SYNC_GLOBAL = `
@@ -94,9 +95,9 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
   connection.onEnd(onEnd)
   noteHeartbeat = startHeartbeat(connection, { send: () => watcher.send(atom('heartbeat')), isRegistered })
 
-  const limitsOf = (own: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: own })
-  const ask = (request: Term, timeoutMs: number, own?: AbortSignal) =>
-    callServer(connection, watcher.pid, request, { timeoutMs, signal: own })
+  const limitsOf = (callSignal: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: callSignal })
+  const ask = (request: Term, timeoutMs: number, callSignal?: AbortSignal) =>
+    callServer(connection, watcher.pid, request, { timeoutMs, signal: callSignal })
   let isListed = false
   let marking: Promise<void> | undefined
 
@@ -111,40 +112,44 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     get isStopping() {
       return watcher.isStopping()
     },
-    async connect(peer, own) {
-      return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(own)), 'true')
+    async connect(peer, callSignal) {
+      return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(callSignal)), 'true')
     },
-    handshakeRules: (peer, own) => readHandshakeRules(connection, peer, limitsOf(own)),
-    preflight: (peer, own) => runPreflight(connection, peer, limitsOf(own)),
-    async disconnectHidden(peer, own) {
-      await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, own)
+    handshakeRules: (peer, callSignal) => readHandshakeRules(connection, peer, limitsOf(callSignal)),
+    preflight: (peer, callSignal) => runPreflight(connection, peer, limitsOf(callSignal)),
+    async disconnectHidden(peer, callSignal) {
+      await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal)
     },
-    async leave(members, own, syncMs) {
-      const agent = await call(connection, 'erlang', 'whereis', [atom(SPEAKER)], { signal: own })
+    async leave(members, callSignal, syncMs) {
+      const agent = await call(connection, 'erlang', 'whereis', [atom(AGENT_PROCESS)], { signal: callSignal })
       if (isKind(agent, 'pid')) {
-        const message = `[mesh] ${node} has an agent of its own, which disconnects it when its own sources stop listing it.`
+        const message = `${node} has its own agent, which disconnects it when that agent's sources stop listing it.`
         throw new RollcallError('disputed', message)
       }
-      await leaveMesh(connection, { members, clock, signal: own, syncMs })
+      await leaveMesh(connection, { members, clock, signal: callSignal, syncMs })
     },
     refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
-    async requireAnswer(own) {
+    async requireAnswer(callSignal) {
       // The request of net_adm:ping/1. A node whose net_kernel is blocked accepts no connection.
       const ping = tuple(atom('is_auth'), atom(connection.self.name))
-      const kernel = callServer(connection, { node, name: 'net_kernel' }, ping, { timeoutMs: ANSWER_MS, signal: own })
-      await Promise.all([kernel, ask(atom('ping'), ANSWER_MS, own)]).catch(() => connection.close())
+      const kernel = callServer(connection, { node, name: 'net_kernel' }, ping, {
+        timeoutMs: RESPONSE_TIMEOUT_MS,
+        signal: callSignal,
+      })
+      await Promise.all([kernel, ask(atom('ping'), RESPONSE_TIMEOUT_MS, callSignal)]).catch(() => connection.close())
     },
     setListed(next) {
       if (next !== isListed) watcher.send(tuple(atom('listed'), atom(String(next))))
       isListed = next
     },
-    isListedElsewhere: async (own) => isAtom(await ask(atom('is_listed_elsewhere'), CONNECT_TIMEOUT_MS, own), 'true'),
-    async syncGlobal(members, own) {
-      const limits = { timeoutMs: Infinity, signal: own }
+    isListedElsewhere: async (callSignal) =>
+      isAtom(await ask(atom('is_listed_elsewhere'), CONNECT_TIMEOUT_MS, callSignal), 'true'),
+    async syncGlobal(members, callSignal) {
+      const limits = { timeoutMs: Infinity, signal: callSignal }
       return new Set(namesOf(await evaluate(connection, SYNC_GLOBAL, { Members: members.map(atom) }, limits)))
     },
     markJoined: () =>
-      (marking ??= ask(atom('joined'), ANSWER_MS).then(
+      (marking ??= ask(atom('joined'), RESPONSE_TIMEOUT_MS).then(
         () => undefined,
         () => (marking = undefined),
       )),
@@ -152,9 +157,9 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
   }
 }
 
-/** The first call to a node is the one that fails at a JavaScript node. */
+/** A JavaScript node accepts the handshake but fails the first call, so that failure gets its own message. */
 function explainFirstCall(node: NodeName, cause: unknown): never {
   if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') throw cause
-  const message = `[mesh] ${node} is not an Erlang node. A JavaScript node connects to the others by itself, and this one has not yet. Check its agent's log.`
+  const message = `${node} is not an Erlang node. A JavaScript node connects to the others by itself, and this one has not yet. Check its agent's log.`
   throw new RollcallError('rpc_failed', message, { cause })
 }

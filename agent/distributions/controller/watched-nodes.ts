@@ -1,4 +1,5 @@
-// The hidden connections of a controller: one to each node that its plan knows, opened again when it ends.
+// The hidden connections of a controller: one to each node that its plan knows. A connection that ends is reopened with backoff. The
+// nodes are sorted into groups (watched-group.ts), and `settle` lets callers wait until the reports have stopped changing.
 import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -9,12 +10,12 @@ import { type Connector, isRefusal, type NodeAddress } from './connector.ts'
 import { type Attempts, createWatchedGroup, type Failure, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 
-/** The nodes that the controller wants to watch, and what they say about their connections. */
+/** The nodes that the controller wants to watch, and the connections that they report. */
 export interface WatchedNodes {
   /** The nodes with a hidden connection. */
   readonly views: Views<WatchedNode>
   /**
-   * Connects to a node, and keeps the connection until `forget`. If the node is down, it is tried again and again: see `awake`. Rejects with the
+   * Connects to a node, and keeps the connection until `forget`. If the node is down, it is retried in the background: see `awake`. Rejects with the
    * error of this attempt.
    */
   open(node: NodeName, address?: NodeAddress): Promise<WatchedNode>
@@ -29,7 +30,7 @@ export interface WatchedNodes {
   move(node: NodeName, address: NodeAddress): void
   /** Sorts the nodes into their groups again, and dials those that have rejected the cookie. */
   noteNewCookie(): void
-  /** The group of a node. That of a node that restarts can change, so ask again after `open`. */
+  /** The group of a node. It can change when the node restarts, so ask again after `open`. */
   groupOf(node: NodeName): WatchedGroup
   /** The groups that have a node. */
   groups(): WatchedGroup[]
@@ -39,9 +40,9 @@ export interface WatchedNodes {
   readonly isInMesh: (node: NodeName) => boolean
   /** Why the last attempt to connect to a node failed. Undefined while it is connected, and until an attempt has ended. */
   readonly errorOf: (node: NodeName) => Failure | undefined
-  /** Whether a node has ever answered since `open`. */
-  hasAnswered(node: NodeName): boolean
-  /** The nodes that were down at the last `open`, and that answer now. */
+  /** Whether a node has ever responded since `open`. */
+  hasResponded(node: NodeName): boolean
+  /** The nodes that were down at the last `open`, and that respond now. */
   readonly awake: ReadonlySet<NodeName>
   /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
   settle(isDone: () => boolean, quietMs: number, maxMs?: number): Promise<void>
@@ -63,24 +64,24 @@ interface WantedNode extends Attempts {
   group: GroupState
   /** Aborts when the node is forgotten. */
   readonly forgotten: AbortController
-  /** Aborts when the node is forgotten, or when the last attempt says nothing any more, because its address or the cookie has changed. */
+  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's address or the cookie has changed. */
   outdated: AbortController
 }
 
 // A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
-const AT_FIRST = { everyMs: 50, forMs: 10_000 }
-const OFTEN = { everyMs: 250, forMs: 120_000 }
-const SELDOM_MS = 5_000
-// Somebody must change a config first, and each attempt writes to the log of the node.
+const FAST_RETRY = { everyMs: 50, forMs: 10_000 }
+const MEDIUM_RETRY = { everyMs: 250, forMs: 120_000 }
+const SLOW_RETRY_MS = 5_000
+// Somebody must change a config first, and each attempt writes to the node's log.
 const REFUSED_MS = 300_000
 const NAME_IN_USE_MS = 1_000
-// Each node that is down adds this much to the wait of all.
-const SHARE_MS = 5
+// Caps the total rate of retries: each node that is down adds this much to the shortest wait.
+const WAIT_PER_NODE_MS = 5
 const RETRY_TIMEOUT_MS = 2_000
 // Each step of a dial has a shorter limit of its own, and a better error.
 const OPEN_TIMEOUT_MS = 60_000
-// Where many nodes connect, each pair is a change. One look at the mesh is enough for all that come together.
-const TOGETHER_MS = 10
+// When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
+const DEBOUNCE_MS = 10
 
 /** Creates the watched nodes of one controller. */
 export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
@@ -104,7 +105,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
 
   function groupFor(node: NodeName): GroupState {
     const key = groupKeyOf(node)
-    for (const [other, { entries: own }] of groups) if (own.size === 0 && other !== key) groups.delete(other)
+    for (const [other, group] of groups) if (group.entries.size === 0 && other !== key) groups.delete(other)
     const group = groups.get(key) ?? createWatchedGroup(() => views.size > 0)
     groups.set(key, group)
     return group
@@ -133,12 +134,12 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
     if (hasMoved) outdate(entry)
   }
 
-  async function connect(node: NodeName, entry: WantedNode, own: AbortSignal): Promise<WatchedNode> {
+  async function connect(node: NodeName, entry: WantedNode, callSignal: AbortSignal): Promise<WatchedNode> {
     let linkCount = 0
     try {
       const watched = await connector.watch(node, {
         address: entry.address,
-        signal: own,
+        signal: callSignal,
         onChange(peer) {
           const view = views.get(node)
           if (view === undefined) return
@@ -164,13 +165,13 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
       entry.group.cluster.set(node, watched)
       linkCount = watched.links.size
       entry.failure = undefined
-      entry.hasAnswered = true
+      entry.hasResponded = true
       noteChange()
       return watched
     } catch (thrown) {
-      if (own.aborted && !isOverdue(own)) throw thrown
+      if (callSignal.aborted && !isOverdue(callSignal)) throw thrown
       if (!entry.forgotten.signal.aborted) regroup(node, entry)
-      const error = isOverdue(own) ? new RollcallError('timeout', `[mesh] ${node} did not answer in time.`) : thrown
+      const error = isOverdue(callSignal) ? new RollcallError('timeout', `${node} did not respond in time.`) : thrown
       const before = entry.failure
       entry.failure = { ...describeError(error), isRefusal: isRefusal(error) }
       if (before?.isRefusal !== entry.failure.isRefusal) noteChange()
@@ -183,7 +184,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
       for (;;) {
         const { signal: outdated } = entry.outdated
         try {
-          return await withTimeout({ ms, signal: outdated, clock }, (own) => connect(node, entry, own))
+          return await withTimeout({ ms, signal: outdated, clock }, (callSignal) => connect(node, entry, callSignal))
         } catch (error) {
           if (!outdated.aborted || entry.forgotten.signal.aborted) throw error
         }
@@ -192,7 +193,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
     return (entry.attempt ??= run().finally(() => (entry.attempt = undefined)))
   }
 
-  /** Tries to reach a node until it answers or is forgotten. */
+  /** Tries to reach a node until it responds or is forgotten. */
   async function retry(node: NodeName, entry: WantedNode): Promise<void> {
     if (entry.isRetrying) return
     entry.isRetrying = true
@@ -204,7 +205,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
         onChange()
       } catch (error) {
         const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
-        await clock.sleep(Math.max(waitMs, SHARE_MS * (entries.size - views.size)), entry.outdated.signal)
+        await clock.sleep(Math.max(waitMs, WAIT_PER_NODE_MS * (entries.size - views.size)), entry.outdated.signal)
       }
     }
     entry.isRetrying = false
@@ -213,7 +214,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
   function forget(node: NodeName): void {
     const entry = entries.get(node)
     if (entry === undefined) return
-    entry.forgotten.abort(new RollcallError('not_listed', `[mesh] ${node} is not listed by any source.`))
+    entry.forgotten.abort(new RollcallError('not_listed', `${node} is not listed by any source.`))
     entry.outdated.abort(entry.forgotten.signal.reason)
     views.get(node)?.close()
     views.delete(node)
@@ -240,7 +241,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
     hasLostWithin: (ms) => clock.now() - lostAt < ms,
     addressOf: (node) => entries.get(node)?.address,
     errorOf: (node) => entries.get(node)?.failure,
-    hasAnswered: (node) => entries.get(node)?.hasAnswered === true,
+    hasResponded: (node) => entries.get(node)?.hasResponded === true,
 
     noteNewCookie() {
       for (const [node, entry] of entries) {
@@ -260,7 +261,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
         group: groupFor(node),
         forgotten: new AbortController(),
         outdated: new AbortController(),
-        hasAnswered: false,
+        hasResponded: false,
         isRetrying: false,
       }
       if (!entries.has(node)) entry.group.invalidate()
@@ -268,7 +269,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
       entry.group.entries.set(node, entry)
       move(node, address)
       awake.delete(node)
-      // A retry gives up early, before a dial could say what is wrong. So its failure is not the result.
+      // A retry times out before a dial could report what is wrong, so ignore its failure and make a full attempt.
       if (entry.isRetrying) await entry.attempt?.catch(() => undefined)
       try {
         return views.get(node) ?? (await attempt(node, entry, OPEN_TIMEOUT_MS))
@@ -286,7 +287,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
         if (leftMs <= 0) return
         changed ??= new AbortController()
         await clock.sleep(leftMs, changed.signal)
-        await clock.sleep(TOGETHER_MS, signal)
+        await clock.sleep(DEBOUNCE_MS, signal)
       }
     },
   }
@@ -294,7 +295,7 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
 
 function retryWaitMs(code: string, downForMs: number): number {
   if (isPersistent(code) || code === 'rpc_failed') return REFUSED_MS
-  if (downForMs >= OFTEN.forMs) return SELDOM_MS
+  if (downForMs >= MEDIUM_RETRY.forMs) return SLOW_RETRY_MS
   if (code === 'name_in_use') return NAME_IN_USE_MS
-  return downForMs < AT_FIRST.forMs ? AT_FIRST.everyMs : OFTEN.everyMs
+  return downForMs < FAST_RETRY.forMs ? FAST_RETRY.everyMs : MEDIUM_RETRY.everyMs
 }

@@ -1,5 +1,9 @@
 // The process that a controller runs in each node. It is interpreted by erl_eval, so no module is loaded, and it is linked to the controller, so it
-// ends with the hidden connection. docs/design/controller.md describes its protocol.
+// ends with the hidden connection. It reports the node's connections, each `nodeup` and `nodedown`, and the start of a shutdown.
+//
+// It also settles ownership between several controllers. The watcher that registers `rollcall_controller` makes its controller the node's owner. The
+// others monitor it, and one takes over when it ends. Each watcher stores in its process dictionary whether its controller's sources list the node,
+// and the owner's watcher reads these entries before a removal (removals.ts).
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
@@ -20,11 +24,11 @@ export interface ControllerWatcher {
   send(message: Term): void
 }
 
-/** What a watcher calls. */
+/** The listeners for a watcher's reports. */
 export interface WatcherListeners {
   /** Called when the connection to `peer` has changed, or without a peer when something else has. */
   readonly onChange: (peer?: NodeName) => void
-  /** Called for each response to the message `heartbeat`. */
+  /** Called for each response to a `heartbeat` message. */
   readonly onHeartbeat: () => void
 }
 
@@ -76,7 +80,7 @@ const WATCHER = `
   Agent ! {started, self(), ${ALL_LINKS}, init:get_argument(hidden), PreventsPartitions},
   Watch(0).`
 
-/** Starts the watcher in the node of a connection. Resolves with its first report. If the watcher ends, it closes the connection. */
+/** Starts the watcher in the connection's node. Resolves with its first report. If the watcher ends, it closes the connection. */
 export async function startWatcher(
   connection: Connection,
   { onChange, onHeartbeat, signal }: WatcherListeners & { readonly signal: AbortSignal },

@@ -1,9 +1,12 @@
+// Finds out why a BEAM node could not connect to a peer. net_kernel:connect_node/1 only returns `false`, so the agent repeats the steps of the dial
+// itself (epmd, port, handshake) and reports the one that fails.
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { needsOperator } from '../../../core/model/dial-errors.ts'
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../../core/common/error.ts'
+import { joinMessages } from '../../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import { readList } from '../../../core/model/parse-name.ts'
 import { epmdPortIn, lookUpPort } from '../../../beam/epmd/client.ts'
@@ -11,7 +14,7 @@ import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
 import type { Identity } from './identity.ts'
 
-/** Finds out why a BEAM node could not connect to a peer. The node itself says only that it failed. */
+/** Explains the failed dials of one BEAM node. */
 export interface Diagnosis {
   /**
    * Returns the cause, as this agent sees it. It tries a handshake again only after the peer's port has changed, because each failed
@@ -35,7 +38,7 @@ export interface DiagnosisOptions {
 const STEP_MS = 2_000
 const MAX_REMEMBERED = 1_000
 
-/** Finds out why a release of OTP refuses the peer's certificate, although this agent accepts it. */
+/** Why some OTP release would reject the peer's certificate, although this agent accepts it. */
 function certificateFault(socket: Duplex, host: string): string | undefined {
   if (isIP(host) === 0 || !('getPeerX509Certificate' in socket)) return undefined
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
@@ -44,16 +47,16 @@ function certificateFault(socket: Duplex, host: string): string | undefined {
   return names.includes(`DNS:${host}`) ? undefined : `no DNS:${host} (OTP 25 needs it)`
 }
 
-/** The error for a peer whose name is of the other kind. */
+/** The error for a peer with a short name when this node has a long one, or the other way round. */
 export function otherKind(self: NodeName, peer: NodeName): RollcallError {
-  const [kind, whose] = isLongName(self) ? ['long host (-name)', 'the peer'] : ['short host (-sname)', 'this node']
+  const [long, short] = isLongName(self) ? [self, peer] : [peer, self]
   return new RollcallError(
     'name_kind_mismatch',
-    `[beam] expected a peer with a ${kind}, as ${self} has, got ${peer}: start ${whose} with RELEASE_DISTRIBUTION=name, because nodes with long and short hosts cannot connect`,
+    `${long} has a long name (-name) and ${short} a short one (-sname), so they cannot connect. Start ${short} with RELEASE_DISTRIBUTION=name.`,
   )
 }
 
-/** The epmd that a node uses. The config comes before the variables of `erl`. The host is undefined where it is that of the node's name. */
+/** The epmd that a node uses. The config overrides `erl`'s environment variables. An undefined host means the host in the node's name. */
 export function epmdOf(
   { epmd }: Pick<BeamConfig, 'epmd'>,
   env: Readonly<Record<string, string | undefined>>,
@@ -64,7 +67,7 @@ export function epmdOf(
   }
 }
 
-/** Makes the diagnosis for one BEAM node. */
+/** Creates the diagnosis for one BEAM node. */
 export function createDiagnosis(
   { cookie, port: configuredPort, tls }: Pick<BeamConfig, 'cookie' | 'port' | 'tls'>,
   { self, identity, epmdPort }: DiagnosisOptions,
@@ -87,7 +90,7 @@ export function createDiagnosis(
       return error
     } catch (error) {
       signal.throwIfAborted()
-      return seenFromHere(error)
+      return asSeenByAgent(error)
     }
   }
 
@@ -108,23 +111,20 @@ export function createDiagnosis(
       signal.throwIfAborted()
       // The node itself was refused before the agent, so the message names both.
       const isRefused = error instanceof RollcallError && error.code === 'not_allowed'
-      return seenFromHere(isRefused ? notAllowed(peer, [self, local.name]) : error)
+      return asSeenByAgent(isRefused ? notAllowed(peer, [self, local.name]) : error)
     }
-    const others = 'its route to the peer (DNS, firewall, TLS), a cookie set for one node, and net_kernel:allow/1'
-    const check = fault === undefined ? others : `the peer's certificate, which has ${fault}; then ${others}`
+    const others = "the node's route to the peer (DNS, firewall, TLS), per-node cookies, and net_kernel:allow/1"
+    const check = fault === undefined ? others : `the peer's certificate, which has ${fault}. Then check ${others}`
     return new RollcallError(
       'connect_refused',
-      `[beam] expected ${self} to connect to ${peer}, got false, although a hidden handshake from this agent works: check on the node ${check}`,
+      `${self} cannot connect to ${peer}, although a hidden handshake from this agent works. Check ${check}.`,
     )
   }
 
-  function seenFromHere(error: unknown): RollcallError {
+  function asSeenByAgent(error: unknown): RollcallError {
     const { code, message } = describeError(error)
-    return new AnyCodeError(
-      code,
-      `${message} (seen from the agent ${local.name}; the node itself only returned false)`,
-      { cause: error },
-    )
+    const origin = `The agent ${local.name} found this; the node itself only returned false.`
+    return new AnyCodeError(code, joinMessages([message, origin]), { cause: error })
   }
 
   return { find, forget: (peer) => void remembered.delete(peer) }

@@ -1,25 +1,26 @@
+// Backoff for removals that another node undoes. If two agents see different sources, one removes a node and the other reconnects it. Without a
+// backoff, that node would flap for as long as they disagree.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 
-/** The nodes that an agent has removed from its mesh. All times are in ms since the Unix epoch. */
+/** The nodes that an agent has removed from its cluster. All times are in ms since the Unix epoch. */
 export interface Evictions {
   /** Records that a node was removed. */
   note(node: NodeName, now: number): void
   /**
-   * Records that a node is connected. If another node has brought it back soon after its removal, it returns how long the next removal
-   * waits, in ms. Returns undefined otherwise.
+   * Records that a node is connected. If another node reconnected it soon after its removal, returns the backoff before the next removal,
+   * in ms. Returns undefined otherwise.
    */
   noteUp(node: NodeName, now: number): number | undefined
-  /** Returns `eviction_undone` while a node that was brought back must not be removed again. */
+  /** Returns `eviction_undone` while a reconnected node is in its backoff. */
   refusal(node: NodeName, now: number): RollcallError | undefined
 }
 
-// A removed node that is connected again within this time counts as brought back. The next removal then waits as long, and twice as long
-// each further time, up to an hour.
+// A removal counts as undone if the node reconnects within this time. It is also the first backoff, which doubles each time, up to an hour.
 const UNDONE_MS = 60_000
 const MAX_WAIT_MS = 3_600_000
 
-/** Makes an empty list of removed nodes. */
+/** Creates an empty list of removed nodes. */
 export function createEvictions(): Evictions {
   const evictions = new Map<NodeName, { at: number; waitMs: number; undone: boolean }>()
   return {
@@ -41,7 +42,7 @@ export function createEvictions(): Evictions {
       const { at, waitMs, undone } = evictions.get(node) ?? { at: 0, waitMs: 0, undone: false }
       const leftMs = at + waitMs - now
       if (!undone || leftMs <= 0) return undefined
-      const message = `[beam] expected ${node} to stay removed, got it connected again by another node. The next removal is in ${Math.ceil(leftMs / 1_000)} s: do all agents query the same sources?`
+      const message = `Another node reconnected ${node} after its removal. The next removal is in ${Math.ceil(leftMs / 1_000)} s. Check that all agents query the same sources.`
       return new RollcallError('eviction_undone', message, { retryAfterMs: leftMs })
     },
   }

@@ -37,7 +37,7 @@ export function withRingPrefix(name: NodeName): NodeName {
   return isSkippedByRings(name) ? name : `${PREFIX}${name}`
 }
 
-/** The names for an agent's `name`. One that a user wrote is used as written. */
+/** The names for an agent's `name`. A configured name is used unchanged. */
 export function wireNames(name: NodeName, { isDefault }: { isDefault: boolean }): WireNames {
   const prefixed = withRingPrefix(name)
   return isDefault && prefixed !== name && isErlangName(prefixed) ? [prefixed, name] : [name]
@@ -51,7 +51,7 @@ export function isRefusalOfName(error: unknown): boolean {
 /** Creates the identity with these names. `log` gets a warning for each node that refuses the first one. */
 export function createIdentity([first, ...others]: WireNames, log?: Log): Identity {
   const nodes: Identity['nodes'] = [createNode(first), ...others.map((name) => createNode(name))]
-  /** The peers that refused the first name. Each refusal is an entry in their log, so it is not tried first again. */
+  /** The name that a peer accepted after it refused the first one. Peers log each refusal, so the accepted name is tried first from then on. */
   const accepted = new Map<NodeName, LocalNode>()
 
   function remember(peer: NodeName, self: LocalNode): void {
@@ -60,8 +60,8 @@ export function createIdentity([first, ...others]: WireNames, log?: Log): Identi
     const [oldest] = accepted.keys()
     if (accepted.size >= MAX_REMEMBERED && oldest !== undefined) accepted.delete(oldest)
     accepted.set(peer, self)
-    const advice = 'Let it accept the first name, which hash rings skip, or write the second one into the config.'
-    log?.warn({ node: peer }, `${peer} refuses the name ${first} and accepts ${self.name}. ${advice}`)
+    const advice = 'allow the first name, which hash rings skip, or set the second one in the config'
+    log?.warn({ node: peer }, `${peer} refuses the name ${first} and accepts ${self.name}: ${advice}`)
   }
 
   return {
@@ -77,7 +77,7 @@ export function createIdentity([first, ...others]: WireNames, log?: Log): Identi
           return connection
         } catch (error) {
           if (!isRefusalOfName(error)) throw error
-          // An allow list is checked before the cookie. So a rejected cookie is what keeps out a name that is allowed.
+          // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
           if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
         }
       }

@@ -1,3 +1,5 @@
+// Removes a BEAM node from its cluster without harming the others. The node must leave by itself, with global:disconnect/0. If a peer disconnected it
+// instead, `global` would disconnect other nodes too, to prevent overlapping partitions: a cluster of three would lose all three connections.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
@@ -6,13 +8,13 @@ import { call } from '../../../beam/rpc.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { namesOf } from './peer-links.ts'
 
-// Longer than `global` needs to connect nodes again that it has just disconnected: that takes some milliseconds.
-const CONNECTED_AGAIN_MS = 100
+// Longer than the few milliseconds that `global` needs to reconnect nodes that it has just disconnected.
+const RECONNECT_WAIT_MS = 100
 const MAX_DISCONNECTS = 5
 
 /**
- * Has the node at the other end leave its mesh by global:disconnect/0, up to `times` times while others connect it again. Resolves with false if its OTP has no such function. If a peer disconnected
- * the node instead, `global` would also disconnect others: a mesh of three nodes would lose all three connections.
+ * Calls global:disconnect/0 on the remote node, up to `times` times if others keep reconnecting it. Resolves with false if its OTP release lacks
+ * that function.
  */
 export async function leaveGlobal(
   connection: Connection,
@@ -22,21 +24,21 @@ export async function leaveGlobal(
     times = MAX_DISCONNECTS,
   }: { clock: Clock; signal?: AbortSignal | undefined; times?: number },
 ): Promise<boolean> {
-  // Every distributed node has loaded the module `global`. Its function disconnect/0 exists since OTP 25.1.
+  // Every distributed node has loaded `global`. disconnect/0 was added in OTP 25.1.
   const exported = [atom('global'), atom('disconnect'), 0]
   if (!isAtom(await call(connection, 'erlang', 'function_exported', exported, { signal }), 'true')) return false
-  // Two nodes that have just connected still exchange messages of `global`. Such a message connects them again.
+  // Two nodes that have just connected still exchange `global` messages, and such a message reconnects them.
   for (let left = times; left > 0 && !signal.aborted; left--) {
     const disconnected = namesOf(await call(connection, 'global', 'disconnect', [], { signal }))
     if (disconnected.length === 0) break
-    if (left > 1) await clock.sleep(CONNECTED_AGAIN_MS, signal)
+    if (left > 1) await clock.sleep(RECONNECT_WAIT_MS, signal)
   }
   return true
 }
 
 /**
- * Has the node at the other end leave its mesh, and then end its connections to all `members` that `global` does not know. Throws `cut_unsafe` if
- * that would isolate others.
+ * Makes the remote node leave its cluster, and then close its connections to those `members` that `global` does not know. Throws `cut_unsafe` if
+ * that would isolate other nodes.
  */
 export async function leaveMesh(
   connection: Connection,
@@ -47,7 +49,7 @@ export async function leaveMesh(
     syncMs = 0,
   }: { members: readonly NodeName[]; clock: Clock; signal: AbortSignal; syncMs?: number | undefined },
 ): Promise<void> {
-  // Late messages of `global` would connect the node again.
+  // Late `global` messages would reconnect the node.
   if (syncMs > 0) await call(connection, 'global', 'sync', [], { timeoutMs: syncMs, signal }).catch(() => undefined)
   if (!(await leaveGlobal(connection, { clock, signal }))) await refuseUnsafe(connection, signal)
   const rest = namesOf(await call(connection, 'erlang', 'nodes', [atom('connected')], { signal }))
@@ -63,6 +65,6 @@ export async function refuseUnsafe(connection: Connection, signal?: AbortSignal)
   if (!isTuple(value, 2) || !isAtom(value.elements[1], 'true')) return
   throw new RollcallError(
     'cut_unsafe',
-    `[beam] expected global:disconnect/0 or prevent_overlapping_partitions off at ${connection.peer}, got neither: with an OTP before 25.1, one disconnect would isolate all nodes`,
+    `Cannot disconnect safely: without global:disconnect/0, prevent_overlapping_partitions on ${connection.peer} would isolate all nodes. Upgrade to OTP 25.1 or later, or turn that setting off.`,
   )
 }

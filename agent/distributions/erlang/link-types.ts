@@ -1,3 +1,4 @@
+// Tells visible connections from hidden ones. The Erlang snippets run inside a node, and the functions read their results.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isAtom, isTuple, type Term, textOf } from '../../../beam/etf/term.ts'
 
@@ -7,7 +8,7 @@ import { isAtom, isTuple, type Term, textOf } from '../../../beam/etf/term.ts'
  */
 export type LinkType = 'visible' | 'hidden' | 'always_hidden'
 
-/** An Erlang fun that gives the {@link LinkType} of a connection, from the peer's name and `visible` or `hidden`. */
+/** An Erlang fun that returns the {@link LinkType} of a connection, from the peer's name and `visible` or `hidden`. */
 export const LINK_TYPE = `fun
     (_, visible) -> visible;
     (Peer, _) -> case catch net_kernel:publish_on_node(Peer) of true -> hidden; _ -> always_hidden end

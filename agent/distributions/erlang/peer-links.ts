@@ -11,10 +11,10 @@ export function namesOf(term: Term | undefined): NodeName[] {
   const names = Array.isArray(term) ? term.map((node) => (isAtom(node) ? node.name : undefined)) : [undefined]
   if (names.every((name) => name !== undefined)) return names
   const got = term === undefined ? 'nothing' : showTerm(term)
-  throw new RollcallError('list_malformed', `[beam] expected a list of node names, got ${got}`)
+  throw new RollcallError('list_malformed', `Expected a list of node names, got ${got}.`)
 }
 
-/** Says that a node cannot be asked for its connections, because `self` is not connected to it. */
+/** The result for a node that cannot be asked for its connections, because `self` is not connected to it. */
 export function notLinked(self: NodeName, node: NodeName): PeerLinks {
-  return { code: 'not_connected', message: `[agent] expected a connection from ${self} to ${node}, got none` }
+  return { code: 'not_connected', message: `${self} is not connected to ${node}.` }
 }

@@ -23,7 +23,7 @@ export interface HandshakeRules {
   readonly hasAllowList: boolean
 }
 
-/** The step at which a dial fails. `dial` is for an attempt that gives no cause. */
+/** The step at which a dial fails. `dial` is for an attempt that fails without a known cause. */
 export type FailedStep = keyof typeof EXPLANATIONS
 
 const EXPLANATIONS = {
@@ -32,15 +32,15 @@ const EXPLANATIONS = {
   port: (from, to) => `${from} cannot open the distribution port of ${to}. Check the route and the firewall.`,
   tls: (from, to) => `TLS from ${from} to ${to} fails. Check that each node trusts the other's certificate.`,
   handshake: (from, to) =>
-    `${from} opens the distribution port, but ${to} does not answer the handshake. Check any proxy between them.`,
+    `${from} opens the distribution port, but ${to} does not respond to the handshake. Check any proxy between them.`,
   cookie: () => 'They use different cookies for each other. Check the calls of erlang:set_cookie/2.',
   dial: () => 'Check the route, the firewall, the cookies and net_kernel:allow/1 between them.',
 } as const satisfies Record<string, (from: NodeName, to: NodeName) => string>
 
 const RULES = '{erlang:phash2(auth:get_cookie(Peer)), net_kernel:allowed() =/= {ok, []}}'
 
-// `Probe` runs in a process of its own, so that its sockets close when it ends. It announces each step, which gets as long as in a real dial. It
-// raises an exception where it cannot follow the dial: with another carrier, or with TLS options that are not in `-ssl_dist_optfile`.
+// `Probe` runs in its own process, so that its sockets close when it ends. It reports each step, and each has the timeout of a real dial. It raises
+// an exception where it cannot imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`.
 const PREFLIGHT = `
   Supervisor = self(),
   Begin = fun(Step) -> Supervisor ! {step, Step} end,
@@ -70,7 +70,7 @@ const PREFLIGHT = `
       Connected -> Require(Connected)
     end
   end,
-  Greet = fun(Transport, Socket) ->
+  Handshake = fun(Transport, Socket) ->
     Begin(handshake),
     Receive = fun() ->
       case Transport:recv(Socket, 0) of
@@ -105,8 +105,8 @@ const PREFLIGHT = `
     Own = application:get_env(kernel, inet_dist_connect_options, []),
     Socket = Require(gen_tcp:connect(Ip, Port, [Family | Own] ++ [binary, {active, false}])),
     case Tls of
-      none -> inet:setopts(Socket, [{packet, 2}]), Greet(gen_tcp, Socket);
-      _ -> Greet(ssl, Secure(Socket, Tls))
+      none -> inet:setopts(Socket, [{packet, 2}]), Handshake(gen_tcp, Socket);
+      _ -> Handshake(ssl, Secure(Socket, Tls))
     end
   end,
   ConnectHidden = fun() ->
@@ -133,7 +133,7 @@ const PREFLIGHT = `
     _ -> ConnectHidden()
   end`
 
-/** Asks the node of a channel what it requires in the handshake with `peer`. Rejects as `call` does. */
+/** Asks the channel's node what it requires in the handshake with `peer`. Rejects as `call` does. */
 export async function readHandshakeRules(
   channel: Channel,
   peer: NodeName,
@@ -145,8 +145,8 @@ export async function readHandshakeRules(
 }
 
 /**
- * Has the node of a channel check that it can connect to `peer`, which has these rules for it. Resolves with the step that fails, or with undefined
- * if it can connect. Rejects as `call` does.
+ * Makes the channel's node check that it can connect to `peer.node`. `peer.rules` are what that peer requires of it. Resolves with the step that
+ * fails, or with undefined if it can connect. Rejects as `call` does.
  */
 export async function runPreflight(
   channel: Channel,

@@ -1,3 +1,5 @@
+// The hidden connection from a sidecar to its node. It starts the watcher in the node, turns the watcher's reports into a stream of changes, and
+// reconnects when the node restarts.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -10,34 +12,29 @@ import type { Term } from '../../../beam/etf/term.ts'
 import type { DialOptions } from '../../../beam/dial.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
+import type { LinkChange } from '../distribution.ts'
 import type { Identity } from '../erlang/identity.ts'
 import type { Intent } from '../erlang/leave-notices.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
-
-/** A node that was connected (`up`) or disconnected. */
-export interface LinkChange {
-  node: NodeName
-  up: boolean
-}
 
 /** The connection of a sidecar to its node. */
 export interface SidecarConnection {
   /** The open connection. Opens one if there is none. Rejects if that fails, and with `closed` after `close`. */
   connection(): Promise<Connection>
   /**
-   * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it gives the
+   * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it yields the
    * node itself and all its connections again.
    */
   changes(signal: AbortSignal): AsyncIterable<LinkChange>
-  /** Tells all connected nodes whether this node stays or leaves, and each one that connects later. Never rejects. */
-  say(word: Intent): Promise<void>
-  /** Keeps the complaint of the node, as the answer to those of its peers. */
-  complain(own: Term): Promise<void>
-  /** Sets the function that gets the complaints of peers. */
-  onComplaint(listener: (complaint: Term | undefined) => void): void
+  /** Sends the node's intent to all connected nodes, and to each one that connects later. Never rejects. */
+  announce(intent: Intent): Promise<void>
+  /** Stores the node's unreachability report, as the reply to its peers' reports. */
+  setReport(report: Term): Promise<void>
+  /** Sets the listener for the peers' unreachability reports. */
+  onReport(listener: (report: Term | undefined) => void): void
   /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
   readonly creation: () => number | undefined
-  /** Closes the connection. At the node, only the watcher process ends. */
+  /** Closes the connection. On the node, only the watcher process ends. */
   close(): Promise<void>
 }
 
@@ -50,11 +47,11 @@ export interface SidecarConnectionOptions {
   clock: Clock
   /** Called when the node has connected to another node. */
   onUp: (node: NodeName) => void
-  /** Called when a node has said whether it stays or leaves. */
-  onWord: (node: NodeName, word: Intent) => void
+  /** Called when a node has announced its intent. */
+  onIntent: (node: NodeName, intent: Intent) => void
 }
 
-// A node boots in about a second, and the mesh is formed only when its last node is there. So the agent first tries often.
+// A node boots in about a second, and the cluster is formed only when its last node is there. So the agent retries often at first.
 const BOOTING = { everyMs: 100, forMs: 10_000 }
 const RECONNECT = { baseMs: 500, maxMs: 5_000 }
 
@@ -66,7 +63,7 @@ export function createSidecarConnection({
   log,
   clock,
   onUp,
-  onWord,
+  onIntent,
 }: SidecarConnectionOptions): SidecarConnection {
   const ending = new AbortController()
   const links = new Set<NodeName>()
@@ -75,8 +72,8 @@ export function createSidecarConnection({
   let opening: Promise<Connection> | undefined
   let watcher: NodeWatcher | undefined
   let creation: number | undefined
-  let word: Intent = 'stays'
-  let hear: WatcherOptions['onComplaint'] | undefined
+  let intent: Intent = 'stays'
+  let reportListener: WatcherOptions['onReport'] | undefined
 
   async function connection(): Promise<Connection> {
     ending.signal.throwIfAborted()
@@ -89,10 +86,16 @@ export function createSidecarConnection({
     const opened = await identity.dial(self, { ...dialOptions, signal: ending.signal })
     try {
       await adoptTickTime(opened)
-      // A node that has started again has not said yet that it leaves.
-      if (opened.creation !== creation) word = 'stays'
+      // The intent to leave does not survive a restart of the node.
+      if (opened.creation !== creation) intent = 'stays'
       creation = opened.creation
-      watcher = await startWatcher(opened, { word, onLinks, onChange, onWord, onComplaint: (term) => hear?.(term) })
+      watcher = await startWatcher(opened, {
+        intent,
+        onLinks,
+        onChange,
+        onIntent,
+        onReport: (term) => reportListener?.(term),
+      })
     } catch (error) {
       opened.close()
       throw error
@@ -102,7 +105,7 @@ export function createSidecarConnection({
       emitEvent(
         log,
         { type: 'agent_replaced', node: self, as: opened.self.name },
-        'replaced the connection of another agent with the same name: do two agents run beside this node?',
+        'replaced the connection of another agent with the same name: check that this node has only one sidecar',
       )
     }
     return (current = opened)
@@ -118,7 +121,7 @@ export function createSidecarConnection({
 
   function onChange(change: LinkChange, reason: Term | undefined): void {
     publish(change)
-    if (reason !== undefined) log.debug({ node: change.node, reason: showTerm(reason) }, 'a link went down')
+    if (reason !== undefined) log.debug({ node: change.node, reason: showTerm(reason) }, 'connection to a peer ended')
   }
 
   function publish(change: LinkChange): void {
@@ -135,23 +138,23 @@ export function createSidecarConnection({
 
   async function stayConnected(signal: AbortSignal): Promise<void> {
     let failures = 0
-    let missedSince = clock.now()
+    let downSince = clock.now()
     while (!signal.aborted) {
       const openedAt = clock.now()
       let isBooting: boolean
       try {
         const { closed } = await connection()
         await clock.sleep(Infinity, AbortSignal.any([closed, signal]))
-        // A connection that lasted ended by a restart of the node. One that closes at once has another cause.
+        // If a long-lived connection ends, the node has probably restarted. One that closes at once has another cause.
         isBooting = clock.now() - openedAt > RECONNECT.maxMs
         if (isBooting) {
           failures = 0
-          missedSince = clock.now()
+          downSince = clock.now()
         }
       } catch (error) {
         const described = describeError(error)
-        log.debug({ node: self, ...described }, 'the agent cannot reach its node')
-        isBooting = isDown(described.code) && clock.now() - missedSince < BOOTING.forMs
+        log.debug({ node: self, ...described }, 'sidecar cannot reach its node')
+        isBooting = isDown(described.code) && clock.now() - downSince < BOOTING.forMs
       }
       await clock.sleep(isBooting ? BOOTING.everyMs : backoffMs(failures++, { ...RECONNECT, clock }), signal)
     }
@@ -183,26 +186,26 @@ export function createSidecarConnection({
     changes,
     creation: () => creation,
 
-    async say(next) {
+    async announce(next) {
       try {
         await connection()
-        if (word === next) return
-        word = next
-        await watcher?.say(next)
+        if (intent === next) return
+        intent = next
+        await watcher?.announce(next)
       } catch (error) {
-        log.debug({ node: self, ...describeError(error) }, `the peers may not know that this node ${next}`)
+        log.debug({ node: self, ...describeError(error) }, `cannot tell the peers that this node ${next}`)
       }
     },
 
-    onComplaint: (listener) => void (hear = listener),
+    onReport: (listener) => void (reportListener = listener),
 
-    async complain(own) {
+    async setReport(report) {
       await connection()
-      await watcher?.complain(own)
+      await watcher?.setReport(report)
     },
 
     async close() {
-      ending.abort(new RollcallError('closed', `[beam] expected an agent of ${self} that runs, got a closed one`))
+      ending.abort(new RollcallError('closed', `The sidecar of ${self} is closed.`))
       await opening?.catch(() => undefined)
       current?.close()
     },

@@ -1,3 +1,5 @@
+// A sidecar's I/O for unreachable pairs: it probes a peer, and exchanges unreachability reports with the peer's agent through a relay, a third node
+// that is connected to the peer. agent/loop/pair-partition.ts explains the protocol and makes the decisions.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -6,7 +8,7 @@ import { callServer } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
 import type { UnreachableReport, PairProbe } from '../distribution.ts'
 import type { Identity } from '../erlang/identity.ts'
-import { SPEAKER } from '../erlang/leave-notices.ts'
+import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 import {
   explainStep,
@@ -17,60 +19,60 @@ import {
 } from '../erlang/preflight.ts'
 import type { SidecarConnection } from './connection.ts'
 
-/** What the pairs of one node need. */
-export interface PairsOptions {
+/** What {@link createPairProbe} needs. */
+export interface PairProbeOptions {
   /** The BEAM node. */
   readonly self: NodeName
   /** The names of this agent. */
   readonly identity: Identity
   readonly epmdPort: number
-  readonly sidecar: Pick<SidecarConnection, 'connection' | 'complain' | 'onComplaint'>
+  readonly sidecar: Pick<SidecarConnection, 'connection' | 'setReport' | 'onReport'>
   /** Rejects if a dial of the peer would hang. */
   readonly requireOpen: (peer: NodeName, signal: AbortSignal) => Promise<void>
 }
 
-// A healthy node answers within milliseconds.
-const ANSWER_MS = 2_000
-// One of them is mostly enough. More would only cost time where this agent reaches nobody.
-const MAX_WITNESSES = 3
+// A healthy node responds within milliseconds.
+const RESPONSE_TIMEOUT_MS = 2_000
+// One relay is usually enough. More would only cost time when this agent cannot reach any node.
+const MAX_RELAYS = 3
 const MAX_REMEMBERED = 1_000
 /** The step for each error of `requireOpen`. */
-const SILENT_STEPS: Readonly<Record<string, FailedStep>> = { epmd_unreachable: 'epmd', port_unreachable: 'port' }
+const STEP_BY_CODE: Readonly<Record<string, FailedStep>> = { epmd_unreachable: 'epmd', port_unreachable: 'port' }
 /**
- * Runs at a witness. It asks the agents of the peers without connecting to one that has just left. It tries for a second: while `global` disconnects
- * nodes, a connection may last for 200 ms only.
+ * Runs on a relay. It forwards the report to the peers' agents, with `noconnect` so that it does not reconnect a peer that has just left. It retries
+ * for a second, because a connection may last only 200 ms while `global` is disconnecting nodes.
  */
 const ASK = `
   Ask = fun
     Ask(Peers, _, Tries) when Peers =:= []; Tries =:= 0 -> [];
-    Ask(Peers, Complaint, Tries) ->
-      [erlang:send({${SPEAKER}, Peer}, {complains, Complaint, self()}, [noconnect, nosuspend]) || Peer <- Peers],
-      receive {Node, _, _} = Answer -> [Answer | Ask(Peers -- [Node], Complaint, Tries)]
-      after 100 -> Ask(Peers, Complaint, Tries - 1)
+    Ask(Peers, Report, Tries) ->
+      [erlang:send({${AGENT_PROCESS}, Peer}, {complains, Report, self()}, [noconnect, nosuspend]) || Peer <- Peers],
+      receive {Node, _, _} = Reply -> [Reply | Ask(Peers -- [Node], Report, Tries)]
+      after 100 -> Ask(Peers, Report, Tries - 1)
       end
   end,
   Agent ! self(),
   receive {'$gen_call', From, {Asked, Own}} -> gen_server:reply(From, Ask(Asked, Own, 10)) after 5000 -> ok end.`
 
-/** Reads `{Node, Apart, IsOut}`. Any other term is no complaint. */
-function complaintsIn(term: Term | undefined): UnreachableReport[] {
+/** Reads `{Node, Apart, IsOut}`. Returns no report for any other term. */
+function readReport(term: Term | undefined): UnreachableReport[] {
   const [node, apart, isOut] = isTuple(term, 3) ? term.elements : []
   if (!isAtom(node) || !Array.isArray(apart) || !apart.every((each) => isAtom(each))) return []
   return [{ node: node.name, apart: namesOf(apart), isOut: isAtom(isOut, 'true') }]
 }
 
-/** What a node can find out about a peer that it cannot connect to. It makes no connection that `global` notices. */
-export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOptions): PairProbe {
+/** Creates the pair probe of one node. It opens no connection that `global` notices. */
+export function createPairProbe({ cookie, port, tls }: BeamConfig, options: PairProbeOptions): PairProbe {
   const { self, identity, epmdPort, sidecar, requireOpen } = options
-  const dialOptions = { cookie, port, tls, epmd: { port: epmdPort }, stepTimeoutMs: ANSWER_MS }
+  const dialOptions = { cookie, port, tls, epmd: { port: epmdPort }, stepTimeoutMs: RESPONSE_TIMEOUT_MS }
   /** The step at which the last check of each peer failed. */
   const failedSteps = new Map<NodeName, FailedStep>()
 
-  /** Asks a peer what it requires in the handshake with this node. Rejects if the agent cannot reach it, or if it runs no Erlang. */
+  /** Asks a peer what it requires in the handshake with this node. Rejects if the agent cannot reach it, or if it is not an Erlang node. */
   async function rulesOf(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules> {
     const connection = await identity.dial(peer, { ...dialOptions, signal })
     try {
-      return await readHandshakeRules(connection, self, { timeoutMs: ANSWER_MS, signal })
+      return await readHandshakeRules(connection, self, { timeoutMs: RESPONSE_TIMEOUT_MS, signal })
     } finally {
       connection.close()
     }
@@ -79,18 +81,18 @@ export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOpt
   async function findFailedStep(peer: NodeName, signal: AbortSignal): Promise<FailedStep | undefined> {
     try {
       await requireOpen(peer, signal)
-      // Without the peer's rules the probe would miss a wrong cookie. An allow list makes the node try a hidden connection instead.
+      // Without the peer's rules the probe would miss a wrong cookie. Claiming an allow list makes the node try a hidden connection instead.
       const rules = await rulesOf(peer, signal).catch(() => ({ hasAllowList: true }))
       return await runPreflight(await sidecar.connection(), { node: peer, rules }, { signal })
     } catch (error) {
       signal.throwIfAborted()
-      return SILENT_STEPS[describeError(error).code] ?? 'dial'
+      return STEP_BY_CODE[describeError(error).code] ?? 'dial'
     }
   }
 
-  /** Asks all peers over one connection to a witness: a second one with the same name would replace it. */
-  async function askOne(witness: NodeName, question: Term, signal: AbortSignal) {
-    const connection = await identity.dial(witness, { ...dialOptions, signal })
+  /** Asks all peers over one connection to a relay: a second one with the same name would replace it. */
+  async function askThrough(relay: NodeName, request: Term, signal: AbortSignal) {
+    const connection = await identity.dial(relay, { ...dialOptions, signal })
     const end = () => connection.close()
     signal.addEventListener('abort', end, { once: true })
     try {
@@ -98,11 +100,11 @@ export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOpt
       started.catch(() => {})
       await evaluateLinked(connection, ASK, (received) => {
         if (received.type === 'message' && isKind(received.term, 'pid')) resolve(received.term)
-        // A member in JavaScript runs no Erlang.
-        else if (received.type !== 'message') reject(new Error(`${witness} runs no Erlang`))
+        // A JavaScript node cannot evaluate Erlang.
+        else if (received.type !== 'message') reject(new Error(`${relay} is not an Erlang node.`))
       })
-      const answer = await callServer(connection, await started, question, { timeoutMs: ANSWER_MS, signal })
-      return Array.isArray(answer) ? answer.flatMap(complaintsIn) : []
+      const result = await callServer(connection, await started, request, { timeoutMs: RESPONSE_TIMEOUT_MS, signal })
+      return Array.isArray(result) ? result.flatMap(readReport) : []
     } finally {
       signal.removeEventListener('abort', end)
       end()
@@ -110,19 +112,19 @@ export function createPairs({ cookie, port, tls }: BeamConfig, options: PairsOpt
   }
 
   return {
-    listen: (hear) => sidecar.onComplaint((term) => complaintsIn(term).forEach(hear)),
+    listen: (listener) => sidecar.onReport((term) => readReport(term).forEach(listener)),
 
-    async exchange({ node, apart, isOut }, { peers, witnesses, signal }) {
+    async exchange({ node, apart, isOut }, { peers, witnesses: relays, signal }) {
       const own = tuple(atom(node), apart.map(atom), atom(String(isOut)))
-      await sidecar.complain(own)
-      const answers: UnreachableReport[] = []
-      for (const witness of witnesses.slice(0, MAX_WITNESSES)) {
-        const silent = peers.filter((peer) => answers.every((answer) => answer.node !== peer))
+      await sidecar.setReport(own)
+      const reports: UnreachableReport[] = []
+      for (const relay of relays.slice(0, MAX_RELAYS)) {
+        const silent = peers.filter((peer) => reports.every((report) => report.node !== peer))
         if (silent.length === 0) break
-        answers.push(...(await askOne(witness, tuple(silent.map(atom), own), signal).catch(() => [])))
+        reports.push(...(await askThrough(relay, tuple(silent.map(atom), own), signal).catch(() => [])))
         signal.throwIfAborted()
       }
-      return answers
+      return reports
     },
 
     async canMeet(peer, signal) {

@@ -1,3 +1,5 @@
+// Checks a peer's port before the node dials it. Behind a firewall that drops packets, `net_kernel` would wait for 7 s, and meanwhile refuse the
+// peer's own dial. A peer that can only make outbound connections would then never get in.
 import { lookup } from 'node:dns/promises'
 import { connect, isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -7,46 +9,46 @@ import { portUnreachable } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
 import { established } from '../../../beam/socket.ts'
 
-/** Where the peer of a dial listens. */
+/** How to find the port of a peer. */
 export interface ProbeOptions {
   /** The BEAM node that is to dial. */
   readonly self: NodeName
   /** The distribution port. Without it, the peer's epmd is asked. */
   readonly port: number | undefined
   readonly epmdPort: number
-  /** Whether the node finds its peers by another module than `erl_epmd`, so that this agent cannot know their addresses and ports. */
-  readonly hasOwnEpmd: () => Promise<boolean>
+  /** Whether the node finds its peers with a custom epmd module, so that this agent cannot know their addresses and ports. */
+  readonly hasCustomEpmd: () => Promise<boolean>
   readonly signal: AbortSignal
 }
 
-// A lost packet is repeated after 1 s.
-const ANSWER_MS = 1_500
+// Long enough for TCP to retransmit a lost packet, which takes 1 s.
+const RESPONSE_TIMEOUT_MS = 1_500
 
 /**
- * Rejects if the port of a peer is silent, as behind a firewall that drops packets. `net_kernel` would wait for 7 s, and meanwhile refuse the peer's own
- * dial. It forbids nothing where the agent cannot judge: if it is in another network than its node, or cannot know the port.
+ * Rejects if connecting to the peer's epmd or port times out. Resolves where the agent cannot tell: if it is not on its node's network, or cannot
+ * know the port.
  */
 export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Promise<void> {
-  const { self, port, epmdPort, hasOwnEpmd, signal } = options
+  const { self, port, epmdPort, hasCustomEpmd, signal } = options
   const own = await ownAddress(self)
   if (own === undefined) return
-  const wait = { signal, timeoutMs: ANSWER_MS }
+  const wait = { signal, timeoutMs: RESPONSE_TIMEOUT_MS }
   const host = hostOf(peer)
   try {
     const found = port ?? (await lookUpPort(basenameOf(peer), { host, port: epmdPort, ...wait }))
-    // The firewall may know the node by its address.
-    const isAlike = isIP(own) === isIP(host) && isLoopback(own) === isLoopback(host)
-    const socket = connect({ host, port: found, ...(isAlike && { localAddress: own }) })
+    // Connect from the node's own address, because firewall rules may depend on it.
+    const canBind = isIP(own) === isIP(host) && isLoopback(own) === isLoopback(host)
+    const socket = connect({ host, port: found, ...(canBind && { localAddress: own }) })
     await established(socket, 'connect', { ...wait, failure: (cause) => portUnreachable(peer, found, cause) })
     socket.destroy()
   } catch (error) {
     signal.throwIfAborted()
-    // Any other failure is quick, and the node finds its cause itself.
-    if (isSilence(error) && !(await hasOwnEpmd())) throw error
+    // Any other failure is quick, so the node can go ahead and dial.
+    if (isTimeout(error) && !(await hasCustomEpmd())) throw error
   }
 }
 
-/** The address of the node, if it is one of this machine. */
+/** The address of the node, if it belongs to this machine. */
 async function ownAddress(self: NodeName): Promise<string | undefined> {
   const host = hostOf(self)
   const address = isIP(host) > 0 ? host : (await lookup(host).catch(() => undefined))?.address
@@ -55,6 +57,6 @@ async function ownAddress(self: NodeName): Promise<string | undefined> {
   return all.some((each) => each.address === address) ? address : undefined
 }
 
-function isSilence(error: unknown): boolean {
+function isTimeout(error: unknown): boolean {
   return error instanceof RollcallError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ETIMEDOUT'
 }

@@ -8,21 +8,21 @@ const SELF = 'a@10.0.0.1'
 const [B, C] = ['b@10.0.0.2', 'c@10.0.0.3'] as const
 const { signal } = new AbortController()
 
-/** A mesh that stores each connection as a file and logs its calls in another file. */
+/** A distribution that stores each connection as a file and logs its calls in another file. */
 async function setUp(t: TestContext, { list = `ls $0/links` } = {}) {
-  const folder = await mkdtemp('/tmp/rollcall-mesh-')
-  t.after(() => rm(folder, { recursive: true }))
-  await mkdir(`${folder}/links`)
+  const directory = await mkdtemp('/tmp/rollcall-mesh-')
+  t.after(() => rm(directory, { recursive: true }))
+  await mkdir(`${directory}/links`)
   const note = 'echo $1 $2 $3 >>$0/calls'
   const mesh = createExecDistribution(
     {
-      connect: ['sh', '-c', `${note}; touch $0/links/$1`, folder, '{node}', '{host}', 'p{port}'],
-      disconnect: ['sh', '-c', `${note}; rm $0/links/$1`, folder, '{node}', '{host}'],
-      list: ['sh', '-c', list, folder],
+      connect: ['sh', '-c', `${note}; touch $0/links/$1`, directory, '{node}', '{host}', 'p{port}'],
+      disconnect: ['sh', '-c', `${note}; rm $0/links/$1`, directory, '{node}', '{host}'],
+      list: ['sh', '-c', list, directory],
     },
     { self: SELF },
   )
-  const calls = async () => (await readFile(`${folder}/calls`, 'utf8')).trimEnd().split('\n')
+  const calls = async () => (await readFile(`${directory}/calls`, 'utf8')).trimEnd().split('\n')
   return { mesh, calls }
 }
 
@@ -73,7 +73,7 @@ test('a program that fails is an error with its output', async () => {
     { connect: ['sh', '-c', 'echo refused >&2; exit 1'], disconnect: ['false'], list: ['false'] },
     { self: SELF },
   )
-  await assert.rejects(mesh.connect(B, { signal }), { code: 'program_failed', message: /got 1: refused/ })
+  await assert.rejects(mesh.connect(B, { signal }), { code: 'program_failed', message: /\b1\b.*refused/ })
   await assert.rejects(mesh.disconnect(B, { reason: 'absent', signal }), { code: 'program_failed' })
   await assert.rejects(mesh.list(), { code: 'program_failed' })
 })

@@ -1,4 +1,4 @@
-// Turns the addresses of one source, and the scans of them, into members. This module does no I/O.
+// Turns the addresses that one source lists, and the results of scanning them, into members. This module does no I/O.
 import { listNames } from '../../../../core/common/excerpt.ts'
 import { byName, type Member } from '../../../../core/model/member.ts'
 import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
@@ -14,10 +14,10 @@ export interface ListedAddress {
 /** The members at the listed addresses. */
 export interface NamedMembers {
   readonly members: Member[]
-  /** What an operator should know, a sentence each. */
+  /** What an operator should know. */
   readonly warnings: readonly { readonly type: 'node_ignored' | 'similar_basenames'; readonly message: string }[]
-  /** Says at which addresses no member was found. Undefined if each has one. */
-  readonly vacancy: string | undefined
+  /** A warning that names the addresses at which no member was found. Undefined if each has one. */
+  readonly emptyAddressWarning: string | undefined
 }
 
 /** What is known about the addresses of one source. */
@@ -26,15 +26,15 @@ export interface Directory {
   set(host: string, scan: HostScan): void
   delete(host: string): void
   readonly needsProof: (node: NodeName, host: string) => boolean
-  /** A node that was replaced at its address is `leaving` in it, so that the plan never dials it again. */
+  /** Lists the members. A node that was replaced at its address is `leaving`, so that the plan never dials it again. */
   list(addresses: readonly ListedAddress[]): NamedMembers
-  /** Forgets the replaced nodes. Call it when the plan has got them. */
+  /** Forgets the replaced nodes. Call it once the plan has seen them. */
   dropReplaced(): void
 }
 
 /** What {@link createDirectory} needs. */
 export interface DirectoryOptions {
-  /** Whether each basename is a cluster of its own. */
+  /** Whether each basename is a separate cluster. */
   readonly isSplit: boolean
   /** Whether a basename counts only after one of its nodes has proven the cookie. */
   readonly requiresCookie: boolean
@@ -64,7 +64,9 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
   /** Of two addresses with one name, the better claim wins. A pod that has moved is still listed at its old address for a while. */
   function rankOf(hosted: HostedNode): number {
     if (hosted.state !== 'running') return 0
-    return isConnected(hosted) ? 4 : hosted.hasCookie === undefined ? 2 : hosted.hasCookie ? 3 : 1
+    if (isConnected(hosted)) return 4
+    if (hosted.hasCookie === undefined) return 2
+    return hosted.hasCookie ? 3 : 1
   }
 
   function dropUnusedBasenames(): void {
@@ -72,23 +74,23 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
     for (const basename of basenames.keys()) if (!used.has(basename)) basenames.delete(basename)
   }
 
-  function describeVacancy(addresses: readonly ListedAddress[]): string | undefined {
-    const vacant = addresses.filter(
+  function describeEmptyAddresses(addresses: readonly ListedAddress[]): string | undefined {
+    const empty = addresses.filter(
       ({ host, status }) => status === 'up' && scans.get(host)?.nodes.some(isMember) === false,
     )
-    const [epmdError = ''] = vacant.flatMap(({ host }) => scans.get(host)?.epmdError ?? [])
-    return vacant.length === 0
+    const [epmdError = ''] = empty.flatMap(({ host }) => scans.get(host)?.epmdError ?? [])
+    return empty.length === 0
       ? undefined
-      : `No member was found at ${listNames(vacant.map(({ host }) => host))}. ${epmdError}`.trimEnd()
+      : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${epmdError}`.trimEnd()
   }
 
   /** The basenames that have only ever had one node. */
-  function singles(members: readonly Member[]): string[] {
+  function loneBasenames(members: readonly Member[]): string[] {
     const groups = Map.groupBy(members, ({ node }) => basenameOf(node))
     return [...basenames].flatMap(([basename, known]) => {
-      const own = groups.get(basename) ?? []
-      known.hadPeers ||= own.length > 1
-      return !known.hadPeers && own[0]?.status === 'up' ? basename : []
+      const named = groups.get(basename) ?? []
+      known.hadPeers ||= named.length > 1
+      return !known.hadPeers && named[0]?.status === 'up' ? basename : []
     })
   }
 
@@ -133,7 +135,7 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
         if (!isMember(hosted)) {
           if (hasCookie === false)
             ignored.push(
-              `${node} has another cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`,
+              `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`,
             )
         } else if (first === undefined) {
           members.set(node, { node, status, ...(id && { id }), ...(port && { address: { host, port } }) })
@@ -142,12 +144,12 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
         }
       }
       const sorted = [...members.values()].sort(byName)
-      const hints = isSplit ? suggestPatterns(singles(sorted)) : []
+      const hints = isSplit ? suggestPatterns(loneBasenames(sorted)) : []
       const warnings = [
         ...ignored.sort().map((message) => ({ type: 'node_ignored' as const, message })),
         ...hints.map((message) => ({ type: 'similar_basenames' as const, message })),
       ]
-      return { members: sorted, warnings, vacancy: describeVacancy(addresses) }
+      return { members: sorted, warnings, emptyAddressWarning: describeEmptyAddresses(addresses) }
     },
 
     dropReplaced() {

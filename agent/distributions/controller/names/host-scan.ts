@@ -1,7 +1,7 @@
 // Finds out which nodes run at one address. It connects to that address only.
 //
-// Invariant: silence ends no name. A node counts as stopped only when its own port is closed or has another node, and epmd does not list it. An
-// epmd that is unreachable, or that has just restarted, therefore never makes a healthy node missing.
+// Invariant: a timeout never makes a node missing. A node counts as stopped only when another node has its port, or when that port is closed and epmd
+// does not list it. So an epmd that is unreachable, or that has just restarted, never removes a healthy node.
 import { describeError } from '../../../../core/common/error.ts'
 import { excerpt } from '../../../../core/common/excerpt.ts'
 import { type Dialable, whyNotDialable } from '../../../../core/model/allowlist.ts'
@@ -40,15 +40,15 @@ export interface HostedNode {
 /** The result of a scan, and the input of the next one. */
 export interface HostScan {
   readonly nodes: readonly HostedNode[]
-  /** Why something at this address cannot be a member, a sentence each. */
+  /** Why something at this address cannot be a member, one message each. */
   readonly problems: readonly string[]
-  /** Why epmd did not answer. */
+  /** Why epmd did not respond. */
   readonly epmdError?: string | undefined
   /** The ports at which a handshake failed. */
   readonly failed: ReadonlyMap<number, ProbeBackoff & { readonly problem: string }>
 }
 
-/** When to repeat a question that writes to the log of a node. */
+/** The backoff for a probe that writes to a node's log. */
 export interface ProbeBackoff {
   readonly waitMs: number
   readonly retryAt: number
@@ -58,12 +58,12 @@ export interface ProbeBackoff {
 
 /** What {@link scanHost} needs. */
 export interface ScanOptions extends SocketSeam {
-  /** The port of all nodes, or that of their epmd. */
+  /** The port of all nodes, or their epmd's port. */
   readonly ports: { readonly node: number } | { readonly epmd: number }
   readonly probe: NameProbe
   readonly dialable: Dialable
   readonly isWanted: (basename: string) => boolean
-  /** Whether the controller has a connection to this incarnation. It is not asked then. */
+  /** Whether the controller has a connection to this incarnation. It is not probed then. */
   readonly isConnected: (node: HostedNode) => boolean
   /** Whether a node that has not proven the cookie must do so. */
   readonly needsProof: (node: NodeName, host: string) => boolean
@@ -72,7 +72,7 @@ export interface ScanOptions extends SocketSeam {
   readonly signal: AbortSignal
 }
 
-/** The scan of an address that was never asked. */
+/** The scan of an address that was never scanned. */
 export const NO_SCAN: HostScan = { nodes: [], problems: [], failed: new Map() }
 
 // An application may set its cookie a moment after its start, so the first waits are short.
@@ -87,8 +87,8 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
   const found = new Map<NodeName, HostedNode>()
   const problems: string[] = []
   const failed = new Map<number, ProbeBackoff & { problem: string }>()
-  /** The ports that gave a clear answer. */
-  const answered = new Map<number, 'closed' | 'open'>()
+  /** The ports that gave a clear result. */
+  const portStates = new Map<number, 'closed' | 'open'>()
 
   const isWaiting = (backoff?: ProbeBackoff) =>
     backoff !== undefined && backoff.cookie === cookie() && now() < backoff.retryAt
@@ -96,7 +96,7 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     before.nodes.find((each) => each.node === name && each.creation === creation)
   const isCandidate = ({ name, flags }: Introduction) => isVisible(flags) && isWanted(basenameOf(name))
 
-  function longer(backoff: ProbeBackoff | undefined): ProbeBackoff {
+  function nextBackoff(backoff: ProbeBackoff | undefined): ProbeBackoff {
     const waitMs = backoff === undefined ? BACKOFF.firstMs : Math.min(BACKOFF.maxMs, 2 * backoff.waitMs)
     return { waitMs, retryAt: now() + waitMs, cookie: cookie() }
   }
@@ -109,14 +109,14 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
 
   async function ask(port: number): Promise<void> {
     const peer = await probe({ host, port }, { needsProof: mustProve, signal })
-    answered.set(port, 'open')
+    portStates.set(port, 'open')
     if (!isCandidate(peer)) return
     const problem = whyUnusable(peer.name, host, options.dialable)
     if (problem !== undefined) return void problems.push(problem)
     const { seenAt = now(), hasCookie, backoff } = earlier(peer) ?? {}
     const proof = {
       hasCookie: peer.hasCookie ?? hasCookie,
-      backoff: peer.hasCookie === false ? longer(backoff) : backoff,
+      backoff: peer.hasCookie === false ? nextBackoff(backoff) : backoff,
     }
     found.set(peer.name, { node: peer.name, port, creation: peer.creation, state: 'running', seenAt, ...proof })
   }
@@ -127,9 +127,9 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     if (failure !== undefined && isWaiting(failure)) return void failed.set(port, failure)
     await ask(port).catch((error: unknown) => {
       const { code, message } = describeError(error)
-      if (isRefusal(error)) answered.set(port, 'closed')
-      const problem = `The node on port ${port} of ${host} did not say its name. ${message}`
-      if (code !== 'port_unreachable') failed.set(port, { ...longer(failure), problem })
+      if (isRefusal(error)) portStates.set(port, 'closed')
+      const problem = `The node on port ${port} of ${host} did not send its name. ${message}`
+      if (code !== 'port_unreachable') failed.set(port, { ...nextBackoff(failure), problem })
       else if (registered?.some((each) => each.port === port)) problems.push(problem)
     })
   }
@@ -141,7 +141,7 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     const port = entry?.port ?? hosted.port ?? ('node' in options.ports ? options.ports.node : undefined)
     if (port === undefined) return registered === undefined ? 'silent' : 'stopped'
     // A firewall can make the port of a registered node look closed.
-    const isGone = answered.get(port) === 'open' || (answered.get(port) === 'closed' && entry === undefined)
+    const isGone = portStates.get(port) === 'open' || (portStates.get(port) === 'closed' && entry === undefined)
     return isGone ? 'stopped' : 'silent'
   }
 
@@ -177,5 +177,5 @@ function whyUnusable(name: string, host: string, dialable: Dialable): string | u
   const about = `The node at ${host} calls itself ${name}`
   if (isElsewhere) return `${about}, so the others would dial ${named}. Name it after the listed address.`
   if (whyNotDialable({ node: name }, dialable) === undefined) return undefined
-  return `${about}, and ${named} is outside the topology's hosts. Add it there.`
+  return `${about}, and ${named} is outside the topology's hosts. Add it to hosts.`
 }

@@ -11,7 +11,7 @@ import { systemClock } from '../../../../runtime/clock.ts'
 import { retryAfterCollision } from '../collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
 
-/** What a node said about itself. `hasCookie` is absent if it was not tested. */
+/** What a node sent about itself. `hasCookie` is absent if it was not tested. */
 export type ProbedNode = Introduction & { readonly hasCookie?: boolean }
 
 /** Rejects with `port_unreachable`, or with the error of a handshake that ended before the node's name. */
@@ -20,7 +20,7 @@ export type NameProbe = (
   options: { readonly needsProof: (peer: Introduction) => boolean; readonly signal: AbortSignal },
 ) => Promise<ProbedNode>
 
-/** A healthy node answers within milliseconds. */
+/** A healthy node responds within milliseconds. */
 export const PROBE_TIMEOUT_MS = 2_000
 
 /**
@@ -31,14 +31,14 @@ export function createNameProbe(
   names: readonly NodeName[],
   { cookies, ...transport }: SocketSeam & { tls: BeamConfig['tls']; cookies: Cookies | undefined },
 ): NameProbe {
-  const askers = names.map((name) => createNode(name))
-  /** The last question to each port. A node turns down a second handshake under one name. */
+  const localNodes = names.map((name) => createNode(name))
+  /** The last probe of each port. Probes are queued, because a node rejects a concurrent handshake under the same name. */
   const queues = new Map<string, Promise<unknown>>()
 
   async function probe(...[endpoint, { needsProof, signal }]: Parameters<NameProbe>): Promise<ProbedNode> {
     let refusal: unknown
-    for (const self of askers) {
-      let heard: ProbedNode | undefined
+    for (const self of localNodes) {
+      let probed: ProbedNode | undefined
       const askWith = (cookie: string) =>
         identifyAt(endpoint, {
           ...transport,
@@ -47,19 +47,20 @@ export function createNameProbe(
           challenges: cookies?.challenges,
           stepTimeoutMs: PROBE_TIMEOUT_MS,
           cookieFor(introduction, { isConnected }) {
-            heard = cookies !== undefined && needsProof(introduction) ? { ...introduction, hasCookie: true } : undefined
+            probed =
+              cookies !== undefined && needsProof(introduction) ? { ...introduction, hasCookie: true } : undefined
             // A proof under the controller's own name would replace its connection, which is proof enough.
-            return heard === undefined || isConnected ? undefined : cookie
+            return probed === undefined || isConnected ? undefined : cookie
           },
         })
       try {
         const ask = () => withEachCookie(cookies?.all() ?? [], askWith)
         const peer = await retryAfterCollision(ask, { clock: systemClock, signal })
-        return heard ?? peer
+        return probed ?? peer
       } catch (error) {
         const { code } = describeError(error)
-        if (heard !== undefined && (code === 'cookie_rejected' || code === 'digest_wrong'))
-          return { ...heard, hasCookie: false }
+        if (probed !== undefined && (code === 'cookie_rejected' || code === 'digest_wrong'))
+          return { ...probed, hasCookie: false }
         if (code !== 'not_allowed') throw error
         refusal = error
       }
@@ -70,12 +71,12 @@ export function createNameProbe(
   return async (endpoint, options) => {
     const key = `${endpoint.host} ${endpoint.port}`
     const start = () => probe(endpoint, options)
-    const own = queues.get(key)?.then(start, start) ?? start()
-    queues.set(key, own)
+    const queued = queues.get(key)?.then(start, start) ?? start()
+    queues.set(key, queued)
     try {
-      return await own
+      return await queued
     } finally {
-      if (queues.get(key) === own) queues.delete(key)
+      if (queues.get(key) === queued) queues.delete(key)
     }
   }
 }

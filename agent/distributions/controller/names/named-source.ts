@@ -1,5 +1,8 @@
-// Addresses from the source, names from the nodes. A source without a plain basename runs as usual, but only the hosts of its members are used. This
-// wrapper scans them, and gives ordinary observations with the names, ports and incarnations that it finds. No source knows of it.
+// Node name discovery: the source supplies the addresses, and the nodes supply their names. A source without a plain basename runs as usual, but only
+// the hosts of its members are used. This wrapper scans them, and yields ordinary observations with the names, ports and incarnations that it finds.
+// The sources need not know about it.
+//
+// host-scan.ts scans one address, scan-schedule.ts decides when, and directory.ts turns the scans into members.
 import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf, type SourceConfig } from '../../../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../../../core/config/controller.ts'
@@ -26,7 +29,7 @@ import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
 /** What the sources need to know about their controller. */
 export interface NamingOptions extends SocketSeam {
   readonly self: NodeName
-  /** The prefix of the basename under which nodes are asked. Two processes on one host need two. */
+  /** The prefix of the name under which the nodes are probed. Two processes on one host need different prefixes. */
   readonly asker: string
   /** Without them, nodes with another cookie are listed too. */
   readonly cookies: Cookies | undefined
@@ -38,21 +41,21 @@ export interface NamingOptions extends SocketSeam {
   readonly stateOf?: (source: string) => SourceState | undefined
 }
 
-// The source makes its names with this basename.
+// The wrapped source builds its node names with this basename.
 const PLACEHOLDER = '_'
-// `bin/app rpc` and `bin/app remote` of an Elixir release. They are hidden, and live too briefly to be asked.
+// The nodes of `bin/app rpc` and `bin/app remote` of an Elixir release. They are hidden, and live too briefly to be asked.
 const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-/
-// A new address that does not answer delays an observation for this long.
+// A new address that does not respond delays an observation for this long.
 const NEW_ADDRESS_MS = 300
 const MAX_WARNINGS = 5
 
-/** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with whole names, as it is. */
+/** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with full node names, unwrapped. */
 export function createSourceOpener(config: Config, naming: NamingOptions): typeof openSource {
   const { self, asker, cookies, creationOf, openSocket } = naming
   const beam = controllerOf(config)
   const ownNames = wireNames(self, { isDefault: config.isDefaultName ?? config.node === undefined })
-  const askerName = withRingPrefix(nodeName(`${asker}-${basenameOf(self)}`, hostOf(self)))
-  const probe = createNameProbe([askerName, ...ownNames], { tls: beam?.tls, cookies, openSocket })
+  const probeName = withRingPrefix(nodeName(`${asker}-${basenameOf(self)}`, hostOf(self)))
+  const probe = createNameProbe([probeName, ...ownNames], { tls: beam?.tls, cookies, openSocket })
 
   return async (source, opening) => {
     const pattern = basenamePattern(source)
@@ -89,7 +92,7 @@ async function openNamedSource(
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
   let addresses: readonly ListedAddress[] = []
-  /** The members that are not asked: those that the source has named itself, and those outside `hosts`, which the plan reports. */
+  /** The members that are not scanned: those that the source has named itself, and those outside `hosts`, which the plan reports. */
   let others: readonly Member[] = []
   let reported: ReadonlySet<string> = new Set()
   let lastAt = 0
@@ -98,7 +101,7 @@ async function openNamedSource(
     directory.set(host, { ...NO_SCAN, nodes: stored.filter(({ node }) => options.isWanted(basenameOf(node))) })
   }
 
-  function take(observation: Observation): void {
+  function updateAddresses(observation: Observation): void {
     if (observation.outcome === 'failed') return
     const isAddress = (member: Member) =>
       basenameOf(member.node) === PLACEHOLDER && whyNotDialable(member, dialable) === undefined
@@ -134,8 +137,12 @@ async function openNamedSource(
     return running
   }
 
-  /** An observation of the source with the names of now. It is dated `at`, because the plan ignores one that is not newer than the last. */
-  function observe(given: Observation, { members: named, warnings, vacancy }: NamedMembers, at: number): Observation {
+  /** The source's observation with the current names. Its time always advances, because the plan ignores one that is not newer than the last. */
+  function observe(
+    given: Observation,
+    { members: named, warnings, emptyAddressWarning }: NamedMembers,
+    at: number,
+  ): Observation {
     // A single lookup prints its notices itself.
     const unreported = opening.listenMs === undefined ? warnings.filter(({ message }) => !reported.has(message)) : []
     for (const { type, message } of unreported) emitEvent(log, { type, source: config.id }, message)
@@ -146,7 +153,8 @@ async function openNamedSource(
     if (rest.outcome === 'failed') return { ...given, at: lastAt, ...(members.length > 0 && { members }) }
     directory.dropReplaced()
     const notices = [...noticesOf(rest, rest.members.length)]
-    if (vacancy !== undefined) notices.push({ kind: 'warning', code: 'address_without_node', message: vacancy })
+    if (emptyAddressWarning !== undefined)
+      notices.push({ kind: 'warning', code: 'address_without_node', message: emptyAddressWarning })
     for (const { type, message } of warnings.slice(0, MAX_WARNINGS))
       notices.push({ kind: 'warning', code: type, message })
     return {
@@ -185,11 +193,11 @@ async function openNamedSource(
     async function follow(): Promise<void> {
       for await (const observation of source.watch(signal)) {
         latest = undefined
-        take(observation)
+        updateAddresses(observation)
         const scans = addresses.filter(({ host }) => !schedule.wasScanned(host)).map(({ host }) => scanAndWake(host))
-        // The first observation must have all nodes that answer. Otherwise a node could be taken for the first of its cluster.
+        // The first observation must have all nodes that respond. Otherwise a node could be taken for the first of its cluster.
         const limit = { ms: sent === undefined ? Infinity : NEW_ADDRESS_MS, signal, clock }
-        await withTimeout(limit, (own) => Promise.race([Promise.all(scans), clock.sleep(Infinity, own)]))
+        await withTimeout(limit, (callSignal) => Promise.race([Promise.all(scans), clock.sleep(Infinity, callSignal)]))
         if (signal.aborted) return
         taken = Promise.withResolvers()
         latest = observation
@@ -228,18 +236,18 @@ async function openNamedSource(
     watch,
     async look(signal) {
       const given = await source.look(signal)
-      take(given)
+      updateAddresses(given)
       await Promise.all(addresses.map(({ host }) => scan(host, signal)))
       return observe(given, directory.list(addresses), given.at)
     },
   }
 }
 
-/** The nodes of an earlier run. They stay listed until their addresses say otherwise. */
+/** The nodes of an earlier run. They stay listed until a scan shows that they have stopped. */
 function storedNodes(state: SourceState | undefined): (HostedNode & { host: string })[] {
   return [...(state?.listed ?? []), ...Object.keys(state?.missing ?? {})].map((node) => {
     const { id, address } = state?.details[node] ?? {}
-    // Under a plain basename, the id was that of the source, and there was no address.
+    // Under a plain basename, the id came from the source, and there was no address.
     const creation = address !== undefined && /^\d+$/.test(id ?? '') ? Number(id) : undefined
     return {
       node,

@@ -6,6 +6,6 @@ export function suggestPatterns(basenames: readonly string[]): string[] {
   return [...byWord].flatMap(([word, similar]) => {
     if (word === '' || similar.length < 2) return []
     const advice = `If they belong to one cluster, write basename: "${word}*" in the source.`
-    return `${listNames(similar)} are not connected to each other, because each basename is a cluster of its own. ${advice}`
+    return `${listNames(similar)} are not connected to each other, because each basename is a separate cluster. ${advice}`
   })
 }

@@ -18,16 +18,16 @@ export interface ScanSchedule {
 
 /** How often to call `due`. */
 export const SCAN_TICK_MS = 100
-// After this time, nobody waits for a node any more.
+// After this time, a missing node is no longer expected back soon.
 const AWAITED_MS = 120_000
-// Each address that lacks a node adds this much to the wait of all.
-const SHARE_MS = 5
-const SHORTEST_INTERVAL_MS = 1_000
+// Caps the total rate of scans: each address that lacks a node adds this much to the wait.
+const WAIT_PER_ADDRESS_MS = 5
+const MIN_INTERVAL_MS = 1_000
 
 /** Creates the schedule of one source. With an interval of 0, an address is scanned again only while it lacks a node. */
 export function createScanSchedule({ intervalMs, now }: { intervalMs: number; now: () => number }): ScanSchedule {
   const hosts = new Map<string, { scannedAt: number; connected: number; expected: number; changedAt: number }>()
-  const settledMs = intervalMs === 0 ? Infinity : Math.max(SHORTEST_INTERVAL_MS, intervalMs)
+  const settledMs = intervalMs === 0 ? Infinity : Math.max(MIN_INTERVAL_MS, intervalMs)
 
   function isAwaited({ host, connected, isLeaving }: AddressCount): boolean {
     const known = hosts.get(host)
@@ -42,7 +42,7 @@ export function createScanSchedule({ intervalMs, now }: { intervalMs: number; no
     due(addresses) {
       const awaited = new Set(addresses.filter(isAwaited))
       return addresses.flatMap((address) => {
-        const waitMs = awaited.has(address) ? SHARE_MS * awaited.size : settledMs
+        const waitMs = awaited.has(address) ? WAIT_PER_ADDRESS_MS * awaited.size : settledMs
         // The clock may have been set back.
         return Math.abs(now() - (hosts.get(address.host)?.scannedAt ?? -Infinity)) >= waitMs ? address.host : []
       })

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { createClusterView, unlistedPeers } from '../../../../agent/distributions/controller/cluster-view.ts'
 import type { LinkType } from '../../../../agent/distributions/erlang/link-types.ts'
 
-/** The views of nodes that answer in the order of `nodes`. Each pair is connected, except those in `apart`. */
+/** The views of nodes that respond in the order of `nodes`. Each pair is connected, except those in `apart`. */
 function viewsOf(nodes: string, ...apart: string[]) {
   const isApart = (a: string, b: string) => a === b || apart.includes(a + b) || apart.includes(b + a)
   const names = nodes.split('')
@@ -22,12 +22,12 @@ describe('the mesh of a cluster', () => {
     )
   })
 
-  test('leaves out one of two nodes that are not connected: the one that answered last', () => {
+  test('excludes one of two nodes that are not connected: the one that responded last', () => {
     assert.equal(meshOf(viewsOf('abcd', 'bd')), 'abc')
     assert.equal(meshOf(viewsOf('adcb', 'bd')), 'adc')
   })
 
-  test('leaves out the one of two that is stopping', () => {
+  test('excludes the one of two that is stopping', () => {
     const views = viewsOf('ab', 'ab')
     Object.assign(views.get('a') ?? {}, { isStopping: true })
     assert.equal(meshOf(views), 'b')
@@ -37,7 +37,7 @@ describe('the mesh of a cluster', () => {
     assert.equal(meshOf(viewsOf('abcde', 'ac', 'ad', 'ae', 'bc', 'bd', 'be')), 'cde')
   })
 
-  test('leaves out a node that only one side calls connected', () => {
+  test('excludes a node that only one side reports as connected', () => {
     const views = viewsOf('abc')
     views.get('c')?.links.delete('a')
     assert.equal(meshOf(views), 'ab')
@@ -52,7 +52,7 @@ describe('the mesh of a cluster', () => {
     assert.equal(meshOf(views), 'ab')
   })
 
-  test('includes a listed node that does not answer while all others are connected to it', () => {
+  test('includes a listed node that does not respond while all others are connected to it', () => {
     const views = viewsOf('abc')
     views.delete('c')
     assert.equal(meshOf(views, 'cd'), 'abc')

@@ -38,7 +38,7 @@ test('a node that has crashed stays listed, unless its build is being replaced',
   assert.deepEqual(members(), ['new@a up at a', 'old@b up at b'])
 })
 
-test('a name belongs to the address at which its node answers and has the cookie', () => {
+test('a name belongs to the address at which its node responds and has the cookie', () => {
   const { set, members, list } = open()
   set('a', { node: 'shop@pod', state: 'silent' })
   set('b', { node: 'shop@pod', creation: 2 })

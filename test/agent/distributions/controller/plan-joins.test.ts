@@ -21,7 +21,7 @@ interface Story {
   slow?: string
   failedBefore?: string
   unreachable?: string
-  /** Members that have stopped answering. */
+  /** Members that have stopped responding. */
   silent?: string
   stopping?: string
   connecting?: string
@@ -82,7 +82,7 @@ function tell(story: Story): string[] {
 }
 
 const STORIES: Record<string, Record<string, [Story, string[]]>> = {
-  'in a start from nothing': {
+  'in a cold start': {
     'all nodes connect without a probe': [{ nodes: 'a b c', newcomers: 'bc' }, ['connect ab ac bc']],
     'a single pair is probed, so that a failure has a cause': [
       { nodes: 'a b', newcomers: 'b', broken: 'ab' },
@@ -110,7 +110,7 @@ const STORIES: Record<string, Record<string, [Story, string[]]>> = {
       { nodes: 'abc x', newcomers: 'x', failedBefore: 'xb' },
       ['probe xb', 'probe xa xc', 'connect xa xb xc'],
     ],
-    'does not wait for a member that has stopped answering': [
+    'does not wait for a member that has stopped responding': [
       { nodes: 'abc x', newcomers: 'x', silent: 'c' },
       ['probe xa xb', 'connect xa xb'],
     ],

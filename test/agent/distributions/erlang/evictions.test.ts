@@ -14,7 +14,7 @@ test('a removed node that stays away may be removed again at once', () => {
   assert.equal(evictions.refusal(NODE, MINUTE + 2), undefined)
 })
 
-test('a node that is brought back within a minute is removed after a minute, then after twice as long, up to an hour', () => {
+test('a node that is reconnected within a minute is removed after a minute, then after twice as long, up to an hour', () => {
   const evictions = createEvictions()
   let now = 0
   const waits: number[] = []

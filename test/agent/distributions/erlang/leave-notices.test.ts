@@ -4,34 +4,34 @@ import { createLeaveNotices } from '../../../../agent/distributions/erlang/leave
 
 const HOUR_MS = 3_600_000
 
-test('a farewell has an age, and is over when the node says that it stays', () => {
+test('a leave notice has an age, and is withdrawn when the node announces that it stays', () => {
   let now = 1_000
-  const farewells = createLeaveNotices(() => now)
-  farewells.note('b@h', 'leaves')
+  const notices = createLeaveNotices(() => now)
+  notices.note('b@h', 'leaves')
   now += 500
-  farewells.note('c@h', 'leaves')
-  assert.deepEqual(farewells.ages(), { 'b@h': 500, 'c@h': 0 })
-  farewells.note('b@h', 'stays')
-  farewells.note('d@h', 'stays')
-  assert.deepEqual(farewells.ages(), { 'c@h': 0 })
+  notices.note('c@h', 'leaves')
+  assert.deepEqual(notices.ages(), { 'b@h': 500, 'c@h': 0 })
+  notices.note('b@h', 'stays')
+  notices.note('d@h', 'stays')
+  assert.deepEqual(notices.ages(), { 'c@h': 0 })
 })
 
-test('a clock that is set back makes no farewell last longer than it would from then on', () => {
+test('if the clock is set back, the age of a leave notice counts from then', () => {
   let now = 10 * HOUR_MS
-  const farewells = createLeaveNotices(() => now)
-  farewells.note('b@h', 'leaves')
+  const notices = createLeaveNotices(() => now)
+  notices.note('b@h', 'leaves')
   now -= HOUR_MS
-  assert.deepEqual(farewells.ages(), { 'b@h': 0 })
+  assert.deepEqual(notices.ages(), { 'b@h': 0 })
   now += 1_000
-  assert.deepEqual(farewells.ages(), { 'b@h': 1_000 })
+  assert.deepEqual(notices.ages(), { 'b@h': 1_000 })
 })
 
-test('the farewells of a day of deploys are not kept', () => {
+test('old leave notices do not pile up over a day of deploys', () => {
   let now = 0
-  const farewells = createLeaveNotices(() => now)
+  const notices = createLeaveNotices(() => now)
   for (let count = 0; count < 1_000; count++) {
-    farewells.note(`n${count}@h`, 'leaves')
+    notices.note(`n${count}@h`, 'leaves')
     now += HOUR_MS / 100
   }
-  assert.ok(Object.keys(farewells.ages()).length <= 102)
+  assert.ok(Object.keys(notices.ages()).length <= 102)
 })

@@ -28,7 +28,7 @@ async function waitsOf(t: TestContext, port: number, count: number): Promise<num
     log: quiet,
     clock,
     onUp() {},
-    onWord() {},
+    onIntent() {},
     identity: createIdentity(['rollcall-app@127.0.0.1']),
     dial: { cookie: 'right', port },
   })

@@ -14,16 +14,16 @@ const SELF = 'app@127.0.0.1'
 const [B, C] = ['app@127.0.0.2', 'app@127.0.0.3'] as const
 const AGENT: Pid = { type: 'pid', node: B, id: 1, serial: 0, creation: 1 }
 
-/** What the BEAM of a node says. */
+/** What the fake BEAM node returns. */
 interface Beam {
   links: string[]
   hidden: string[]
   /** The nodes that each call of `global:disconnect/0` finds connected. */
   visible: string[][]
-  /** The answers of `erpc:multicall/5`. */
-  answers: Term[]
-  /** The answer of `net_kernel:connect_node/1`. */
-  answer: Term
+  /** The results of `erpc:multicall/5`. */
+  results: Term[]
+  /** The result of `net_kernel:connect_node/1`. */
+  result: Term
   hasDisconnect: boolean
   isUnsafe: boolean
   /** The values after `-hidden`, if the node has that flag. */
@@ -40,8 +40,8 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
     links: [],
     hidden: [],
     visible: [],
-    answers: [],
-    answer: atom('true'),
+    results: [],
+    result: atom('true'),
     hasDisconnect: true,
     isUnsafe: true,
     agent: atom('undefined'),
@@ -51,23 +51,23 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
   const calls: string[] = []
   const watcher = Promise.withResolvers<Pid>()
   const note =
-    (what: string, answer: () => Term = () => atom('true')) =>
+    (what: string, result: () => Term = () => atom('true')) =>
     (...args: Term[]) => {
       calls.push(
         [what, ...args.map((term) => (isAtom(term) ? term.name : isKind(term, 'pid') ? 'pid' : '?'))].join(' '),
       )
-      return answer()
+      return result()
     }
   const node: MemberNode = await startMember({ name, cookie, port, env: {} })
   t.after(() => node.stop())
   node.register('watcher', {
-    call(word) {
-      calls.push(`says ${isAtom(word) ? word.name : '?'}`)
+    call(intent) {
+      calls.push(`says ${isAtom(intent) ? intent.name : '?'}`)
       return atom('ok')
     },
   })
   node.expose({
-    net_kernel: { get_net_ticktime: note('tick', () => beam.tick), connect_node: note('connect', () => beam.answer) },
+    net_kernel: { get_net_ticktime: note('tick', () => beam.tick), connect_node: note('connect', () => beam.result) },
     erl_scan: { string: () => tuple(atom('ok'), [], 1) },
     erl_parse: { parse_exprs: () => tuple(atom('ok'), []) },
     erl_eval: {
@@ -84,14 +84,14 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
     erlang: {
       nodes: (kind) => (isAtom(kind, 'hidden') ? beam.hidden : [...beam.links, ...node.nodes()]).map(atom),
       function_exported: () => atom(String(beam.hasDisconnect)),
-      disconnect_node: note('cut'),
+      disconnect_node: note('disconnect'),
       whereis: () => beam.agent,
       register: note('register'),
       unregister: note('unregister'),
     },
     application: { get_env: () => tuple(atom('ok'), atom(String(beam.isUnsafe))) },
     global: { disconnect: note('leave', () => (beam.visible.shift() ?? []).map(atom)) },
-    erpc: { multicall: () => beam.answers },
+    erpc: { multicall: () => beam.results },
     init: {
       get_argument: () => (beam.hiddenFlag ? tuple(atom('ok'), [beam.hiddenFlag.map(charlist)]) : atom('error')),
     },
@@ -121,7 +121,7 @@ const options = () => ({ signal: new AbortController().signal, reason: 'absent' 
 test('a config without a distribution is an error that says what is missing', async () => {
   const config = parseConfig({ topologies: { web: { sources: [] } } }, { file: 'rollcall.yaml', env: {} })
   const opening = openDistribution(config, { self: SELF, log: createFakeLog() })
-  await assert.rejects(opening, { code: 'config', message: /distribution: expected beam or exec, got none/ })
+  await assert.rejects(opening, { code: 'config', message: /Missing section "distribution"/ })
 })
 
 test('the agent lists the connections of its node without its own, and reports each change', async (t) => {
@@ -138,7 +138,8 @@ test('the agent lists the connections of its node without its own, and reports e
     ],
   )
   assert.deepEqual(await distribution.list(), [B])
-  const losses = () => log.lines.filter((line) => line.startsWith('debug') && line.endsWith('a link went down')).length
+  const losses = () =>
+    log.lines.filter((line) => line.startsWith('debug') && line.endsWith('connection to a peer ended')).length
   await self.tell(tuple(atom('up'), atom(C)))
   assert.deepEqual([await next(), losses()], [{ node: C, up: true }, 0])
   await self.tell(tuple(atom('down'), atom(B), atom('connection_closed')))
@@ -151,7 +152,7 @@ test('the node is told to connect, and a refusal is explained by what the agent 
   const { port, self, distribution } = await setUp(t)
   await distribution.connect(B, options())
   assert.deepEqual(self.calls(), [`connect ${B}`])
-  self.beam.answer = atom('false')
+  self.beam.result = atom('false')
   const connecting = (node: string) => distribution.connect(node, options())
   await assert.rejects(connecting(B), { code: 'port_unreachable', message: /the node itself only returned false/ })
   const other = await startBeam(t, B, { port, cookie: 'another' })
@@ -159,9 +160,12 @@ test('the node is told to connect, and a refusal is explained by what the agent 
   assert.deepEqual(other.calls(), [])
   await startBeam(t, C, { port })
   await assert.rejects(connecting(C), { code: 'connect_refused', message: /a hidden handshake from this agent works/ })
-  await assert.rejects(connecting('app@short'), { code: 'name_kind_mismatch', message: /start the peer with/ })
-  self.beam.answer = atom('ignored')
-  await assert.rejects(connecting(B), { code: 'connect_failed', message: /got ignored/ })
+  await assert.rejects(connecting('app@short'), {
+    code: 'name_kind_mismatch',
+    message: /Start app@short with RELEASE_DISTRIBUTION=name/,
+  })
+  self.beam.result = atom('ignored')
+  await assert.rejects(connecting(B), { code: 'connect_failed', message: /app@127\.0\.0\.2.* ignored/ })
 })
 
 test('a peer without an agent is asked to leave, and one with an agent is left alone', async (t) => {
@@ -173,13 +177,13 @@ test('a peer without an agent is asked to leave, and one with an agent is left a
   peer.beam.agent = AGENT
   await assert.rejects(distribution.disconnect(B, options()), { code: 'disputed' })
   peer.beam.agent = atom('undefined')
-  // Whoever connects the peer again may know better. So it is asked once.
+  // The peer is asked only once: a node that reconnects it may have newer information.
   peer.beam.visible = [[SELF], [SELF]]
   await distribution.disconnect(B, options())
   assert.deepEqual([self.calls(), peer.calls()], [[], ['leave']])
 })
 
-test('in a mesh that is not full, a node that connects to all others by itself makes no connection', async (t) => {
+test('in a partial mesh, a node that connects to all others by itself makes no connection', async (t) => {
   const { self, distribution } = await setUp(t, {}, { isPartial: true })
   await assert.rejects(distribution.connect(B, options()), { code: 'full_mesh_node' })
   assert.ok(!self.calls().includes(`connect ${B}`))
@@ -187,7 +191,7 @@ test('in a mesh that is not full, a node that connects to all others by itself m
   await distribution.connect(B, options())
   assert.ok(self.calls().includes(`connect ${B}`))
   await distribution.disconnect(B, { ...options(), reason: 'not_chosen' })
-  assert.deepEqual(self.calls(), [`cut ${B}`], 'the peer stays in the mesh')
+  assert.deepEqual(self.calls(), [`disconnect ${B}`], 'the peer stays in the mesh')
 })
 
 test('with an old OTP a peer is disconnected only if that isolates no other node', async (t) => {
@@ -207,14 +211,14 @@ test('with an old OTP a peer is disconnected only if that isolates no other node
   assert.deepEqual(self.calls(), [])
   peer.beam.isUnsafe = false
   await distribution.disconnect(B, options())
-  assert.deepEqual([self.calls(), peer.calls()], [[`cut ${B}`], []])
+  assert.deepEqual([self.calls(), peer.calls()], [[`disconnect ${B}`], []])
 })
 
-test('a hidden peer is disconnected by the node itself, and one that is connected again is left for a while', async (t) => {
+test('a hidden peer is disconnected by the node itself, and one that is reconnected is removed again only after a backoff', async (t) => {
   const { self, log, clock, distribution } = await setUp(t)
   Object.assign(self.beam, { links: [B], hidden: [B] })
   await distribution.disconnect(B, options())
-  assert.deepEqual(self.calls(), [`cut ${B}`])
+  assert.deepEqual(self.calls(), [`disconnect ${B}`])
   await self.tell(tuple(atom('down'), atom(B), atom('x')))
   await self.tell(tuple(atom('up'), atom(B)))
   await distribution.list()
@@ -222,14 +226,14 @@ test('a hidden peer is disconnected by the node itself, and one that is connecte
   await assert.rejects(distribution.disconnect(B, options()))
   await clock.advance(60 * 60_000)
   await distribution.disconnect(B, options())
-  assert.deepEqual(self.calls(), [`cut ${B}`])
+  assert.deepEqual(self.calls(), [`disconnect ${B}`])
 })
 
-test('a node says that it leaves, leaves by itself and cuts its hidden peers, and says that it stays before it connects again', async (t) => {
+test('a node announces its leave, disconnects itself and its hidden peers, and announces that it stays before it reconnects', async (t) => {
   const { self, distribution } = await setUp(t)
   Object.assign(self.beam, { links: [B, C], hidden: [C] })
   await distribution.leave([B, C])
-  assert.deepEqual(self.calls(), ['says leaves', 'leave', `cut ${C}`])
+  assert.deepEqual(self.calls(), ['says leaves', 'leave', `disconnect ${C}`])
   await distribution.leave([])
   assert.deepEqual(self.calls(), ['leave'])
   await distribution.connect(B, options())
@@ -238,11 +242,11 @@ test('a node says that it leaves, leaves by itself and cuts its hidden peers, an
   assert.deepEqual(self.calls(), [`connect ${B}`])
 })
 
-test('what other nodes say about themselves is known until they say something else', async (t) => {
+test('a leave notice from a peer is kept until that peer announces that it stays', async (t) => {
   const { self, clock, distribution } = await setUp(t)
   await distribution.list()
-  const hear = async (...said: string[]) => {
-    for (const word of said) await self.tell(tuple(atom('says'), atom(B), atom(word)))
+  const hear = async (...intents: string[]) => {
+    for (const intent of intents) await self.tell(tuple(atom('says'), atom(B), atom(intent)))
     await distribution.list()
     return distribution.farewells?.()
   }
@@ -265,32 +269,32 @@ test('a node that `global` connects again while it leaves disconnects again', as
   assert.deepEqual(self.calls(), ['leave'])
 })
 
-test('a hidden node cuts all its connections, and so does one with an old OTP, if that is safe', async (t) => {
+test('a hidden node closes all its connections, and so does one with an old OTP, if that is safe', async (t) => {
   const { self, distribution } = await setUp(t)
   Object.assign(self.beam, { links: [B, C], hiddenFlag: [], hasDisconnect: false })
   await distribution.leave([B])
-  assert.deepEqual(self.calls(), ['says leaves', `cut ${B}`, `cut ${C}`])
+  assert.deepEqual(self.calls(), ['says leaves', `disconnect ${B}`, `disconnect ${C}`])
   self.beam.hiddenFlag = ['false']
   await assert.rejects(distribution.leave([B]), { code: 'cut_unsafe' })
   self.beam.isUnsafe = false
   await distribution.leave([B])
-  assert.deepEqual(self.calls(), [`cut ${B}`, `cut ${C}`])
+  assert.deepEqual(self.calls(), [`disconnect ${B}`, `disconnect ${C}`])
 })
 
-test('the node asks its peers for their connections, and each without an answer says why', async (t) => {
+test('the node asks its peers for their connections, and each missing result has its cause', async (t) => {
   const { self, distribution } = await setUp(t)
   self.beam.links = [B, C]
-  self.beam.answers = [
+  self.beam.results = [
     tuple(atom('ok'), [SELF, C].map(atom)),
     tuple(atom('error'), tuple(atom('erpc'), atom('timeout'))),
   ]
   const asked = async (...nodes: string[]) => await distribution.linksOf?.(nodes, { ...options(), timeoutMs: 1_000 })
   const codeOf = (links: unknown) => (links as { code?: string }).code ?? links
   assert.deepEqual((await asked(B, 'app@127.0.0.4', C))?.map(codeOf), [[SELF, C], 'not_connected', 'rpc_timeout'])
-  await assert.rejects(asked(B), { code: 'list_malformed', message: /expected 1 answers, got \[/ })
+  await assert.rejects(asked(B), { code: 'list_malformed', message: /1 results .*erpc:multicall.*\[/ })
 })
 
-test('functions of the config replace those of the BEAM', async (t) => {
+test('configured functions replace the built-in ones', async (t) => {
   const { self, distribution } = await setUp(t, {
     connect: ['erlang', 'register', 'x'],
     disconnect: ['erlang', 'unregister', 'y'],

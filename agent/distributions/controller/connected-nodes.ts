@@ -1,0 +1,126 @@
+// Which nodes a controller reports to the agent's loop as connected: those in the mesh of their group. The mesh changes from moment to moment during
+// joins and netsplits, and the loop would take each change for a lost or a new connection. So this module waits for the mesh to settle first.
+import { AnyCodeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { PeerLinks } from '../erlang/peer-links.ts'
+import { haveStrayLink } from './cluster-view.ts'
+import type { NodeAddress } from './connector.ts'
+import { GLOBAL_MS, type Joins } from './joins.ts'
+import { meshOf } from './watched-group.ts'
+import type { WatchedNodes } from './watched-nodes.ts'
+
+/** The read side of a controller's distribution. */
+export interface ConnectedNodes {
+  /** The nodes that are connected to all others of their group. Rejects with `name_in_use` if another agent with this name has the nodes. */
+  readonly list: () => Promise<NodeName[]>
+  /** Asks a node whether it is still connected. Rejects with the cause if it is not. */
+  readonly confirm: (node: NodeName) => Promise<void>
+  /** Why the last `list` may be stale. Undefined if it is up to date. */
+  readonly staleness: () => ErrorInfo | undefined
+  /** The connections that a node has reported. */
+  readonly linksOf: (node: NodeName) => PeerLinks
+  /** `list` has no node of a mesh that is not known yet. Waits until that does not apply to this node. */
+  readonly untilListable: (node: NodeName) => Promise<void>
+}
+
+/** What {@link createConnectedNodes} needs. */
+export interface ConnectedNodesOptions {
+  readonly nodes: WatchedNodes
+  readonly joins: Joins
+  /** The nodes that an earlier run listed. */
+  readonly known: readonly NodeName[]
+  /** Where that run found a node. */
+  readonly addressOf: ((node: NodeName) => NodeAddress) | undefined
+}
+
+// When a node goes down, all others report it, and each connection has two ends. The mesh is read after the last of these reports.
+const QUIET_MS = 60
+const BUSY_MS = 240
+// These two waits together stay below the 10 s that the agent gives `list`.
+const SPLIT_MS = 5_000
+const KNOWN_MS = 4_000
+// The first attempt to reach a node ends within this time.
+const FIRST_ATTEMPT_MS = 30_000
+// A Kubernetes probe times out after 1 s by default.
+const CONFIRM_MS = 800
+
+/** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
+export function createConnectedNodes({ nodes, joins, known, addressOf }: ConnectedNodesOptions): ConnectedNodes {
+  const { views } = nodes
+  let opened: Promise<void> | undefined
+  /** The result of the last `list`. */
+  let connected: ReadonlySet<NodeName> = new Set()
+
+  /** Connects to the nodes in the stored state. Otherwise a node that the sources have dropped since then would never be removed. */
+  async function openKnown(): Promise<void> {
+    // The plan dials each of them that is not in the mesh, and reports the error then.
+    void Promise.allSettled(known.map((node) => nodes.open(node, addressOf?.(node))))
+    await nodes.settle(() => nodes.groups().every((group) => group.isMeshKnown()), Infinity, KNOWN_MS)
+    connected = new Set(meshOf(nodes.groups()))
+  }
+
+  /** While others join, a member can drop out of the largest mesh for a moment. If it responds, it has not left. */
+  function isStillIn(node: NodeName): boolean {
+    return nodes.isInMesh(node) || (views.has(node) && joins.isConnecting(nodes.groupOf(node)))
+  }
+
+  /** Throws `name_in_use` if another agent with this name has the nodes. This one then knows nothing about the mesh. */
+  function requireOwnName(): void {
+    if (views.size > 0) return
+    const taken = Array.from(nodes.wanted(), nodes.errorOf).find((error) => error?.code === 'name_in_use')
+    if (taken !== undefined) throw new AnyCodeError(taken.code, taken.message)
+  }
+
+  return {
+    async list() {
+      await (opened ??= openKnown())
+      await nodes.settle(
+        () => !nodes.groups().some(joins.isConnecting) && !nodes.hasLostWithin(QUIET_MS),
+        QUIET_MS,
+        BUSY_MS,
+      )
+      // In a netsplit the connections end one after the other, and the mesh is clear only after the last one.
+      await nodes.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
+      requireOwnName()
+      connected = new Set([
+        ...meshOf(nodes.groups().filter((group) => group.isMeshKnown())),
+        ...[...connected].filter(isStillIn),
+      ])
+      return [...connected]
+    },
+
+    async confirm(node) {
+      // The others vouch for a node that this controller has never reached, such as a JavaScript node.
+      if (nodes.hasResponded(node)) {
+        const watched = views.get(node)
+        if (watched === undefined) throw notResponding(node)
+        await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
+        if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
+      }
+      const isIn = isStillIn(node) && (nodes.isInMesh(node) || nodes.groupOf(node).hasLinks(node))
+      if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
+    },
+
+    staleness() {
+      const size = views.size > 0 ? 0 : meshOf(nodes.groups()).length
+      if (size === 0) return undefined
+      const message = `None of the ${size} nodes responds. Check this machine's network. No node counts as down until one responds.`
+      return { code: 'no_node_answers', message }
+    },
+
+    linksOf(node) {
+      const links = views.get(node)?.links
+      if (links === undefined) return { code: 'not_connected', message: `The controller is not connected to ${node}.` }
+      return [...links.keys()].filter((peer) => !haveStrayLink(views, node, peer))
+    },
+
+    async untilListable(node) {
+      const group = nodes.groupOf(node)
+      await nodes.settle(() => !nodes.isInMesh(node) || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+    },
+  }
+}
+
+function notResponding(node: NodeName): RollcallError {
+  return new RollcallError('peer_silent', `${node} does not respond to the controller.`)
+}
