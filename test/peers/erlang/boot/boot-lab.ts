@@ -42,7 +42,7 @@ export interface BootLab extends Pick<ControlledMesh, 'list'> {
   /** The host with this number. 0 is that of the controller. */
   host(number: number): Host
   bootName(number?: number): string
-  /** Starts a controller that serves its epmd, and waits until it answers calls. */
+  /** Starts a controller that serves its epmd, and waits until it accepts calls. */
   control(options?: ControllerOptions & { on?: number }): Promise<Controller>
   /** Starts the epmd of a host, unless it runs. */
   startEpmd(number: number): Promise<void>

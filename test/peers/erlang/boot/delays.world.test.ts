@@ -19,10 +19,10 @@ const IMPATIENT = { waitsS: 2 }
 async function startDns(t: TestContext, lab: BootLab, addresses: readonly string[] = []) {
   const host = lab.host(lab.network.hosts.length - 1)
   const named = await startNamed({ zones: { test: addresses.map((address) => `app A ${address}`) }, host, port: 53 })
-  const folder = await temporaryFolder({ 'resolv.conf': `nameserver ${host.address}\n` })
-  t.after(() => Promise.all([named.stop(), folder.remove()]))
+  const directory = await temporaryFolder({ 'resolv.conf': `nameserver ${host.address}\n` })
+  t.after(() => Promise.all([named.stop(), directory.remove()]))
   const topology = { sources: [{ dns: { query: 'app.test.', basename: 'app', server: named.server } }] }
-  return { named, topology, resolvConf: join(folder.path, 'resolv.conf') }
+  return { named, topology, resolvConf: join(directory.path, 'resolv.conf') }
 }
 
 /** Starts a controller that holds every caller, because its DNS is silent. */
@@ -144,7 +144,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
 })
 
 suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
-  test('that still answer if a member is frozen, and does not count as joined while global waits for that member', async (t) => {
+  test('that still respond if a member is frozen, and does not count as joined while global waits for that member', async (t) => {
     const { lab, controller, members } = await startCluster(t)
     const caller = `app@${lab.host(3).address}`
     await lab.list([...members.map(({ node }) => node), caller])
@@ -185,10 +185,10 @@ suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
 
   test('if new nodes have replaced those in the state file of a controller whose DNS responds late', async (t) => {
     const lab = await openBootLab(t, { hosts: 6 })
-    const folder = await temporaryFolder()
-    t.after(() => folder.remove())
+    const directory = await temporaryFolder()
+    t.after(() => directory.remove())
     const { named, topology } = await startDns(t, lab, [lab.host(1).address])
-    const options = { topology, agent: { state: join(folder.path, 'state.json') } }
+    const options = { topology, agent: { state: join(directory.path, 'state.json') } }
     await lab.startEpmd(1)
     const earlier = await lab.control(options)
     await earlier.emits('dial_failed')

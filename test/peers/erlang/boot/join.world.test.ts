@@ -70,10 +70,10 @@ for (const otp of releases) {
 
     test('over TLS', { skip: missingPrograms('openssl') }, async (t) => {
       const lab = await openBootLab(t, { otp })
-      const folder = await temporaryFolder()
-      t.after(() => folder.remove())
+      const directory = await temporaryFolder()
+      t.after(() => directory.remove())
       const names = lab.network.hosts.flatMap(({ address }) => [`DNS:${address}`, `IP:${address}`])
-      const { tls, flags } = makeCertificates(folder.path, names.join())
+      const { tls, flags } = makeCertificates(directory.path, names.join())
       await lab.control({ beam: { tls } })
       await bootThree(lab, () => ({ flags }))
     })
@@ -162,7 +162,7 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     assert.equal((await controller.emits('node_not_listed', reports + 1)).node, earlier.node)
   })
 
-  test('serves no epmd unless the config says so, and answers calls once one runs', async (t) => {
+  test('serves no epmd unless the config says so, and accepts calls once one runs', async (t) => {
     const lab = await openBootLab(t)
     const controller = await lab.control({ beam: { epmd: {} } })
     assert.match((await controller.emits('registration_failed')).msg ?? '', /epmd -daemon/)
@@ -179,17 +179,17 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     const lab = await openBootLab(t, { family: 6 })
     const records = [`shop-rollcall AAAA ${lab.host(0).address}`]
     const named = await startNamed({ zones: { internal: records }, host: lab.host(4), port: 53 })
-    const folder = await temporaryFolder({
+    const directory = await temporaryFolder({
       'fly.toml': 'app = "shop"\n',
       'resolv.conf': `nameserver ${named.address}\n`,
     })
-    t.after(() => Promise.all([named.stop(), folder.remove()]))
+    t.after(() => Promise.all([named.stop(), directory.remove()]))
     const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-    const { files, notes } = await firstFiles('fly', { folder: folder.path, env: {}, pack })
+    const { files, notes } = await firstFiles('fly', { folder: directory.path, env: {}, pack })
     const { distribution, topologies } = parse(files['rollcall/rollcall.yaml'].replace(/\$\{RELEASE_COOKIE\}/, COOKIE))
-    const enter = (number: number) => withResolvConf(lab.host(number).enter, join(folder.path, 'resolv.conf'))
+    const enter = (number: number) => withResolvConf(lab.host(number).enter, join(directory.path, 'resolv.conf'))
     await lab.control({ enter: enter(0), beam: distribution.beam, topology: topologies.app })
-    const vmArgs = join(folder.path, 'vm.args')
+    const vmArgs = join(directory.path, 'vm.args')
     await writeFile(vmArgs, notes.filter((line) => line.includes('-kernel')).join('\n'))
     await bootThree(lab, (number) => ({
       name: `shop@${lab.host(number).address}`,

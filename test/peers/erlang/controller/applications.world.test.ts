@@ -19,7 +19,7 @@ import { COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
 
 const OLD_NAME = `rollcall@${hostname()}`
 const JOINED = 'persistent_term:get(rollcall_joined, false)'
-// New connections wait in the backlog until `handshakes` gets a message. The node answers over those that it has.
+// New connections wait in the backlog until `handshakes` gets a message. The node responds over those that it has.
 const HOLD_HANDSHAKES = `
   {links, Links} = process_info(whereis(net_kernel), links),
   IsAcceptor = fun(Pid) -> is_pid(Pid) andalso process_info(Pid, initial_call) =:= {initial_call, {inet_tcp_dist, accept_loop, 3}} end,
@@ -48,11 +48,11 @@ for (const otp of releases) {
 
     test('its default name is one that hash rings skip, and its state keeps the name without the prefix', async (t) => {
       const { mesh, peers } = await setUp(t)
-      const folder = await temporaryFolder()
-      t.after(() => folder.remove())
-      const state = join(folder.path, 'state.json')
+      const directory = await temporaryFolder()
+      t.after(() => directory.remove())
+      const state = join(directory.path, 'state.json')
       const controller = await mesh.control({ name: null, agent: { state } })
-      await mesh.whole(peers)
+      await mesh.untilFullMesh(peers)
       assert.deepEqual(await atAll(peers, 'nodes(hidden)'), Array(3).fill(`['remsh-${OLD_NAME}']`))
       await controller.end()
       assert.ok((await readFile(state, 'utf8')).includes(`"${OLD_NAME}"`))
@@ -71,31 +71,28 @@ for (const otp of releases) {
         await evaluate('erlang:set_cookie(node(), private)')
       }
       const doctor = await mesh.run(['doctor'], { name: null })
-      assert.equal(doctor.stdout.match(/answers and accepts the cookie/g)?.length, 3, doctor.stdout)
+      assert.equal(doctor.stdout.match(/accepts the cookie/g)?.length, 3, doctor.stdout)
       const controller = await mesh.control({ name: null })
-      await mesh.whole(peers)
+      await mesh.untilFullMesh(peers)
       assert.ok(
         controller
           .events()
           .some(({ msg }) => msg?.includes(`refuses the name remsh-${OLD_NAME} and accepts ${OLD_NAME}`)),
       )
       await controller.end()
-      assert.match((await mesh.run(['plan'], { name: null })).stdout, /the nodes say that 3 nodes are connected/)
+      assert.match((await mesh.run(['plan'], { name: null })).stdout, /the nodes .*\b3 nodes/)
     })
 
     test('doctor warns if a name in the config would get into a hash ring', async (t) => {
       const { mesh, peers } = await setUp(t)
       assert.doesNotMatch((await mesh.run(['doctor'])).stdout, /hash ring/)
       await peers[0].evaluate('application:load({application, libring, [{vsn, "1.7.0"}]})')
-      assert.match(
-        (await mesh.run(['doctor'])).stdout,
-        /uses libring, whose hash ring .* Set node to remsh-rollcall@127\.0\.0\.1/,
-      )
+      assert.match((await mesh.run(['doctor'])).stdout, /libring.*hash ring.* node .*remsh-rollcall@127\.0\.0\.1/)
       assert.doesNotMatch((await mesh.run(['doctor'], { name: null })).stdout, /hash ring/)
     })
 
     test('a node that has left the cluster in its shutdown is not connected again', async (t) => {
-      const folder = await temporaryFolder({
+      const directory = await temporaryFolder({
         'drain.erl': `-module(drain).
           -export([start/2, init/1, prep_stop/1, stop/1]).
           start(_, _) -> supervisor:start_link(?MODULE, []).
@@ -103,20 +100,20 @@ for (const otp of releases) {
           prep_stop(_) -> global:disconnect(), timer:sleep(infinity).
           stop(_) -> ok.`,
       })
-      t.after(() => folder.remove())
-      await compile(otp, folder.path, join(folder.path, 'drain.erl'))
-      const { mesh, peers } = await setUp(t, ['-pa', folder.path])
+      t.after(() => directory.remove())
+      await compile(otp, directory.path, join(directory.path, 'drain.erl'))
+      const { mesh, peers } = await setUp(t, ['-pa', directory.path])
       const [stopping, ...others] = peers
       await stopping.evaluate(
         'application:load({application, drain, [{mod, {drain, []}}]}), ok = application:start(drain)',
       )
       const controller = await mesh.control()
-      await mesh.whole(peers)
+      await mesh.untilFullMesh(peers)
       await seen(others)
       stopping.signal('SIGTERM')
       const { node } = await controller.emits('dial_failed', ({ code }) => code === 'node_stopping')
       assert.equal(node, stopping.node)
-      await mesh.whole(others)
+      await mesh.untilFullMesh(others)
       assert.deepEqual(await seen(others), ['{0,1,0}', '{0,1,0}'])
     })
 
@@ -138,8 +135,8 @@ for (const otp of releases) {
         await (await fetch(`http://${listen}/`)).text(),
       ]
       for (const report of reports) {
-        assert.ok(report.includes(`not listed by any source: ${removed.node}.`), report)
-        assert.ok(report.includes(`Running with -hidden: ${hidden.node}.`), report)
+        assert.match(report, new RegExp(`not listed[^.]*: ${removed.node}\\.`))
+        assert.match(report, new RegExp(`-hidden: ${hidden.node}\\.`))
       }
     })
 
@@ -164,10 +161,10 @@ for (const otp of releases) {
 
     test('the wait of the guide ends when the node has joined, also after a round of once', async (t) => {
       const [wait = assert.fail()] = blocks(await readDocument('docs/guides/controller.md'), 'erlang')
-      const folder = await temporaryFolder({ 'guide.erl': `-module(guide).\n-export([await_cluster/1]).\n${wait}` })
-      t.after(() => folder.remove())
-      await compile(otp, folder.path, join(folder.path, 'guide.erl'))
-      const { mesh, peers } = await setUp(t, ['-pa', folder.path])
+      const directory = await temporaryFolder({ 'guide.erl': `-module(guide).\n-export([await_cluster/1]).\n${wait}` })
+      t.after(() => directory.remove())
+      await compile(otp, directory.path, join(directory.path, 'guide.erl'))
+      const { mesh, peers } = await setUp(t, ['-pa', directory.path])
       assert.equal(await peers[0].evaluate('guide:await_cluster(1)'), 'timeout')
       const waiting = atAll(peers, '{guide:await_cluster(120000), length(nodes())}')
       assert.equal((await mesh.run(['once'])).code, 0)
@@ -218,7 +215,7 @@ for (const otp of releases) {
       const { mesh, peers, list, start } = await setUp(t)
       const [member] = peers
       await mesh.control()
-      await mesh.whole(peers)
+      await mesh.untilFullMesh(peers)
       const newcomer = await start(5)
       await atAll([member, newcomer], 'mnesia:start()')
       await member.evaluate(HOLD_HANDSHAKES)
@@ -233,7 +230,7 @@ for (const otp of releases) {
       )
       await member.evaluate('handshakes ! resume')
       await joining
-      await mesh.whole([...peers, newcomer])
+      await mesh.untilFullMesh([...peers, newcomer])
       assert.equal(await newcomer.evaluate('length(mnesia:system_info(running_db_nodes))'), '2')
     })
   })

@@ -47,7 +47,7 @@ async function intercept(
 /** Flags for three kinds of nodes: `member` has a certificate of another CA, which `usual` nodes trust and `wary` ones do not. */
 async function certificatesIn(t: TestContext) {
   const [usual, member, wary] = await Promise.all([temporaryFolder(), temporaryFolder(), temporaryFolder()])
-  t.after(() => Promise.all([usual, member, wary].map((folder) => folder.remove())))
+  t.after(() => Promise.all([usual, member, wary].map((directory) => directory.remove())))
   const [ofUsual, ofMember] = [makeCertificates(usual.path), makeCertificates(member.path)]
   await cp(usual.path, wary.path, { recursive: true })
   const ofWary = makeCertificates(wary.path)
@@ -64,24 +64,24 @@ for (const otp of releases) {
     }, async (t) => {
       const mesh = await openControlledMesh({ otp })
       t.after(() => mesh.end())
-      const folder = await temporaryFolder({ 'detour.erl': DETOUR })
-      t.after(() => folder.remove())
-      await compile(otp, folder.path, join(folder.path, 'detour.erl'))
+      const directory = await temporaryFolder({ 'detour.erl': DETOUR })
+      t.after(() => directory.remove())
+      await compile(otp, directory.path, join(directory.path, 'detour.erl'))
       const secure = carrier === 'TLS' ? await certificatesIn(t) : undefined
       const start = (name: string, flags = secure?.usual ?? []) =>
-        mesh.start(`${name}@${HOST}`, { otp, flags: [...flags, '-pa', folder.path, '-epmd_module', 'detour'] })
+        mesh.start(`${name}@${HOST}`, { otp, flags: [...flags, '-pa', directory.path, '-epmd_module', 'detour'] })
       const members = await Promise.all([start('a', secure?.member), start('b'), start('c'), start('d')])
       const [member, ...others] = members
       await mesh.list(members.map(({ node }) => node))
       const controller = await mesh.control({ name: CONTROLLER, beam: { tls: secure?.tls } })
-      await mesh.whole(members)
+      await mesh.untilFullMesh(members)
       await seen(members)
 
       const causes = new Map<Peer, RegExp>()
       for (const [name, serve] of Object.entries(PROXIES)) {
         const peer = await start(name)
         await intercept(t, [peer, member], serve)
-        causes.set(peer, secure === undefined ? /does not answer the handshake/ : /TLS from/)
+        causes.set(peer, secure === undefined ? /does not respond to the handshake/ : /TLS from/)
       }
       const [stranger, picky] = await Promise.all([start('stranger'), start('picky', secure?.wary)])
       await stranger.evaluate(`erlang:set_cookie('${member.node}', another)`)

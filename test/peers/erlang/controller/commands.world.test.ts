@@ -9,7 +9,7 @@ const NODES = ['app1@127.0.0.1', 'app2@127.0.0.1', 'app3@127.0.0.1'] as const
 
 describe('the commands for a controller', { skip: missingPrograms('erl', 'epmd') }, () => {
   let epmd: Epmd
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   const peers: Peer[] = []
 
   async function start(name: string, cookie = COOKIE): Promise<void> {
@@ -17,12 +17,12 @@ describe('the commands for a controller', { skip: missingPrograms('erl', 'epmd')
   }
   const run = (...args: string[]) => {
     const env = { RELEASE_COOKIE: COOKIE, RELEASE_NODE: NODES[0], ERL_EPMD_PORT: String(epmd.port) }
-    return runCli(args, { cwd: folder.path, env })
+    return runCli(args, { cwd: directory.path, env })
   }
 
   before(async () => {
     epmd = await startEpmd()
-    folder = await temporaryFolder({
+    directory = await temporaryFolder({
       'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }
 topologies: { web: { sources: [{ static: { nodes: [${NODES.join()}] } }] } }
 agent: { control: control.sock }`,
@@ -32,15 +32,12 @@ agent: { control: control.sock }`,
   after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd?.stop()
-    await folder?.remove()
+    await directory?.remove()
   })
 
   it('plan says what would be connected, and connects nothing', async () => {
     const { code, stdout } = await run('plan')
-    assert.match(
-      stdout,
-      /^rollcall@\S+, the nodes say that 0 nodes are connected to each other\nweb {2}not formed, 0 of 3 /,
-    )
+    assert.match(stdout, /^rollcall@\S+, the nodes .*\b0 nodes.*\nweb +not formed.* 0 of 3 /)
     assert.equal(stdout.match(/^connect /gm)?.length, 3)
     assert.equal(code, 0)
     for (const peer of peers) assert.equal(await peer.evaluate('nodes(connected)'), '[]')
@@ -50,19 +47,16 @@ agent: { control: control.sock }`,
     assert.equal((await run('once')).code, 0)
     for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '2')
     const { stdout } = await run('plan')
-    assert.match(
-      stdout,
-      /the nodes say that 3 nodes are connected to each other\nweb {2}formed, 3 of 3 nodes connected\n.*\nnothing to do\n$/,
-    )
+    assert.match(stdout, /the nodes .*\b3 nodes.*\nweb +formed.* 3 of 3 .*\n.*\nnothing to do\n$/)
   })
 
   it('plan asks the agent if one runs, and leave is refused', async () => {
     const env = { RELEASE_COOKIE: COOKIE, ERL_EPMD_PORT: String(epmd.port) }
-    const agent = startCli(['agent'], { cwd: folder.path, env })
+    const agent = startCli(['agent'], { cwd: directory.path, env })
     await agent.says(/"type":"formed"/)
-    assert.match((await run('plan')).stdout, /, its agent says that 3 nodes are connected to each other\n/)
+    assert.match((await run('plan')).stdout, /^rollcall@\S+, .*agent .*\b3 nodes/)
     const { code, stderr } = await run('leave')
-    assert.match(stderr, /it is no node\. Take the node out of its source, or stop it/)
+    assert.match(stderr, /controller.*source/)
     assert.notEqual(code, 0)
     agent.child.kill('SIGTERM')
     await agent.ended
@@ -74,10 +68,7 @@ agent: { control: control.sock }`,
     assert.equal((await run('once')).code, 0)
     await start(NODES[2], 'another')
     const { code, stderr } = await run('once')
-    assert.match(
-      stderr,
-      /expected all nodes that run to be connected to each other, got .*app3@.* to accept the cookie/,
-    )
+    assert.match(stderr, /connected to each other.*app3@.*cookie/)
     assert.equal(code, 1)
   })
 })

@@ -10,7 +10,7 @@ const APP = fileURLToPath(new URL('controller_app.erl', import.meta.url))
 const CLI = fileURLToPath(new URL('../../../../cli/main.ts', import.meta.url))
 /** The cookie of the nodes and their controllers. */
 export const COOKIE = 'controlled'
-// Only a limit for what never comes.
+// Reached only when a test fails.
 const LIMIT_MS = 40_000
 
 /** An event in the log of an agent. */
@@ -30,7 +30,7 @@ export interface Controller {
   emits(type: string, wanted?: number | ((event: Logged) => boolean)): Promise<Logged>
   /** Runs a command with its config. */
   run(...args: string[]): Promise<Ended>
-  /** With `SIGSTOP` it keeps its connections but does not answer. */
+  /** With `SIGSTOP` it keeps its connections but does not respond. */
   signal(name: NodeJS.Signals): void
   /** Sends `SIGSTOP`, and waits until the process has stopped. */
   freeze(): Promise<void>
@@ -67,7 +67,7 @@ export interface ControlledMesh {
   /** Runs a command with the config of a controller. */
   run(args: readonly string[], options?: ControllerOptions): Promise<Ended>
   /** Waits until these nodes are connected to each other and to no other node, and know each other's groups and global names. */
-  whole(peers: readonly Peer[]): Promise<void>
+  untilFullMesh(peers: readonly Peer[]): Promise<void>
   /** Ends everything that was started here. */
   end(): Promise<void>
 }
@@ -77,17 +77,17 @@ export function seen(peers: readonly Peer[]): Promise<string[]> {
   return Promise.all(peers.map(({ evaluate }) => evaluate('controller_app:seen()')))
 }
 
-/** Makes an epmd, a folder and the compiled application. Without `epmd`, the nodes need one of their own. `otp` is the oldest release of the nodes. */
+/** Sets up an epmd, a directory and the compiled application. Without `epmd`, the nodes need one of their own. `otp` is the oldest release of the nodes. */
 export async function openControlledMesh({ otp, epmd: given }: { otp: string; epmd?: Epmd }): Promise<ControlledMesh> {
-  const folder = await temporaryFolder({ nodes: '[]' })
-  await compile(otp, folder.path, APP)
+  const directory = await temporaryFolder({ nodes: '[]' })
+  await compile(otp, directory.path, APP)
   const epmd = given ?? (await startEpmd())
   const peers: Peer[] = []
   const controllers: Controller[] = []
   let configs = 0
 
   async function start(name: string, options: Partial<PeerOptions> = {}): Promise<Peer> {
-    const flags = ['-pa', folder.path, ...(options.flags ?? [])]
+    const flags = ['-pa', directory.path, ...(options.flags ?? [])]
     const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, ...options, flags })
     peers.push(peer)
     await peer.evaluate('controller_app:start()')
@@ -109,7 +109,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
       topologies: {
         web: {
           interval: '500ms',
-          sources: [{ exec: { command: ['cat', join(folder.path, list)] } }],
+          sources: [{ exec: { command: ['cat', join(directory.path, list)] } }],
           policy: { grace: '2s', confirm: '3s' },
           ...topology,
         },
@@ -120,13 +120,13 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
   /** Each config has a file of its own, and so a control socket of its own. */
   async function writeConfig(options: ControllerOptions): Promise<string> {
     const file = `config-${++configs}.json`
-    await writeFile(join(folder.path, file), JSON.stringify(configOf(options)))
+    await writeFile(join(directory.path, file), JSON.stringify(configOf(options)))
     return file
   }
 
   function startCommand(args: readonly string[], file: string, { enter = [] }: ControllerOptions): Running {
     const [program, ...first] = [...enter, process.execPath, CLI]
-    return startCli([...args, '--config', file], { cwd: folder.path, program: [program, ...first] })
+    return startCli([...args, '--config', file], { cwd: directory.path, program: [program, ...first] })
   }
 
   async function control(options: ControllerOptions = {}): Promise<Controller> {
@@ -160,17 +160,17 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     return controller
   }
 
-  async function whole(members: readonly Peer[]): Promise<void> {
+  async function untilFullMesh(members: readonly Peer[]): Promise<void> {
     const names = members.map(({ node }) => `'${node}'`).join()
-    let answers: string[] = []
-    async function isWhole(): Promise<boolean> {
-      answers = await Promise.all(members.map(({ evaluate }) => evaluate(`controller_app:whole([${names}])`)))
-      return answers.every((answer) => answer === 'whole')
+    let results: string[] = []
+    async function isFullMesh(): Promise<boolean> {
+      results = await Promise.all(members.map(({ evaluate }) => evaluate(`controller_app:full_mesh([${names}])`)))
+      return results.every((result) => result === 'full_mesh')
     }
     const logs = () => controllers.flatMap((controller) => controller.events()).map((event) => JSON.stringify(event))
-    await until(`one mesh of ${names}`, isWhole, {
+    await until(`one mesh of ${names}`, isFullMesh, {
       timeoutMs: LIMIT_MS,
-      hint: () => [...answers, ...members.map(({ output }) => output()), ...logs()].join('\n'),
+      hint: () => [...results, ...members.map(({ output }) => output()), ...logs()].join('\n'),
     })
     // Later messages of `global` would connect a node again that has just left.
     await Promise.all(members.map(({ evaluate }) => evaluate('global:sync()')))
@@ -180,18 +180,18 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     epmd,
     start,
     control,
-    whole,
+    untilFullMesh,
     configOf,
     run: async (args, options = {}) => await startCommand(args, await writeConfig(options), options).ended,
     async list(nodes, list = 'nodes') {
-      await writeFile(join(folder.path, `${list}.next`), JSON.stringify(nodes))
-      await rename(join(folder.path, `${list}.next`), join(folder.path, list))
+      await writeFile(join(directory.path, `${list}.next`), JSON.stringify(nodes))
+      await rename(join(directory.path, `${list}.next`), join(directory.path, list))
     },
     async end() {
       await Promise.all(controllers.map((controller) => controller.end('SIGKILL')))
       await Promise.all(peers.map((peer) => peer.kill()))
       if (given === undefined) await epmd.stop()
-      await folder.remove()
+      await directory.remove()
     },
   }
 }

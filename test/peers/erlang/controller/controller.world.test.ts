@@ -24,7 +24,7 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
   test('connects five nodes that run alone, and no connection is made twice', async () => {
     controller = await mesh.control()
     await listed(...nodes)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(nodes), Array(5).fill('{4,0,0}'))
     await controller.emits('nodeup', 5)
     assert.deepEqual(controller.events('dial_failed'), [])
@@ -34,21 +34,21 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     const [, second = assert.fail()] = nodes
     const others = without(second)
     await second.kill()
-    await mesh.whole(others)
+    await mesh.untilFullMesh(others)
     nodes = [...others, await mesh.start(second.node)]
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual((await seen(nodes)).slice(0, -1), Array(4).fill('{1,1,0}'))
   })
 
-  test('takes out a node that left the list, and lets it in again when it is listed', async () => {
+  test('removes a node that left the list, and lets it in again when it is listed', async () => {
     const [first = assert.fail()] = nodes
     const others = without(first)
     await listed(...others)
-    await mesh.whole(others)
-    await mesh.whole([first])
+    await mesh.untilFullMesh(others)
+    await mesh.untilFullMesh([first])
     assert.deepEqual(await seen(others), Array(4).fill('{0,1,0}'))
     await listed(...nodes)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(others), Array(4).fill('{1,0,0}'))
   })
 
@@ -60,11 +60,11 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     assert.equal(refusal.code, 'cookie_rejected')
     await stranger.kill()
     await listed(...nodes)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
   })
 
-  test('keeps out one of two nodes that cannot meet, names both, and the others do not notice it', async () => {
+  test('keeps out one of two nodes that cannot connect to each other, names both, and the others do not notice it', async () => {
     const [, , third = assert.fail()] = nodes
     const last = await mesh.start('n8@127.0.0.8')
     await last.evaluate(`erlang:set_cookie('${third.node}', 'another')`)
@@ -73,15 +73,15 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     await listed(...nodes, last)
     const error = await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
     assert.match(error.msg ?? '', new RegExp(`${last.node} and ${third.node} cannot connect .* different cookies`))
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
     await last.evaluate(`erlang:set_cookie('${third.node}', '${COOKIE}')`)
     await third.evaluate(`erlang:set_cookie('${last.node}', '${COOKIE}')`)
     nodes = [...nodes, last]
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
   })
 
-  test('lets a node in while a member hangs, and that member too when it goes on', async () => {
+  test('lets a node in while a member hangs, and that member too when it resumes', async () => {
     const [hanging = assert.fail()] = nodes
     await hanging.freeze()
     const added = await mesh.start('n9@127.0.0.9')
@@ -94,10 +94,10 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     await until('the others to be connected', async () => (await Promise.all(others.map(isIn))).every(Boolean))
     hanging.signal('SIGCONT')
     nodes = [...nodes, added]
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
   })
 
-  test('hands the mesh over when it is killed, and when it hangs', async () => {
+  test('fails over when it is killed, and when it hangs', async () => {
     await seen(nodes)
     const second = await mesh.control({ name: 'second@127.0.0.1' })
     await second.emits('nodeup', nodes.length)
@@ -105,7 +105,7 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     const [first = assert.fail()] = nodes
     await first.kill()
     nodes = [...without(first), await mesh.start(first.node)]
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual((await seen(nodes)).slice(0, -1), Array(nodes.length - 1).fill('{1,1,0}'))
     const third = await mesh.control({ name: 'third@127.0.0.1' })
     await third.emits('nodeup', nodes.length)
@@ -113,11 +113,11 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     const added = await mesh.start('n10@127.0.0.10')
     nodes = [...nodes, added]
     await listed(...nodes)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     second.signal('SIGCONT')
     await second.end()
     await third.end()
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual((await seen(nodes)).slice(0, -1), Array(nodes.length - 1).fill('{1,0,0}'))
   })
 })
@@ -136,17 +136,17 @@ suite('A rolling deploy under two controllers', { skip: missingPrograms('erl', '
     await list()
     // Both start at once, and share the nodes.
     await Promise.all(['one', 'two'].map((name) => mesh.control({ name: `${name}@127.0.0.1` })))
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     const ends: string[] = []
     for (const [index, leaving] of old.entries()) {
       nodes.push(await mesh.start(`n${index + 12}@127.0.0.${index + 12}`))
       await list()
-      await mesh.whole(nodes)
+      await mesh.untilFullMesh(nodes)
       ends.push(...(await seen([leaving])))
       nodes.shift()
       await leaving.kill()
       await list()
-      await mesh.whole(nodes)
+      await mesh.untilFullMesh(nodes)
     }
     assert.deepEqual(ends, ['{4,0,0}', '{5,1,0}', '{6,2,0}', '{7,3,0}'])
     assert.deepEqual(await seen(nodes), ['{7,4,0}', '{6,3,0}', '{5,2,0}', '{4,1,0}'])

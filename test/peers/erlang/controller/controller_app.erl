@@ -1,7 +1,7 @@
 %% An application as users write them: each node has a process in a `pg` group and a global name, and sends a numbered message to the whole group
 %% every 50 ms. It counts what it notices of the others.
 -module(controller_app).
--export([start/0, whole/1, seen/0]).
+-export([start/0, full_mesh/1, seen/0]).
 
 start() ->
     Caller = self(),
@@ -43,11 +43,11 @@ seen() ->
     receive #{up := Ups, down := Downs, lost := Lost} -> {Ups, Downs, Lost} end.
 
 %% Whether this node is connected to exactly these nodes, itself included, and knows the groups and names of all. Else what it has instead.
-whole(Names) ->
+full_mesh(Names) ->
     Nodes = lists:sort(Names),
     Groups = lists:sort([node(Pid) || Pid <- pg:get_members(controller_groups, all)]),
     Named = [Node || Node <- Nodes, is_pid(global:whereis_name({?MODULE, Node}))],
     case {lists:sort([node() | nodes()]), Groups, Named} of
-        {Nodes, Nodes, Nodes} -> whole;
+        {Nodes, Nodes, Nodes} -> full_mesh;
         Other -> Other
     end.

@@ -60,19 +60,19 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
       const members = await startAll(0, 1)
       await list(0, 1)
       const controller = await mesh.control(optionsAt(7))
-      await mesh.whole(members)
+      await mesh.untilFullMesh(members)
       for (const { evaluate } of members) await evaluate(COUNT_NODEDOWN)
       split([2], [0])
       const [broken = assert.fail(), ...healthy] = await startAll(2, 3, 4)
       await list(0, 1, 2, 3, 4)
-      await mesh.whole([...members, ...healthy])
+      await mesh.untilFullMesh([...members, ...healthy])
       // The probe of the broken node still hangs.
       healthy.push(await start(5))
       await list(0, 1, 2, 3, 4, 5)
       const { node, msg = '' } = await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
       assert.equal(node, broken.node)
       assert.ok(msg.includes(`${broken.node} cannot open the distribution port of ${nameAt(0)}`), msg)
-      await mesh.whole([...members, ...healthy])
+      await mesh.untilFullMesh([...members, ...healthy])
       assert.deepEqual([await lossesOf(members), await broken.evaluate('nodes()')], [['0', '0'], '[]'])
     })
   }
@@ -86,10 +86,10 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     const heal = split([0, 1], [2, 3])
     const [controller] = await Promise.all([mesh.control(optionsAt(7)), mesh.control(optionsAt(8))])
     await controller.emits('dial_failed', 2)
-    await Promise.all([mesh.whole(nodes.slice(0, 2)), mesh.whole(nodes.slice(2))])
+    await Promise.all([mesh.untilFullMesh(nodes.slice(0, 2)), mesh.untilFullMesh(nodes.slice(2))])
     assert.ok(get(7, '/metrics').includes(`rollcall_node_outside_timestamp_seconds{node="${nameAt(2)}"`))
     heal()
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     await controller.emits('nodeup', 4)
   })
 
@@ -98,7 +98,7 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     const [victim = assert.fail(), ...others] = await startAll(0, 1, 2)
     await list(0, 1, 2)
     const controller = await mesh.control(optionsAt(7))
-    await mesh.whole([victim, ...others])
+    await mesh.untilFullMesh([victim, ...others])
     await controller.emits('nodeup', 3)
     // The application's messages would find the dead connections.
     for (const { evaluate } of others) await evaluate('exit(whereis(controller_app), kill)')
@@ -117,7 +117,7 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     const [gone = assert.fail(), ...others] = await startAll(0, 1, 2)
     await list(0, 1, 2)
     const controller = await mesh.control(optionsAt(7))
-    await mesh.whole([gone, ...others])
+    await mesh.untilFullMesh([gone, ...others])
     await gone.kill()
     await list(1, 2)
     await until(
@@ -128,22 +128,22 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     const unlisted = await start(0)
     // A listed node that starts later shows that enough time has passed for a dial.
     await list(1, 2, 3)
-    await mesh.whole([...others, await start(3)])
+    await mesh.untilFullMesh([...others, await start(3)])
     assert.equal(await unlisted.evaluate('nodes(connected)'), '[]')
   })
 
   test('ends each round of once with 0 while a listed host is off', async (t) => {
     const { mesh, optionsAt, startAll, list, runAt } = await setUp(t)
-    const folder = await temporaryFolder()
-    t.after(() => folder.remove())
+    const directory = await temporaryFolder()
+    t.after(() => directory.remove())
     const nodes = await startAll(0, 1)
     await list(0, 1, 2)
     // As behind a router. On the same network, a dial would fail early for lack of an ARP reply.
     runAt(2, 'nft', 'add table ip off; add chain ip off in { type filter hook input priority 0; policy drop; }')
     for (const round of ['without a state', 'with the state of the first']) {
-      const { code, stderr } = await mesh.run(['once', '--state', join(folder.path, 'state.json')], optionsAt(7))
+      const { code, stderr } = await mesh.run(['once', '--state', join(directory.path, 'state.json')], optionsAt(7))
       assert.equal(code, 0, `${round}: ${stderr}`)
     }
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
   })
 })

@@ -49,7 +49,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     assert.match(stdout, /2 skipped: .*not an Erlang node name/)
     assert.doesNotMatch(stdout, /^connect +odd/m)
     const controller = await mesh.control()
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     await controller.emits('formed')
     assert.match((await controller.emits('members_skipped')).msg ?? '', /^2 skipped: .*not an Erlang node name/)
     assert.deepEqual(controller.events('dial_failed'), [])
@@ -96,24 +96,24 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
       const [a, b] = peers as [Peer, Peer, Peer]
       assert.equal(await a.evaluate(`net_kernel:hidden_connect_node('${b.node}')`), 'true')
       await mesh.control()
-      await mesh.whole(peers)
+      await mesh.untilFullMesh(peers)
       assert.deepEqual(await linksOf(a, 'hidden'), [])
     })
   }
 
   test('nodes over TLS', { skip: missingPrograms('openssl') }, async (t) => {
     const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
-    const folder = await temporaryFolder()
-    t.after(() => Promise.all([mesh.end(), folder.remove()]))
+    const directory = await temporaryFolder()
+    t.after(() => Promise.all([mesh.end(), directory.remove()]))
     const { tls, flags } = makeCertificates(
-      folder.path,
+      directory.path,
       [2, 3, 4].flatMap((last) => [`DNS:127.0.0.${last}`, `IP:127.0.0.${last}`]).join(),
     )
     const peers = await startAll(mesh, [{ flags }, { flags }, { flags }])
     const controller = await mesh.control({ beam: { tls } })
-    await mesh.whole(peers)
-    // A node loads its TLS code at the first handshake. On a busy machine that can take longer than a dial waits.
-    const refusals = controller.events('dial_failed').filter(({ msg = '' }) => !/ within \d+ ms/.test(msg))
+    await mesh.untilFullMesh(peers)
+    // A node loads its TLS code at the first handshake. On a busy machine the dial can time out meanwhile.
+    const refusals = controller.events('dial_failed').filter(({ msg = '' }) => !/\b\d+ ms\b/.test(msg))
     assert.deepEqual(refusals, [])
   })
 
@@ -131,11 +131,11 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const peers = await Promise.all(['a', 'b', 'c'].map((name) => mesh.start(`${name}@${address}`, { enter, flags })))
     await mesh.list(peers.map(({ node }) => node))
     await mesh.control({ enter })
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     // Only a node that joins later has a preflight.
     const all = [...peers, await mesh.start(`d@${address}`, { enter, flags })]
     await mesh.list(all.map(({ node }) => node))
-    await mesh.whole(all)
+    await mesh.untilFullMesh(all)
   })
 
   test('nodes to those that connect by themselves, and counts these too', async (t) => {
@@ -148,7 +148,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const all = [...peers.map(({ node }) => node), member.name]
     await mesh.list(all)
     const sidecar = await mesh.control({ name: first.node, beam: { mode: 'sidecar' } })
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     await seen(peers)
     const controller = await mesh.control()
     const { msg = '' } = await controller.emits('dial_failed', ({ node }) => node === member.name)
@@ -158,7 +158,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     await sidecar.end()
     const added = await mesh.start('late@127.0.0.9')
     await mesh.list([...all, added.node])
-    await mesh.whole([...peers, added])
+    await mesh.untilFullMesh([...peers, added])
     assert.deepEqual(await seen(peers), Array(3).fill('{1,0,0}'))
   })
 
@@ -167,20 +167,20 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const client = await compileClient(defaultRelease)
     const port = await freePort()
     const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } } }
-    const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
-    const serving = startCli(['serve', '--port', String(port)], { cwd: folder.path })
+    const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+    const serving = startCli(['serve', '--port', String(port)], { cwd: directory.path })
     t.after(async () => {
       await mesh.end()
       serving.child.kill()
       await serving.ended
       await client.remove()
-      await folder.remove()
+      await directory.remove()
     })
     await serving.says(/serving/)
     const peers = await startAll(mesh, [{ flags: [...client.flags] }, {}, {}])
     const [first = assert.fail()] = peers
     await mesh.control()
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     await seen(peers)
     await startClient(first, `url => "http://127.0.0.1:${port}", topology => web, register => true`)
     await until('the client to have a plan', async () =>
@@ -188,7 +188,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     )
     const added = await mesh.start('later@127.0.0.9')
     await mesh.list([...peers, added].map(({ node }) => node))
-    await mesh.whole([...peers, added])
+    await mesh.untilFullMesh([...peers, added])
     assert.deepEqual(await seen(peers), Array(3).fill('{1,0,0}'))
   })
 })

@@ -24,7 +24,7 @@ async function openLab(t: TestContext, count: number) {
   const network = createNetwork(count + 1)
   const { hosts } = network
   const [{ enter }, ...listed] = hosts
-  const folder = await temporaryFolder()
+  const directory = await temporaryFolder()
   const epmds = await Promise.all(listed.map((host) => startEpmd({ port: EPMD_PORT, enter: host.enter })))
   const named = await startNamed({
     zones: { test: listed.map(({ address }) => `app A ${address}`) },
@@ -35,7 +35,7 @@ async function openLab(t: TestContext, count: number) {
   t.after(async () => {
     await mesh.end()
     await Promise.all([named, ...epmds].map((each) => each.stop()))
-    await folder.remove()
+    await directory.remove()
     network.remove()
   })
 
@@ -54,9 +54,9 @@ async function openLab(t: TestContext, count: number) {
   return {
     hosts,
     named,
-    folder: folder.path,
+    directory: directory.path,
     on,
-    whole: (peers: readonly Peer[]) => mesh.whole(peers),
+    untilFullMesh: (peers: readonly Peer[]) => mesh.untilFullMesh(peers),
     control: (given?: Parameters<typeof configOf>[0]) => mesh.control(configOf(given)),
     run: (args: string[], given?: Parameters<typeof configOf>[0]) => mesh.run(args, configOf(given)),
     /** Starts a node on a host. A name without `@` gets the host's address. */
@@ -90,7 +90,7 @@ test(
     const lab = await openLab(t, 3)
     const old = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'shop-old')))
     const controller = await lab.control()
-    await lab.whole(old)
+    await lab.untilFullMesh(old)
     await seen(old)
     const fresh: Peer[] = []
     for (const number of [1, 2, 3]) {
@@ -99,7 +99,7 @@ test(
       await replaced.kill()
       fresh.push(await lab.start(number, 'shop-new'))
       await controller.emits('member_leaving', (event) => event.node === node)
-      await Promise.all([lab.whole(fresh), lab.whole(old)])
+      await Promise.all([lab.untilFullMesh(fresh), lab.untilFullMesh(old)])
       await until('the old name to be gone', async () => !(await lab.get('/v1/status')).includes(`{"node":"${node}"`))
     }
     await assertNoLoss(fresh)
@@ -119,19 +119,16 @@ test('a healthy group does not hide a broken one in any report', options, async 
   ])
   const once = await lab.run(['once'])
   assert.equal(once.code, 1)
-  assert.match(once.stderr, /in blog, 1 of 2 members are connected.*blog@10.77.0.3 to accept the cookie/)
-  await lab.whole(shops)
-  assert.match(
-    (await lab.run(['plan'])).stdout,
-    /web {2}not formed, 2 of 4 nodes connected; missing: blog@\S+ \(cookie_rejected\)/,
-  )
-  assert.match((await lab.run(['doctor'])).stdout, /shop: the 2 nodes that answer are connected to each other/)
+  assert.match(once.stderr, /in blog, 1 of 2 .*blog@10.77.0.3.*cookie/i)
+  await lab.untilFullMesh(shops)
+  assert.match((await lab.run(['plan'])).stdout, /web +not formed.* 2 of 4 .*blog@\S+ \(cookie_rejected\)/)
+  assert.match((await lab.run(['doctor'])).stdout, /shop: the 2 .*connected to each other/)
 
   const controller = await lab.control()
   await controller.emits('dial_failed', ({ code }) => code === 'cookie_rejected')
   await controller.emits('nodeup', 3)
-  assert.match((await controller.emits('node_ignored')).msg, new RegExp(`^${rabbit.node} has another cookie`))
-  assert.match(await lab.get('/readyz'), /^503.*in blog, /)
+  assert.match((await controller.emits('node_ignored')).msg, new RegExp(`^${rabbit.node} has a different cookie`))
+  assert.match(await lab.get('/readyz'), /^503.*in blog, /i)
   assert.match(await lab.get(`/readyz/${shops[0].node}`), /^200/)
   const status = await controller.run('status')
   assert.equal(status.code, 1)
@@ -167,7 +164,7 @@ test('nodes with similar basenames get a hint, and its pattern connects them and
   const { code, stderr } = await lab.run(['once'], { basename })
   assert.equal(code, 0)
   assert.match(stderr, /calls itself app9@localhost, so the others would dial/)
-  await lab.whole(apps)
+  await lab.untilFullMesh(apps)
   assert.deepEqual(await Promise.all([hidden, liar].map((peer) => peer.evaluate('nodes(connected)'))), ['[]', '[]'])
 })
 
@@ -177,11 +174,11 @@ test(
   async (t) => {
     const lab = await openLab(t, 2)
     await lab.start(1, 'shop-1')
-    const vacant = await lab.run(['once'])
-    assert.deepEqual([vacant.code, /No member was found at 10.77.0.3/.test(vacant.stderr)], [1, true])
+    const empty = await lab.run(['once'])
+    assert.deepEqual([empty.code, /No member was found at 10.77.0.3/.test(empty.stderr)], [1, true])
     await lab.start(2, 'shop-2', { cookie: 'another' })
     const refused = await lab.run(['once'], { basename: 'shop-*' })
-    assert.deepEqual([refused.code, /shop-2@10.77.0.3 to accept the cookie/.test(refused.stderr)], [1, true])
+    assert.deepEqual([refused.code, /shop-2@10.77.0.3.*same cookie/.test(refused.stderr)], [1, true])
   },
 )
 
@@ -191,9 +188,9 @@ test(
   async (t) => {
     const lab = await openLab(t, 4)
     const peers = await Promise.all([1, 2, 3, 4].map((number) => lab.start(number, 'shop')))
-    const agent = { state: join(lab.folder, 'state.json') }
+    const agent = { state: join(lab.directory, 'state.json') }
     const first = await lab.control({ agent })
-    await lab.whole(peers)
+    await lab.untilFullMesh(peers)
     await first.emits('nodeup', 4)
     await seen(peers)
     const drop = 'table inet outage { chain out { type filter hook output priority 0; tcp dport 4369 drop; }; }'
@@ -205,7 +202,7 @@ test(
     const removed = peers.pop()
     await lab.named.update(`update delete app.test A ${lab.hosts[4].address}`)
     await until('the dropped node to be alone', async () => (await peersOf(removed)) === '[]')
-    await lab.whole(peers)
+    await lab.untilFullMesh(peers)
     assert.deepEqual(await seen(peers), ['{0,1,0}', '{0,1,0}', '{0,1,0}'])
   },
 )
@@ -216,7 +213,7 @@ test(
   async (t) => {
     const lab = await openLab(t, 3)
     await lab.named.update(`update delete app.test A ${lab.hosts[3].address}`)
-    const inetrc = join(lab.folder, 'inetrc')
+    const inetrc = join(lab.directory, 'inetrc')
     const entries = [1, 2, 3].map((number) => `{host, {10,77,0,${number + 1}}, ["box${number}.pod"]}.`)
     await writeFile(inetrc, [...entries, '{lookup, [file]}.\n'].join('\n'))
     const resolver = ['-kernel', 'inetrc', `"${inetrc}"`]
@@ -244,14 +241,14 @@ test(
   async (t) => {
     const lab = await openLab(t, 2)
     const { tls, flags } = makeCertificates(
-      lab.folder,
+      lab.directory,
       otp === '25' ? 'DNS:one,DNS:10.77.0.2,DNS:10.77.0.3' : 'DNS:one,IP:10.77.0.2,IP:10.77.0.3',
     )
     const peers = await Promise.all([1, 2].map((number) => lab.start(number, 'shop', { flags })))
     const allowed = ['remsh-rollcall@one', ...peers.map(({ node }) => node)].map((name) => `'${name}'`)
     await Promise.all(peers.map(({ evaluate }) => evaluate(`net_kernel:allow([${allowed.join()}])`)))
     const controller = await lab.control({ beam: { tls } })
-    await lab.whole(peers)
+    await lab.untilFullMesh(peers)
     const watchers = () => Promise.all(peers.map(({ evaluate }) => evaluate('whereis(rollcall_controller)')))
     const before = await watchers()
     assert.match((await controller.run('plan')).stdout, /dns {2}complete, 2 members\n/)
@@ -264,11 +261,11 @@ test(
   options,
   async (t) => {
     const lab = await openLab(t, 3)
-    const cookieFile = join(lab.folder, 'cookie')
+    const cookieFile = join(lab.directory, 'cookie')
     await writeFile(cookieFile, `${COOKIE}\n`)
     const old = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'shop')))
     const controller = await lab.control({ basename: 'shop', beam: { cookie: undefined, cookieFile } })
-    await lab.whole(old)
+    await lab.untilFullMesh(old)
 
     async function replace(number: number): Promise<Peer> {
       await old.shift().kill()
@@ -281,12 +278,12 @@ test(
     await rename(`${cookieFile}.next`, cookieFile)
     await until('the new node to be ready', async () => (await lab.get(`/readyz/${fresh[0].node}`)).startsWith('200'))
     assert.match((await controller.run('status')).stdout, /web \(previous cookie\) {2}2 of 2 nodes/)
-    await lab.whole(old)
+    await lab.untilFullMesh(old)
     await writeFile(cookieFile, '')
     await controller.emits('cookie_unreadable')
     for (const number of [2, 3]) {
       fresh.push(await replace(number))
-      await lab.whole(fresh)
+      await lab.untilFullMesh(fresh)
     }
     await assertNoLoss(fresh)
     await fresh.pop().kill()

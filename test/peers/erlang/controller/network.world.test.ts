@@ -52,20 +52,20 @@ suite('A controller in a network that breaks', {
     nodes = await Promise.all([0, 1, 2, 3, 4].map(startAt))
     await listed(nodes)
     controller = await controlAt(5)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
   })
   after(async () => {
     await mesh?.end()
     network?.remove()
   })
 
-  test('leaves both halves of a netsplit whole, and makes one mesh of them when it heals', async () => {
+  test('leaves both halves of a netsplit fully connected, and makes one mesh of them when it heals', async () => {
     const [half, other] = [nodes.slice(0, 3), nodes.slice(3)]
     const heal = network.split(network.hosts.slice(0, 3), network.hosts.slice(3, 5))
-    await Promise.all([mesh.whole(half), mesh.whole(other)])
+    await Promise.all([mesh.untilFullMesh(half), mesh.untilFullMesh(other)])
     await dialsEnded()
     heal()
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     // A netsplit loses messages, with any controller. So only the connections count.
     const links = (await seen(nodes)).map((each) => each.replace(/,\d+\}$/, '}'))
     assert.deepEqual(links, [...Array(3).fill('{6,2}'), ...Array(2).fill('{7,3}')])
@@ -78,7 +78,7 @@ suite('A controller in a network that breaks', {
     hostAt(5).plug(true)
     await controller.emits('distribution_recovered')
     assert.equal(controller.events('nodedown').length, before)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
   })
 
@@ -87,19 +87,19 @@ suite('A controller in a network that breaks', {
     const nft = (...args: string[]) => execFileSync(enter[0] ?? '', [...enter.slice(1), 'nft', ...args])
     nft('add table ip one; add chain ip one in { type filter hook input priority 0; }')
     nft(`add rule ip one in ip saddr 10.77.0.1-10.77.0.4 tcp flags & (syn | ack) == syn counter drop`)
-    const deaf = nodes.pop() ?? assert.fail()
-    await deaf.kill()
+    const outboundOnly = nodes.pop() ?? assert.fail()
+    await outboundOnly.kill()
     nodes.push(await startAt(4))
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     const other = nodes.shift() ?? assert.fail()
     await other.kill()
     nodes.push(await startAt(0))
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.match(String(nft('list table ip one')), /counter packets [1-9]/)
     nft('delete table ip one')
   })
 
-  test('hands the mesh over when it is cut off, and only watches when it is back', async () => {
+  test('fails over when it loses its network, and only watches when it is back', async () => {
     const second = await controlAt(6)
     await second.emits('nodeup', nodes.length)
     await seen(nodes)
@@ -107,11 +107,11 @@ suite('A controller in a network that breaks', {
     const first = nodes.shift() ?? assert.fail()
     await first.kill()
     nodes.push(await startAt(1))
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     await controller.emits('distribution_unreachable', 2)
     hostAt(5).plug(true)
     await controller.emits('distribution_recovered', 2)
-    await mesh.whole(nodes)
+    await mesh.untilFullMesh(nodes)
     assert.deepEqual((await seen(nodes)).slice(0, -1), Array(4).fill('{1,1,0}'))
   })
 })

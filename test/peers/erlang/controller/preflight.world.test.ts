@@ -31,7 +31,7 @@ for (const otp of releases) {
       skip: missingReleases([otp], 'epmd', 'openssl'),
       timeout: 300_000,
     }, () => {
-      let folder: Awaited<ReturnType<typeof temporaryFolder>>
+      let directory: Awaited<ReturnType<typeof temporaryFolder>>
       let secure: ReturnType<typeof makeCertificates> | undefined
       let mesh: ControlledMesh
       let prober: Peer
@@ -40,8 +40,8 @@ for (const otp of releases) {
       const listed = (peers: readonly Peer[]) => mesh.list(peers.map(({ node }) => node))
 
       before(async () => {
-        folder = await temporaryFolder()
-        secure = carrier === 'TLS' ? makeCertificates(folder.path) : undefined
+        directory = await temporaryFolder()
+        secure = carrier === 'TLS' ? makeCertificates(directory.path) : undefined
         mesh = await openControlledMesh({ otp })
         prober = await start('prober')
         // No query leaves this machine.
@@ -49,7 +49,7 @@ for (const otp of releases) {
       })
       after(async () => {
         await mesh?.end()
-        await folder?.remove()
+        await directory?.remove()
       })
 
       /** The step that fails in a dial of a peer with the same cookie. */
@@ -86,9 +86,9 @@ for (const otp of releases) {
         await listed(members)
         const controller = await mesh.control({ name: CONTROLLER, beam: { tls: secure?.tls } })
         t.after(() => controller.end())
-        await mesh.whole(members)
+        await mesh.untilFullMesh(members)
         await listed(peers)
-        await mesh.whole(peers)
+        await mesh.untilFullMesh(peers)
         for (const peer of peers) {
           assert.equal(await peer.evaluate('ets:tab2list(hidden)'), `[{'${CONTROLLER}'}]`)
           await peer.evaluate('logger_std_h:filesync(default)')
@@ -123,13 +123,13 @@ for (const otp of releases) {
           await listed([member, strict])
           const controller = await mesh.control({ name: CONTROLLER })
           t.after(() => controller.end())
-          await mesh.whole([member, strict])
+          await mesh.untilFullMesh([member, strict])
           await seen([member, strict])
           await listed([member, strict, newcomer])
           await controller.emits('dial_failed', ({ node, code }) => node === newcomer.node && code === 'pair_apart')
           assert.deepEqual(await seen([member, strict]), ['{0,0,0}', '{0,0,0}'])
           await strict.evaluate(`net_kernel:allow(['${newcomer.node}'])`)
-          await mesh.whole([member, strict, newcomer])
+          await mesh.untilFullMesh([member, strict, newcomer])
           assert.doesNotMatch(strict.output(), /rollcall-probe/)
         })
       }

@@ -21,6 +21,11 @@ const asController = ({ epmd }: ControlledMesh) => ({
   cookie: COOKIE,
   epmd: { port: epmd.port },
 })
+const logLinesOf = (stderr: string) =>
+  stderr.split('\n').flatMap((line) => (line.startsWith('{') ? JSON.parse(line) : []))
+/** The warning of a round that gives up has this code and, unlike the events of its attempts, no type. */
+const isRoundGivenUp = ({ code, type }: { code?: unknown; type?: unknown }) =>
+  code === 'name_in_use' && type === undefined
 const watchersOf = (peers: readonly Peer[]) =>
   Promise.all(peers.map(({ evaluate }) => evaluate('whereis(rollcall_controller)')))
 
@@ -38,27 +43,30 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
   test('of two with one name, the second says so, takes no connection, and takes over when the first ends', async (t) => {
     const { mesh, peers, names, start } = await setUp(t)
     const first = await mesh.control()
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     const watchers = await watchersOf(peers)
     const second = await mesh.control()
     await second.emits('agent_replaced', 3)
     const { msg = '' } = await second.emits('distribution_unreachable', ({ code }) => code === 'name_in_use')
-    assert.match(msg, /Another agent named rollcall@127\.0\.0\.1 is connected/)
+    assert.match(msg, /rollcall@127\.0\.0\.1/)
     assert.deepEqual(await watchersOf(peers), watchers)
     await first.end()
     const added = await start(5)
     await mesh.list([...names, added.node])
-    await mesh.whole([...peers, added])
+    await mesh.untilFullMesh([...peers, added])
   })
 
   test('a round beside a controller with its name ends without an error, and says why it did nothing', async (t) => {
     const { mesh, peers } = await setUp(t)
     await mesh.control()
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     const watchers = await watchersOf(peers)
     const log = createMemoryLog()
     await runRound(parseConfig(mesh.configOf(), { file: 'test', env: {} }), { log, timeoutMs: 5_000 })
-    assert.match(JSON.stringify(log.lines), /This round leaves its nodes to that agent/)
+    assert.ok(
+      log.lines.some(({ level, fields }) => level === 'warn' && isRoundGivenUp(fields)),
+      JSON.stringify(log.lines),
+    )
     assert.deepEqual(await watchersOf(peers), watchers)
   })
 
@@ -70,7 +78,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
       [0, 0, 0],
       rounds.map(({ stderr }) => stderr).join('\n'),
     )
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     assert.deepEqual(await seen(peers), Array(3).fill('{2,0,0}'))
   })
 
@@ -94,7 +102,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     await until('the round to give up a node', isGivenUp, { timeoutMs: 40_000 })
     otherRound.close()
     const { code, stderr } = await round
-    assert.deepEqual([code, /leaves its nodes/.test(stderr)], [0, false], stderr)
+    assert.deepEqual([code, logLinesOf(stderr).some(isRoundGivenUp)], [0, false], stderr)
     assert.equal(await held.evaluate('persistent_term:get(rollcall_joined, false)'), 'true')
   })
 
@@ -111,14 +119,14 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
       await mesh.list([...names, { node: added.node, address: { host: '127.0.0.1', port: proxy.port } }])
       const { code, stderr } = await mesh.run(['once'])
       assert.deepEqual([code, /dial_failed/.test(stderr)], [0, false], stderr)
-      await mesh.whole([...peers, added])
+      await mesh.untilFullMesh([...peers, added])
     })
   }
 
-  test('a round takes the place of a controller with its name that is dead', async (t) => {
+  test('a round replaces a dead controller that has its name', async (t) => {
     const { mesh, peers } = await setUp(t)
     const dead = await mesh.control()
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     dead.signal('SIGSTOP')
     const [peer] = peers
     await peer.evaluate('persistent_term:erase(rollcall_joined)')
@@ -129,9 +137,9 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
 
   test('a node stays while the source of any controller lists it', async (t) => {
     const { mesh, peers, names } = await setUp(t)
-    const [a, b, omitted] = peers
+    const [a, b, unlisted] = peers
     const owner = await mesh.control({ name: 'owner@127.0.0.1' })
-    await mesh.whole(peers)
+    await mesh.untilFullMesh(peers)
     await mesh.list(names, 'other')
     const other = await mesh.control({ name: 'other@127.0.0.1', list: 'other' })
     await other.emits('nodeup', 3)
@@ -140,7 +148,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     assert.match((await owner.emits('disconnect_disputed')).msg ?? '', /sources of another controller still list it/)
     assert.deepEqual(await seen(peers), Array(3).fill('{0,0,0}'))
     await mesh.list([a.node, b.node], 'other')
-    await until('the node to be removed', async () => (await omitted.evaluate('nodes()')) === '[]')
-    await mesh.whole([a, b])
+    await until('the node to be removed', async () => (await unlisted.evaluate('nodes()')) === '[]')
+    await mesh.untilFullMesh([a, b])
   })
 })

@@ -25,7 +25,7 @@ test('a controller asks epmd about a silent node through the same sockets as it 
   const config = { mode: 'controller', cookie: 'seam', epmd: { port: epmd.port } } as const
   const log = createMemoryLog()
   const parts = { identity: createIdentity(['rollcall@seam']), cookies: createCookies(config, log), log, clock }
-  const connector = createConnector(config, { ...parts, asksNames: false, env: {}, openSocket })
+  const connector = createConnector(config, { ...parts, discoversNames: false, env: {}, openSocket })
   const watched = await connector.watch(peer.node, { address: undefined, signal: t.signal, onChange() {}, onEnd() {} })
   t.after(() => watched.close())
   const before = lookups

@@ -8,7 +8,7 @@ import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } 
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
-const cookie = 'farewell'
+const cookie = 'leave'
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 const signal = new AbortController().signal
 
@@ -55,7 +55,7 @@ for (const otp of releases) {
 
     const leftOf = (agent: Distribution | undefined) => Object.keys(agent?.farewells?.() ?? {})
 
-    test('says so to all peers that it has, and to each that connects later', async (t) => {
+    test('sends a leave notice to all its peers, and to each that connects later', async (t) => {
       const { peers, agents } = await mesh(t, 3)
       const [a, b, c] = peers as [Peer, Peer, Peer]
       const [ofA, ofB, ofC] = agents as [Distribution, Distribution, Distribution]
@@ -63,10 +63,10 @@ for (const otp of releases) {
       const ofLater = await sidecar(t, later)
       await ofA.leave()
       await linked(a, 0)
-      await until('the farewells', () => [ofB, ofC].every((agent) => leftOf(agent).join() === a.node))
+      await until('the leave notices', () => [ofB, ofC].every((agent) => leftOf(agent).join() === a.node))
       await linked(b, 1)
       await later.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('the farewell', () => leftOf(ofLater).join() === a.node)
+      await until('the leave notice', () => leftOf(ofLater).join() === a.node)
       await linked(a, 0)
       await ofA.connect(c.node, { signal })
       await until('its return', () => [ofB, ofC].every((agent) => leftOf(agent).length === 0))
@@ -89,13 +89,13 @@ for (const otp of releases) {
       assert.equal(await c.evaluate(NODEDOWNS), '0')
     })
 
-    test('leaves again for a peer that hears it for the first time, while it still waits for another one', async (t) => {
+    test('leaves again for a peer that gets the notice for the first time, while it still waits for another one', async (t) => {
       const [a, b, c] = await Promise.all([start(t), start(t), start(t)])
       const [agent, ofB] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
       await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
       await agent.leave()
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('the farewell', () => leftOf(ofB).join() === a.node)
+      await until('the leave notice', () => leftOf(ofB).join() === a.node)
       await linked(a, 0)
       // From now on the wait of the process that leaves never ends.
       await a.evaluate(`
@@ -126,11 +126,11 @@ for (const otp of releases) {
       await until('the new node', async () => (await agent.list()).length === 0)
       assert.notEqual(agent.life?.(), life)
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('its word', () => leftOf(other).length === 0)
+      await until('the notice to be withdrawn', () => leftOf(other).length === 0)
       assert.deepEqual(await agent.list(), [b.node])
     })
 
-    test('and a member in JavaScript understand each other', async (t) => {
+    test('exchanges leave notices with a JavaScript node', async (t) => {
       const a = await start(t)
       const agent = await sidecar(t, a)
       const member = await startMember({ name: `js${++names}@127.0.0.1`, cookie, epmd: { port: epmd.port }, env: {} })
@@ -146,11 +146,11 @@ for (const otp of releases) {
       await agent.connect(member.name, { signal })
       await first
       await agent.leave([member.name])
-      await until('the farewell of the node', () => leftOf(distribution).join() === a.node)
+      await until('the leave notice of the node', () => leftOf(distribution).join() === a.node)
       await agent.connect(member.name, { signal })
       await until('its return', () => leftOf(distribution).length === 0)
       await distribution.leave()
-      await until('the farewell of the member', () => leftOf(agent).join() === member.name)
+      await until('the leave notice of the member', () => leftOf(agent).join() === member.name)
     })
   })
 }

@@ -20,7 +20,7 @@ const log = { debug() {}, info() {}, warn() {}, error() {} }
 const linksOf = async ({ evaluate }: Peer) => (await evaluate('lists:sort(nodes())')).replaceAll("'", '')
 
 /** Waits until these nodes are connected to each other, and to no other node. */
-function whole(peers: readonly Peer[]): Promise<void> {
+function untilFullMesh(peers: readonly Peer[]): Promise<void> {
   const expected = (peer: Peer) => peers.flatMap(({ node }) => (node === peer.node ? [] : [node])).toSorted()
   return until(`a mesh of ${peers.map(({ node }) => node).join()}`, async () => {
     const links = await Promise.all(peers.map(linksOf))
@@ -39,7 +39,7 @@ type Sidecar = Agent & { file: string; url: string }
 
 /** What the page, `rollcall status` and `rollcall doctor` say beside a node, without the last events. */
 async function reportsBeside({ file, url }: Sidecar): Promise<string[]> {
-  const [page = ''] = (await (await fetch(url)).text()).split('Last events')
+  const [page = ''] = (await (await fetch(url)).text()).split(/<h2>[^<]*events<\/h2>/i)
   const status = (await (await fetch(`${url}/v1/status`)).json()) as AgentStatus
   const checks = []
   for await (const group of examine({ config: file }, () => undefined)) checks.push(group)
@@ -61,24 +61,24 @@ for (const otp of releases) {
     /** Starts an agent beside each of `some` nodes. Its source lists all `peers`. */
     async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd, some = peers): Promise<Sidecar[]> {
       const nodes = peers.map(({ node }) => node)
-      const folder = await temporaryFolder()
+      const directory = await temporaryFolder()
       const agents: Sidecar[] = []
       for (const { node } of some) {
         const listen = `127.0.0.1:${await freePort()}`
         const raw = {
           node,
           distribution: { beam: { cookie, epmd: { port } } },
-          agent: { control: join(folder.path, node), listen },
+          agent: { control: join(directory.path, node), listen },
           topologies: { web: { sources: [{ static: { nodes } }] } },
         }
-        const file = join(folder.path, `${node}.json`)
+        const file = join(directory.path, `${node}.json`)
         await writeFile(file, JSON.stringify(raw))
         const agent = createAgent(parseConfig(raw, { file, env: {} }), { log })
         agents.push(Object.assign(agent, { file, url: `http://${listen}` }))
       }
       t.after(async () => {
         await Promise.all(agents.map((agent) => agent.stop()))
-        await folder.remove()
+        await directory.remove()
       })
       await Promise.all(agents.map((agent) => agent.start()))
       return agents
@@ -92,16 +92,16 @@ for (const otp of releases) {
       await separate(a, b)
       const [ofA, ofB, ofC, ofD] = (await control(t, peers, epmd)) as [Sidecar, Sidecar, Sidecar, Sidecar]
       await new Promise((resolve) => void ofB.on('left', resolve))
-      // A peer that was not connected to it then connects it once more, and hears it.
+      // A peer that was not connected to it then connects it once more, and gets its leave notice.
       for (const { url } of [ofC, ofD]) {
-        await until('another agent to hear that it leaves', async () => {
+        await until('another agent to get its leave notice', async () => {
           const status = (await (await fetch(`${url}/v1/status`)).json()) as AgentStatus
           return status.peers.some(({ node, state }) => node === b.node && state === 'leaving')
         })
       }
       assert.match(ofB.missing().join(), new RegExp(`${b.node} and ${a.node} .* ${b.node} stays out`))
-      await whole([a, c, d])
-      await whole([b])
+      await untilFullMesh([a, c, d])
+      await untilFullMesh([b])
       for (const { evaluate } of [a, c, d]) await evaluate(COUNT_NODEDOWN)
       const attempts = () => ofA.plan()?.hold.find(({ node }) => node === b.node)?.lastError?.attempt ?? 0
       const before = attempts()
@@ -114,22 +114,22 @@ for (const otp of releases) {
       })
       for (const report of await reportsBeside(ofB)) {
         assert.match(report, /b@\S+ and a@\S+ cannot connect to each other, so b@\S+ stays out .* different cookies/)
-        assert.doesNotMatch(report, /dials it soon|3 nodes do not answer/)
+        assert.doesNotMatch(report, /agent will connect|3 nodes do not respond/)
       }
       await a.evaluate(`erlang:set_cookie('${b.node}', ${cookie})`)
       await b.evaluate(`erlang:set_cookie('${a.node}', ${cookie})`)
-      // The other node can connect it for a moment before its agent looks again.
+      // The other node can connect it for a moment before its agent checks again.
       await until('it to come back', () => ofB.missing().length === 0)
-      await whole(peers)
+      await untilFullMesh(peers)
     })
 
-    test('a node that is apart from two members asks both over the only witness, and stays out for both', async (t) => {
+    test('a node that cannot reach two members asks both through the only relay, and stays out for both', async (t) => {
       const epmd = await startEpmd()
       t.after(() => epmd.stop())
       const peers = await startFour(t, epmd)
       const [a, b, c, d] = peers
       for (const peer of [a, b]) await separate(peer, d)
-      // A node that is out dials no more. So both of its dials must have failed before another agent answers it.
+      // A node that is out dials no more. So both of its dials must have failed before another agent replies to it.
       const [ofD] = await control(t, peers, epmd, [d])
       await until('both dials to fail', () => {
         const failed = ofD?.plan()?.hold.flatMap(({ node, lastError }) => (lastError === undefined ? [] : [node]))
@@ -137,7 +137,7 @@ for (const otp of releases) {
       })
       await control(t, peers, epmd, [a, b, c])
       await until('it to name both', () => ofD?.missing().filter((why) => why.includes('stays out')).length === 2)
-      await whole([a, b, c])
+      await untilFullMesh([a, b, c])
     })
   })
 }

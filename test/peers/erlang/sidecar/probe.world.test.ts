@@ -49,10 +49,10 @@ for (const otp of releases) {
   }, () => {
     async function prepare(t: TestContext, count: number) {
       const network = createNetwork(count)
-      const folder = await temporaryFolder({ 'port_in_name.erl': PORT_IN_NAME })
+      const directory = await temporaryFolder({ 'port_in_name.erl': PORT_IN_NAME })
       const peers: Peer[] = []
       t.after(async () => {
-        await folder.remove()
+        await directory.remove()
         await Promise.all(peers.map((peer) => peer.kill()))
         network.remove()
       })
@@ -68,31 +68,35 @@ for (const otp of releases) {
           distribution: { beam: { cookie, port: PORT } },
           topologies: { web: { sources: [{ static: { nodes: peers.map((peer) => peer.node) } }] } },
         }
-        await writeFile(join(folder.path, `${address}.json`), JSON.stringify(config))
+        await writeFile(join(directory.path, `${address}.json`), JSON.stringify(config))
         const [program, ...args] = [...enter, process.execPath, CLI]
-        startCli(['agent', '--config', `${address}.json`], { cwd: folder.path, program: [program, ...args] })
+        startCli(['agent', '--config', `${address}.json`], { cwd: directory.path, program: [program, ...args] })
       }
-      return { hosts: network.hosts as [Host, Host, Host], folder: folder.path, startNode, startAgent }
+      return { hosts: network.hosts as [Host, Host, Host], directory: directory.path, startNode, startAgent }
     }
 
     test('so a node that nobody can dial is in the mesh, because it can dial the others', async (t) => {
       const { hosts, startNode, startAgent } = await prepare(t, 3)
       const hasDropped = firewall(hosts[0], 'ip saddr 10.77.0.2-10.77.0.3 tcp flags & (syn | ack) == syn')
-      const [deaf, b, c] = await Promise.all([startNode(hosts[0]), startNode(hosts[1]), startNode(hosts[2])])
+      const [outboundOnly, b, c] = await Promise.all([startNode(hosts[0]), startNode(hosts[1]), startNode(hosts[2])])
       await startAgent(hosts[1], b)
       await startAgent(hosts[2], c)
-      await until('the others to meet, and to dial it', async () => (await isConnected(b, c)) && hasDropped())
+      await until('the others to connect, and to dial it', async () => (await isConnected(b, c)) && hasDropped())
       // A node refuses a peer while its own dial of that peer hangs.
-      for (const { evaluate } of [b, c]) assert.equal(await evaluate(`ets:member(sys_dist, '${deaf.node}')`), 'false')
-      await startAgent(hosts[0], deaf)
-      await until('the whole mesh', async () => (await isConnected(deaf, b)) && (await isConnected(deaf, c)))
+      for (const { evaluate } of [b, c])
+        assert.equal(await evaluate(`ets:member(sys_dist, '${outboundOnly.node}')`), 'false')
+      await startAgent(hosts[0], outboundOnly)
+      await until(
+        'the full mesh',
+        async () => (await isConnected(outboundOnly, b)) && (await isConnected(outboundOnly, c)),
+      )
     })
 
     test('but a node with a discovery module of its own dials, although the port of the config is silent', async (t) => {
-      const { hosts, folder, startNode, startAgent } = await prepare(t, 2)
-      execFileSync('erlc', ['port_in_name.erl'], { cwd: folder, env: environmentOf(otp) })
+      const { hosts, directory, startNode, startAgent } = await prepare(t, 2)
+      execFileSync('erlc', ['port_in_name.erl'], { cwd: directory, env: environmentOf(otp) })
       firewall(hosts[1], `tcp dport ${PORT}`)
-      const flags = ['-pa', folder, '-epmd_module', 'port_in_name']
+      const flags = ['-pa', directory, '-epmd_module', 'port_in_name']
       const a = await startNode(hosts[0], { name: `p${PORT}@${hosts[0].address}`, flags })
       const b = await startNode(hosts[1], { name: `p${PORT + 1}@${hosts[1].address}`, flags })
       await startAgent(hosts[0], a)
@@ -108,9 +112,9 @@ for (const otp of releases) {
     })
 
     test('and a peer with TLS accepts the dial after it, and logs nothing', async (t) => {
-      const [epmd, folder] = await Promise.all([startEpmd(), temporaryFolder()])
-      t.after(() => Promise.all([epmd.stop(), folder.remove()]))
-      const { tls, flags } = makeCertificates(folder.path)
+      const [epmd, directory] = await Promise.all([startEpmd(), temporaryFolder()])
+      t.after(() => Promise.all([epmd.stop(), directory.remove()]))
+      const { tls, flags } = makeCertificates(directory.path)
       const start = (name: string) => startErl({ name, cookie, epmdPort: epmd.port, otp, flags })
       const [a, b] = await Promise.all([start('a@127.0.0.1'), start('b@127.0.0.1')])
       const config = { mode: 'sidecar' as const, cookie, tls, epmd: { port: epmd.port } }

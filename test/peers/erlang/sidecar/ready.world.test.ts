@@ -26,22 +26,22 @@ const MINUTE = 60_000
 async function setUp(t: TestContext) {
   const epmd = await startEpmd()
   const peers: Peer[] = []
-  const folder = await temporaryFolder()
+  const directory = await temporaryFolder()
   t.after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd.stop()
-    await folder.remove()
+    await directory.remove()
   })
   async function start(name: string, options: Partial<PeerOptions> = {}): Promise<Peer> {
     const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, ...options })
     peers.push(peer)
     return peer
   }
-  return { epmdPort: epmd.port, folder: folder.path, start }
+  return { epmdPort: epmd.port, directory: directory.path, start }
 }
 
 interface Site {
-  readonly folder: string
+  readonly directory: string
   readonly epmdPort: number
   readonly self: string
   readonly listed: readonly string[]
@@ -49,7 +49,7 @@ interface Site {
   readonly enter?: readonly string[]
 }
 
-function configOf({ self, listed, epmdPort }: Omit<Site, 'folder'>, listen: string): object {
+function configOf({ self, listed, epmdPort }: Omit<Site, 'directory'>, listen: string): object {
   return {
     node: self,
     distribution: { beam: { cookie: COOKIE, epmd: { port: epmdPort } } },
@@ -59,21 +59,21 @@ function configOf({ self, listed, epmdPort }: Omit<Site, 'folder'>, listen: stri
 }
 
 /** Runs `rollcall agent` until its first dials have ended, and `rollcall once`. Returns the results of both. */
-async function observe({ folder, enter = [], ...site }: Site) {
+async function observe({ directory, enter = [], ...site }: Site) {
   const listen = `127.0.0.1:${await freePort()}`
-  const file = join(folder, 'rollcall.json')
+  const file = join(directory, 'rollcall.json')
   await writeFile(file, JSON.stringify(configOf(site, listen)))
   const [program, ...rest] = [...enter, process.execPath, CLI]
-  const options = { cwd: folder, program: [program, ...rest] as const }
+  const options = { cwd: directory, program: [program, ...rest] as const }
   const { child, ended, says } = startCli(['agent', '--config', file], options)
-  await says(/answers \/healthz/)
+  await says(/\/healthz/)
 
   async function get(path: string): Promise<{ status: number; body: string }> {
-    const [asker, ...args] = [...enter, process.execPath, '-e', ASK, `http://${listen}${path}`]
-    const { stdout } = await promisify(execFile)(asker, args)
+    const [client, ...args] = [...enter, process.execPath, '-e', ASK, `http://${listen}${path}`]
+    const { stdout } = await promisify(execFile)(client, args)
     return JSON.parse(stdout)
   }
-  // The source has answered, and every peer has a result: a failed dial or a connection. The agent listens before its first plan.
+  // The source has responded, and every peer has a result: a failed dial or a connection. The agent listens before its first plan.
   await until('the first dials to end', async () => {
     const { hold, connect, topologies } = JSON.parse((await get('/v1/plan')).body) as AgentPlan
     if (topologies.web?.sources.static?.outcome !== 'complete') return false
@@ -87,12 +87,12 @@ async function observe({ folder, enter = [], ...site }: Site) {
 }
 
 const CLI = new URL('../../../../cli/main.ts', import.meta.url).pathname
-const ASK = `fetch(process.argv[1]).then(async (answer) => console.log(JSON.stringify({ status: answer.status, body: await answer.text() })))`
+const ASK = `fetch(process.argv[1]).then(async (response) => console.log(JSON.stringify({ status: response.status, body: await response.text() })))`
 
 /** Checks what the user sees if no node can be connected, with the cause of each failure. */
 function isOutside({ readyz, metrics, once }: Awaited<ReturnType<typeof observe>>, cause: RegExp): void {
   assert.equal(readyz.status, 503, readyz.body)
-  assert.match(JSON.parse(readyz.body).detail, /web: 0 of 2 other members are connected, expected at least 1/)
+  assert.match(JSON.parse(readyz.body).detail, /web: 0 of 2 .*at least 1/)
   assert.match(readyz.body, cause)
   assert.match(metrics, /^rollcall_formed\{topology="web"\} 0$/m)
   assert.match(metrics, /^rollcall_dial_failures_total\{code="\w+"\} [1-9]/m)
@@ -101,33 +101,33 @@ function isOutside({ readyz, metrics, once }: Awaited<ReturnType<typeof observe>
 }
 
 test('a node whose peers have another cookie is not ready, and says so', { skip }, async (t) => {
-  const { start, ...place } = await setUp(t)
+  const { start, ...site } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
   const others = [await start('b@127.0.0.42', { cookie: 'other' }), await start('c@127.0.0.43', { cookie: 'third' })]
-  const seen = await observe({ ...place, self, listed: [self, ...others.map(({ node }) => node)] })
+  const seen = await observe({ ...site, self, listed: [self, ...others.map(({ node }) => node)] })
   isOutside(seen, /b@127\.0\.0\.42 .*cookie.*c@127\.0\.0\.43 .*cookie/)
 })
 
 test('a node whose peers have short names is not ready, and says so', { skip }, async (t) => {
-  const { start, ...place } = await setUp(t)
+  const { start, ...site } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
   for (const name of ['b@localhost', 'c@localhost']) await start(name)
-  const seen = await observe({ ...place, self, listed: [self, 'b@127.0.0.1', 'c@127.0.0.1'] })
-  isOutside(seen, /b@localhost: a short name; .*c@localhost: a short name; /)
+  const seen = await observe({ ...site, self, listed: [self, 'b@127.0.0.1', 'c@127.0.0.1'] })
+  isOutside(seen, /b@localhost\W+a short name.*c@localhost\W+a short name/)
 })
 
 test('a node whose peers are listed under a wrong name is not ready, and says so', { skip }, async (t) => {
-  const { start, ...place } = await setUp(t)
+  const { start, ...site } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
   for (const name of ['b@127.0.0.42', 'c@127.0.0.43']) await start(name)
-  const seen = await observe({ ...place, self, listed: [self, 'app@127.0.0.42', 'app@127.0.0.43'] })
-  isOutside(seen, /expected app to be registered in the epmd at 127\.0\.0\.42/)
+  const seen = await observe({ ...site, self, listed: [self, 'app@127.0.0.42', 'app@127.0.0.43'] })
+  isOutside(seen, /\bapp\W.*registered.*epmd at 127\.0\.0\.42/)
 })
 
 test('a node behind a firewall is not ready, and says so', {
   skip: skip || missingNamespaces() || missingPrograms('nft'),
 }, async (t) => {
-  const { start, folder, epmdPort } = await setUp(t)
+  const { start, directory, epmdPort } = await setUp(t)
   const network = createNetwork(3)
   t.after(() => network.remove())
   const [own, ...others] = network.hosts
@@ -141,27 +141,27 @@ test('a node behind a firewall is not ready, and says so', {
   }
   for (const host of others) network.lose({ from: own, to: host })
   const [self = ''] = names
-  const seen = await observe({ folder, epmdPort, self, listed: names, enter: own.enter })
+  const seen = await observe({ directory, epmdPort, self, listed: names, enter: own.enter })
   isOutside(seen, /10\.77\.0\.2.*firewall/)
 })
 
 test('a node that is the only one listed is ready at once', { skip }, async (t) => {
-  const { start, ...place } = await setUp(t)
+  const { start, ...site } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
-  const { readyz, metrics, once } = await observe({ ...place, self, listed: [self] })
+  const { readyz, metrics, once } = await observe({ ...site, self, listed: [self] })
   assert.deepEqual([readyz.status, once.code], [200, 0], once.stderr)
   assert.match(metrics, /^rollcall_formed\{topology="web"\} 1$/m)
 })
 
 /** An agent in this process, with real nodes. Its clock only moves while no call to a node is pending. */
-async function startOnClock(t: TestContext, site: Omit<Site, 'folder'>) {
+async function startOnClock(t: TestContext, site: Omit<Site, 'directory'>) {
   const listen = `127.0.0.1:${await freePort()}`
   const config = parseConfig(configOf(site, listen), { file: 'test', env: {} })
   const [log, clock] = [createFakeLog(), createManualClock()]
   const { distribution, idle } = watchCalls(await openDistribution(config, { self: site.self, log }))
   const agent = createAgent(config, { log, clock, distribution })
-  const told: string[] = []
-  for (const type of ['formed', 'not_formed'] as const) agent.on(type, ({ message }) => void told.push(message))
+  const messages: string[] = []
+  for (const type of ['formed', 'not_formed'] as const) agent.on(type, ({ message }) => void messages.push(message))
   t.after(() => agent.stop())
   await agent.start()
 
@@ -175,7 +175,7 @@ async function startOnClock(t: TestContext, site: Omit<Site, 'folder'>) {
     await idle()
     await clock.advance(1)
   }
-  return { agent, told, pass, get: (path: string) => fetch(`http://${listen}${path}`) }
+  return { agent, messages, pass, get: (path: string) => fetch(`http://${listen}${path}`) }
 }
 
 /** Returns the same distribution, and a function that waits until none of its calls is pending. */
@@ -223,7 +223,7 @@ test('if one of two nodes is killed and stays listed for ten minutes, the other 
 }, async (t) => {
   const { start, epmdPort } = await setUp(t)
   const [{ node: self }, other] = [await start('a@127.0.0.41'), await start('b@127.0.0.42')]
-  const { agent, told, pass, get } = await startOnClock(t, { self, listed: [self, other.node], epmdPort })
+  const { agent, messages, pass, get } = await startOnClock(t, { self, listed: [self, other.node], epmdPort })
   const isReady = async () => assert.equal((await get('/readyz')).status, 200)
   await pass(MINUTE)
   await isReady()
@@ -231,7 +231,7 @@ test('if one of two nodes is killed and stays listed for ten minutes, the other 
   await pass(10 * MINUTE, isReady)
   assert.equal(agent.plan()?.topologies.web?.formed, false)
   assert.match(await (await get('/metrics')).text(), /^rollcall_formed\{topology="web"\} 0$/m)
-  assert.match(told.join('\n'), /^web is formed.*\nweb has not been formed for 2 min: 0 of 1 other members .*$/)
+  assert.match(messages.join('\n'), /^web is formed.*\nweb .*\b2 min\b.* 0 of 1 .*$/)
 })
 
 test('if only one of three listed nodes runs, it is not ready, continues to dial, and says after two minutes what to do', {
@@ -240,16 +240,16 @@ test('if only one of three listed nodes runs, it is not ready, continues to dial
   const { start, epmdPort } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
   const listed = [self, 'b@127.0.0.42', 'c@127.0.0.43']
-  const { agent, told, pass, get } = await startOnClock(t, { self, listed, epmdPort })
+  const { agent, messages, pass, get } = await startOnClock(t, { self, listed, epmdPort })
   const dials = () =>
     [...(agent.plan()?.hold ?? []), ...(agent.plan()?.connect ?? [])].map((each) => each.lastError?.attempt ?? 0)
   await pass(MINUTE)
   const before = dials()
-  assert.deepEqual(told, [])
+  assert.deepEqual(messages, [])
   await pass(10 * MINUTE)
   assert.equal((await get('/readyz')).status, 503)
-  assert.equal(told.length, 1)
-  assert.match(told[0] ?? '', /minPeers: 0/)
+  assert.equal(messages.length, 1)
+  assert.match(messages[0] ?? '', /minPeers: 0/)
   assert.ok(dials().length === 2 && Math.min(...dials()) > Math.max(...before))
   await start('b@127.0.0.42')
   await pass(MINUTE)

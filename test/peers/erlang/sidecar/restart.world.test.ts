@@ -9,17 +9,17 @@ import { until } from '../../../support/until.ts'
 
 const HOST = '127.0.0.1'
 
-interface Told {
+interface PlanResponse {
   links: string[]
   topologies: { web: { sources: { function: { outcome: string; staleSince?: number; members: number } } } }
 }
 
-test('two members that restart while their function is down find each other by their saved state', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-restart-'))
+test('two JavaScript nodes that restart while their discovery function is down find each other by their saved state', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-restart-'))
   const running: Program[] = []
   t.after(async () => {
     await Promise.all(running.map((program) => program.kill()))
-    await rm(folder, { recursive: true })
+    await rm(directory, { recursive: true })
   })
   const [epmdPort, functionPort, adaPort, bobPort] = await freePorts(4)
   const ports = { ada: adaPort, bob: bobPort }
@@ -28,7 +28,7 @@ test('two members that restart while their function is down find each other by t
   const hint = () => JSON.stringify(lines.slice(-20))
 
   async function start(name: string, config: object, args: readonly string[]): Promise<Program> {
-    const file = join(folder, `${name}.json`)
+    const file = join(directory, `${name}.json`)
     await writeFile(file, JSON.stringify(config))
     const program = startProgram(['--config', file, ...args], { onLog: (line) => void lines.push({ name, ...line }) })
     running.push(program)
@@ -41,14 +41,14 @@ test('two members that restart while their function is down find each other by t
       node: `${name}@${HOST}`,
       distribution: { beam: { mode: 'member', cookie: 'restart', epmd: { port: epmdPort } } },
       topologies: { web: { interval: '200ms', sources: [{ function: source }] } },
-      agent: { listen: `${HOST}:${ports[name]}`, state: join(folder, `${name}.state`) },
+      agent: { listen: `${HOST}:${ports[name]}`, state: join(directory, `${name}.state`) },
     }
     return await start(name, config, ['agent'])
   }
 
-  async function planOf(name: keyof typeof ports): Promise<Told> {
+  async function planOf(name: keyof typeof ports): Promise<PlanResponse> {
     const response = await fetch(`http://${HOST}:${ports[name]}/v1/plan`)
-    return (await response.json()) as Told
+    return (await response.json()) as PlanResponse
   }
 
   async function untilLinked(): Promise<void> {
@@ -59,15 +59,15 @@ test('two members that restart while their function is down find each other by t
     await until('ada and bob to be linked', isLinked, { hint })
   }
 
-  const served = { topologies: { web: { interval: '200ms', sources: [{ static: { nodes } }] } } }
-  const teller = await start('function', served, ['serve', '--port', String(functionPort)])
+  const functionConfig = { topologies: { web: { interval: '200ms', sources: [{ static: { nodes } }] } } }
+  const server = await start('function', functionConfig, ['serve', '--port', String(functionPort)])
   const first = await Promise.all([startMember('ada'), startMember('bob')])
   await untilLinked()
-  // The other one can connect her before the function has answered her.
-  const isTold = async () => (await planOf('ada')).topologies.web.sources.function.members === 2
-  await until('ada to have the list', isTold, { hint })
+  // The other one can connect to ada before the function has responded to it.
+  const hasList = async () => (await planOf('ada')).topologies.web.sources.function.members === 2
+  await until('ada to have the list', hasList, { hint })
   await Promise.all(first.map((member) => member.stop()))
-  await teller.stop()
+  await server.stop()
 
   const before = Date.now()
   await Promise.all([startMember('ada'), startMember('bob')])

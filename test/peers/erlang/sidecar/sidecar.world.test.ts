@@ -63,8 +63,8 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const socket = connect(epmd.port, '127.0.0.1')
     t.after(() => socket.destroy())
     socket.write(Buffer.from([0, body.length, ...body]))
-    const [answer] = (await once(socket, 'data')) as [Buffer]
-    assert.deepEqual([...answer.subarray(0, 2)], [118, 0])
+    const [result] = (await once(socket, 'data')) as [Buffer]
+    assert.deepEqual([...result.subarray(0, 2)], [118, 0])
   }
 
   /** Resolves when `peer` has exactly these visible connections. The node itself checks this. */
@@ -82,11 +82,11 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
 
   /** Waits for a full mesh in which `global` has finished its exchange. A late message of it would connect a removed node again. */
   async function settled(peers: readonly Peer[]): Promise<void> {
-    await whole(peers)
+    await untilFullMesh(peers)
     await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
   }
 
-  async function whole(peers: readonly Peer[]): Promise<void> {
+  async function untilFullMesh(peers: readonly Peer[]): Promise<void> {
     await Promise.all(
       peers.map((peer) =>
         linked(
@@ -183,7 +183,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       for (const peer of [a, ...others]) await peer.evaluate(watch)
       for (let round = 1; round <= 10; round++) {
         await distribution.disconnect(b.node, absent)
-        await Promise.all([linked(b, []), whole([a, ...others])])
+        await Promise.all([linked(b, []), untilFullMesh([a, ...others])])
         now += 61_000
         await distribution.connect(b.node, { signal })
         await settled(peers)
@@ -203,7 +203,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await assert.rejects(distribution.disconnect(b.node, absent), { code: 'disputed' })
     assert.deepEqual((await distribution.list()).sort(), [b.node, c.node].sort())
     await assert.rejects(distribution.disconnect(b.node, leaving), { code: 'disputed' })
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
   })
 
   test('may end the connection of a node that left through its own agent, until that agent connects it again', async (t) => {
@@ -211,13 +211,13 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [distribution, other] = [sidecar(t, a), sidecar(t, b)]
     await mesh([a, b, c])
     await other.leave([a.node, c.node])
-    await whole([a, c])
+    await untilFullMesh([a, c])
     // A peer that does not know of the leave connects to the node again.
     await mesh([a, b, c])
     await distribution.disconnect(b.node, absent)
-    await Promise.all([linked(b, []), whole([a, c])])
+    await Promise.all([linked(b, []), untilFullMesh([a, c])])
     await other.connect(a.node, { signal: AbortSignal.timeout(60_000) })
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
     await assert.rejects(sidecar(t, c).disconnect(b.node, absent), { code: 'disputed' })
   })
 
@@ -242,7 +242,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await distribution.connect(hidden.node, { signal })
     await distribution.disconnect(hidden.node, absent)
     assert.deepEqual((await distribution.list()).sort(), [b.node, c.node].sort())
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
   })
 
   test('does not remove an unconnected node, or one that cannot be asked for its agent', async (t) => {
@@ -250,15 +250,15 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await mesh([b, c])
     const distribution = sidecar(t, a)
     await distribution.disconnect(b.node, absent)
-    await whole([b, c])
+    await untilFullMesh([b, c])
     await distribution.connect(b.node, { signal })
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
     await b.evaluate("erlang:set_cookie(node(), other), erlang:set_cookie('rollcall-x@127.0.0.9', secret)")
     await assert.rejects(distribution.disconnect(b.node, absent), { code: 'peer_not_asked', message: /cookie/ })
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
   })
 
-  test('waits longer each time another node brings back a removed node', async (t) => {
+  test('waits longer each time another node reconnects a removed node', async (t) => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
     let now = Date.now()
     const warnings: object[] = []
@@ -282,7 +282,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     for (const waitMs of [60_000, 120_000, 240_000]) {
       await distribution.disconnect(b.node, absent)
       await comes(false)
-      await whole([a, c])
+      await untilFullMesh([a, c])
       now += 30_000
       await c.evaluate(`net_kernel:connect_node('${b.node}')`)
       await comes(true)
@@ -300,7 +300,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await mesh([a, b, c])
     const distribution = sidecar(t, a)
     await distribution.leave()
-    await Promise.all([linked(a, []), whole([b, c])])
+    await Promise.all([linked(a, []), untilFullMesh([b, c])])
     assert.deepEqual(await distribution.list(), [])
   })
 
@@ -329,7 +329,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await distribution.connect(a.node, { signal })
     await distribution.leave()
     assert.deepEqual(await distribution.list(), [])
-    await whole([a, b])
+    await untilFullMesh([a, b])
   })
 
   test('leave closes the connections to hidden members, which global ignores, and no other hidden connection', async (t) => {
@@ -368,7 +368,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await distribution.close()
     assert.equal(await ended, 'noconnection')
     assert.equal(await a.evaluate('whereis(rollcall_agent)'), 'undefined')
-    await whole([a, b, c])
+    await untilFullMesh([a, b, c])
     assert.equal(await a.evaluate('nodes(hidden)'), '[]')
   })
 
@@ -410,7 +410,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     assert.match(warnings.join(), /^replaced the connection of another agent/)
     await second.close()
     assert.deepEqual(await first.list(), [b.node])
-    await whole([a, b])
+    await untilFullMesh([a, b])
   })
 
   test('reports another agent beside its node, and takes over when that one stops', async (t) => {
@@ -459,7 +459,10 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     assert.ok((await distribution.list()).includes(a.node))
     const failing = sidecar(t, a, { connect: ['erlang', 'is_list'], list: ['erlang', 'node'] })
     await distribution.close()
-    await assert.rejects(failing.connect('x@127.0.0.9', { signal }), { code: 'connect_failed', message: /got false/ })
+    await assert.rejects(failing.connect('x@127.0.0.9', { signal }), {
+      code: 'connect_failed',
+      message: /returned false/,
+    })
     await assert.rejects(failing.list(), { code: 'list_malformed' })
   })
 
@@ -491,10 +494,13 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   suite('says why a dial failed', () => {
     test('name_kind_mismatch', async (t) => {
       const [a] = (await start(t, 1)) as [Peer]
-      const message = /long host.*b@short/
+      const message = /long name.* b@short a short one/
       await assert.rejects(sidecar(t, a).connect('b@short', { signal }), { code: 'name_kind_mismatch', message })
       const [short] = (await start(t, 1, { name: 'short@localhost' })) as [Peer]
-      const other = { code: 'name_kind_mismatch', message: /short host.*b@127\.0\.0\.3/ }
+      const other = {
+        code: 'name_kind_mismatch',
+        message: /b@127\.0\.0\.3 has a long name.* short@localhost a short one/,
+      }
       await assert.rejects(sidecar(t, short).connect('b@127.0.0.3', { signal }), other)
     })
 
@@ -503,7 +509,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       await start(t, 1, { name: 'started@localhost' })
       const mismatch = {
         code: 'name_kind_mismatch',
-        message: /the node calls itself started@localhost: a short name; set RELEASE_DISTRIBUTION=name/,
+        message: /started@localhost.*short name.*RELEASE_DISTRIBUTION=name/,
       }
       // First as a peer, then as this agent's own node.
       await assert.rejects(sidecar(t, a).connect('started@127.0.0.1', { signal }), mismatch)
@@ -513,7 +519,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     test('epmd_unreachable, not_registered and port_unreachable, with where it was seen', async (t) => {
       const [a] = (await start(t, 1)) as [Peer]
       const distribution = sidecar(t, a)
-      const message = /seen from the agent remsh-rollcall-n\d+@127\.0\.0\.2/
+      const message = /The agent remsh-rollcall-n\d+@127\.0\.0\.2/
       await assert.rejects(distribution.connect('nobody@127.0.0.2', { signal }), { code: 'not_registered', message })
       await assert.rejects(distribution.connect('b@256.1.1.1', { signal }), { code: 'epmd_unreachable', message })
       await register(t, 'ghost', await freePort())
@@ -563,7 +569,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   })
 
   for (const otp of releases) {
-    test(`in a mesh that is not full, one connection of OTP ${otp} can end without the others`, {
+    test(`in a partial mesh, one connection of OTP ${otp} can end without the others`, {
       skip: missingReleases([otp]),
     }, async (t) => {
       const partial = (peer: Peer) => {
@@ -582,7 +588,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       await distribution.disconnect(b.node, { reason: 'not_chosen', signal })
       // If b still listed a, its call below would connect the two again.
       await linked(b, [c, d])
-      // Global would tell the others of a lost connection, and they would end theirs. Its answer comes after that.
+      // Global would tell the others of a lost connection, and they would end theirs. Its reply comes after that.
       const globals = `[sys:get_state({global_name_server, Node}) || Node <- [node() | nodes()]], ok`
       for (const _round of [1, 2]) for (const peer of peers) await peer.evaluate(globals)
       await linked(a, [c, d])
