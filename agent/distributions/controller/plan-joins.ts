@@ -81,8 +81,8 @@ export function planJoins(input: JoinInput): JoinPlan {
 }
 
 /**
- * A cold start. No two nodes are connected, so a failed dial disturbs nobody, and the one node in `mesh` has no priority. Only the pairs that failed before are
- * probed. A single pair is probed too, because that costs little and a failed probe names its cause.
+ * A cold start. No two nodes are connected, so a failed dial disturbs nobody, and the one node in `mesh` has no priority. Only the pairs that
+ * failed before are probed. A single pair is probed too, because that costs little and a failed probe names its cause.
  */
 function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
   const { views, mesh, failedPairs, probeOf } = input

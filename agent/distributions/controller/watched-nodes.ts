@@ -78,7 +78,7 @@ const NAME_IN_USE_MS = 1_000
 // Caps the total rate of retries: each node that is down adds this much to the shortest wait.
 const WAIT_PER_NODE_MS = 5
 const RETRY_TIMEOUT_MS = 2_000
-// Each step of a dial has a shorter limit of its own, and a better error.
+// Each step of a dial has its own shorter timeout, with a better error.
 const OPEN_TIMEOUT_MS = 60_000
 // When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
 const DEBOUNCE_MS = 10
