@@ -13,13 +13,13 @@ export async function readPem(file: string | undefined, kind: PemKind): Promise<
   // An import would stop a bundle of `rollcall/functions` for a browser.
   const { readFile } = process.getBuiltinModule('node:fs/promises')
   const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
-    throw new RollcallError('tls_file', `[tls] expected a PEM file at ${file}, got ${cause.code}`, { cause })
+    throw new RollcallError('tls_file', `Cannot read the PEM file ${file} (${cause.code}).`, { cause })
   })
   if (bytes.length === 0) return ''
   const pem = decodePem(bytes)
   const flaw = flawOfPem(pem, kind)
   if (flaw === undefined) return pem
-  throw new RollcallError('tls_file', `[tls] ${file} ${flaw}`)
+  throw new RollcallError('tls_file', `${file} ${flaw}`)
 }
 
 /** Says why TLS could use nothing in this text, to follow the name of its file. Undefined if its first certificate or key is valid. */

@@ -7,8 +7,8 @@ import { isOverdue, withTimeout } from './with-timeout.ts'
 
 /** How long a program may run, and who runs it. */
 export interface ProgramOptions {
-  /** The part of rollcall that runs the program, for messages. */
-  part: string
+  /** @deprecated Unused: messages name the program. */
+  part?: string
   /** Kills the program; `runProgram` then rejects with the signal's reason. */
   signal: AbortSignal
   /** After this time the program is killed, in ms. */
@@ -36,7 +36,7 @@ export async function runProgram(command: readonly string[], options: ProgramOpt
 
 async function run(
   command: readonly string[],
-  { part, signal, timeoutMs, template = command }: ProgramOptions,
+  { signal, timeoutMs, template = command }: ProgramOptions,
 ): Promise<string> {
   const [file = '', ...args] = command
   const { promise, resolve, reject } = Promise.withResolvers<string>()
@@ -45,9 +45,9 @@ async function run(
   child.once('error', (cause: NodeJS.ErrnoException) => {
     const missing = cause.code === 'ENOENT' || cause.code === 'EACCES'
     const advice = missing
-      ? 'give its full path, and check that this user may run it'
-      : 'this machine cannot start another process'
-    const message = `[${part}] expected to run ${file}, got ${cause.code}: ${advice}`
+      ? 'Use its full path, and check that this user may execute it.'
+      : 'Check the limits on processes, open files and memory.'
+    const message = `Cannot run ${file} (${cause.code}). ${advice}`
     reject(new RollcallError(missing ? 'program_not_found' : 'program_failed', message, { cause }))
   })
   const output: Buffer[] = []
@@ -66,7 +66,7 @@ async function run(
     child.stderr?.destroy()
   }
 
-  const overdue = `[${part}] expected ${file} to end within ${timeoutMs} ms, got no end`
+  const overdue = `${file} did not exit within ${timeoutMs} ms.`
   const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', overdue) : signal.reason)
   signal.addEventListener('abort', abort, { once: true })
 
@@ -74,13 +74,7 @@ async function run(
   child.stdout?.on('data', (chunk: Buffer) => {
     bytes += chunk.length
     if (bytes <= MAX_OUTPUT_BYTES) output.push(chunk)
-    else
-      end(
-        new RollcallError(
-          'program_output',
-          `[${part}] expected at most ${MAX_OUTPUT_BYTES} bytes of ${file}, got more`,
-        ),
-      )
+    else end(new RollcallError('program_output', `${file} printed more than ${MAX_OUTPUT_BYTES} bytes.`))
   })
   child.stderr?.on('data', (chunk: Buffer) => {
     if (complaint.length < MAX_STDERR_BYTES) complaint += chunk.toString().slice(0, MAX_STDERR_BYTES)
@@ -89,7 +83,8 @@ async function run(
     if (reason !== undefined) return reject(reason)
     if (code === 0) return resolve(decodeText(Buffer.concat(output)))
     const said = firstLine(withoutSecrets(complaint, secretsOf({ command: template })))
-    const message = `[${part}] expected ${file} to exit with 0, got ${killedBy ?? code}${said ? `: ${said}` : ''}`
+    const ending = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`
+    const message = `${file} ${ending}${said ? `: ${said}` : '.'}`
     reject(new RollcallError('program_failed', message))
   })
   try {

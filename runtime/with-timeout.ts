@@ -13,12 +13,12 @@ export interface TimeLimit {
 
 /** Options of {@link withDeadline}. */
 export interface DeadlineOptions extends TimeLimit {
-  /** The beginning of the error message: `[exec] expected an answer`. */
+  /** What the caller waits for, as a noun phrase. It completes "Timed out after 5000 ms waiting for …": `the list of connections`. */
   readonly expected: string
 }
 
 // Nobody reads it. Without a reason, each abort would make an error with a stack.
-const WORK_IS_OVER = new RollcallError('aborted', 'the work is over')
+const WORK_IS_OVER = new RollcallError('aborted', 'The operation has finished.')
 
 /**
  * Runs `work` with a signal of its own. The signal is aborted after `ms` (see {@link isOverdue}), together with `signal`, and when the work
@@ -35,7 +35,7 @@ export async function withTimeout<T>(
   signal?.addEventListener('abort', follow)
   const expire = async () => {
     await clock.sleep(ms, own.signal)
-    if (!own.signal.aborted) own.abort(new DOMException(`no end within ${ms} ms`, 'TimeoutError'))
+    if (!own.signal.aborted) own.abort(new DOMException(`Timed out after ${ms} ms.`, 'TimeoutError'))
   }
   void expire()
   try {
@@ -72,6 +72,6 @@ export function isOverdue({ reason }: AbortSignal): boolean {
 
 function errorOf(signal: AbortSignal, { ms, expected }: DeadlineOptions): unknown {
   if (signal.reason === WORK_IS_OVER) return WORK_IS_OVER
-  if (isOverdue(signal)) return new RollcallError('timeout', `${expected} within ${ms} ms, got none`)
-  return new RollcallError('aborted', `${expected}, got none: the agent is stopping`)
+  if (isOverdue(signal)) return new RollcallError('timeout', `Timed out after ${ms} ms waiting for ${expected}.`)
+  return new RollcallError('aborted', `Stopped waiting for ${expected}: the agent is stopping.`)
 }

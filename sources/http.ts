@@ -1,12 +1,7 @@
 import { RollcallError } from '../core/common/error.ts'
+import { excerpt } from '../core/common/excerpt.ts'
 import { isLike, pick } from '../core/sources/json-path.ts'
-import {
-  invalidResponse,
-  type HttpSourceOptions,
-  httpOptionsSchema,
-  readItems,
-  readNodes,
-} from '../core/sources/http.ts'
+import { type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
 import { namingProxy, proxyOf, through } from '../runtime/http/failure.ts'
@@ -23,7 +18,7 @@ const EARLY_MS = 60_000
 // How many entries APIs put into a page if the request does not say it.
 const PAGE_SIZES = [20, 25, 50, 100, 200, 500]
 
-const ADVICE = { 401: 'check headers', 403: 'check headers', 429: 'raise interval' }
+const ADVICE = { 401: 'Check headers.', 403: 'Check headers.', 429: 'Raise interval.' }
 
 type Pairs = Readonly<Record<string, unknown>>
 /** A request for a page, or for an access token. */
@@ -40,7 +35,7 @@ export function createHttpSource(): Source<HttpSourceOptions> {
     options: httpOptionsSchema,
     async look(options, context) {
       const { token: request, url } = options
-      const node = options.node ?? `${basenameFor(options.basename, context, 'http')}@${options.host}`
+      const node = options.node ?? `${basenameFor(options.basename, context)}@${options.host}`
       const at = context.now()
       const end = at + options.timeout
       try {
@@ -75,7 +70,9 @@ export function createHttpSource(): Source<HttpSourceOptions> {
 function readToken(body: unknown, path: string): string {
   const token = pick(body, path) as string | undefined
   // An error of fetch would quote an invalid header.
-  if (!token || !/^[!-~]+$/.test(token)) throw invalidResponse(`text in ${path}`, body, 'token')
+  if (!token || !/^[!-~]+$/.test(token)) {
+    throw new RollcallError('bad_answer', `No access token at ${path} in ${excerpt(body)}. Check token.`)
+  }
   return token
 }
 
@@ -87,7 +84,6 @@ async function ask(
 ): Promise<HttpResponse> {
   const answer = await send(
     {
-      part: 'http',
       target: `${url}?${encode(query)}`.replace(/\?$/, ''),
       shown: url,
       headers: form ? { 'Content-Type': 'application/x-www-form-urlencoded', ...headers } : headers,
@@ -114,7 +110,7 @@ async function readPages(
   let bytes = 0
   for (let query: HttpSourceOptions['query'] | undefined = options.query; query; ) {
     const search = encode(query)
-    if (seen.has(search)) return end('[http] expected a new page, got the same: check next')
+    if (seen.has(search)) return end('The API links to a page that was already read. Check next.')
     seen.add(search)
     try {
       const answer = await read(query)
@@ -130,12 +126,14 @@ async function readPages(
       return end(error.message)
     }
     if (entries.length > MAX_ENTRIES || (query && (seen.size === MAX_PAGES || bytes > MAX_BYTES))) {
-      return end(`[http] expected fewer entries, got over ${entries.length}: choose by query`)
+      return end(`The list is too long (stopped after ${entries.length} entries). Narrow it with query.`)
     }
   }
   const isFull = seen.size === 1 && isLike(entries.length, [...PAGE_SIZES, ...Object.values(options.query)])
   if (options.next === 'none' || !isFull) return end()
-  return end(`[http] expected a page after ${entries.length} entries: check next, or set it to none`)
+  return end(
+    `The response looks like a full page (${entries.length} entries), but names no next page. Check next, or set it to none.`,
+  )
 }
 
 /** Gives the query of the next page; undefined after the last one. A link may omit parameters, so the configured ones stay. */
@@ -151,7 +149,9 @@ function nextQuery(
   if (last) value = count < Number(pick(body, last)) && count + 1
   else if (/^link$/i.test(from)) value = /<([^<>]*)>[^<,]*\brel="?next\b/i.exec(String(value))?.[1]
   if (!value) return undefined
-  if (typeof value === 'object') throw invalidResponse(`text in ${from}`, value, 'next')
+  if (typeof value === 'object') {
+    throw new RollcallError('bad_answer', `${from} is ${excerpt(value)}, not a link or a cursor. Check next.`)
+  }
   const given = key
     ? { [key]: value as string }
     : Object.fromEntries(new URLSearchParams(String(value as string | number).split(/[?#]/)[1]))

@@ -71,7 +71,7 @@ export function fetchFor(
 ): typeof fetch {
   if (typeof caFile !== 'string') return fetch
   if (fetchTrusting !== undefined) return fetchTrusting(caFile)
-  throw new RollcallError('config', `[config] ${path}: expected no caFile: this host has no files`)
+  throw new RollcallError('config', `${path}: caFile is not supported, because this host has no file system`)
 }
 
 /** Queries a source once. An error becomes a `failed` observation, so that a failure never looks like an empty answer. */
@@ -80,7 +80,7 @@ export async function observe<Options>(
   options: Options,
   context: SourceContext,
 ): Promise<Observation> {
-  if (source.look === undefined) throw new TypeError(`source ${context.source} cannot be asked, only watched`)
+  if (source.look === undefined) throw new TypeError(`Source ${context.source} has no look(). It can only be watched.`)
   try {
     return await source.look(options, context)
   } catch (error) {

@@ -83,7 +83,7 @@ function parseOptions(
   try {
     return schema.parse(given)
   } catch (cause) {
-    throw configError(file, path, `expected options that it takes, got ${redactedReason(cause, given)}`)
+    throw configError(file, path, `the plugin rejected its options: ${redactedReason(cause, given)}`)
   }
 }
 
@@ -104,7 +104,7 @@ function checked(result: unknown, { source, at, given }: { source: string; at: n
     return { ...(isNobody && { reason: 'the plugin lists no node' }), ...observation, members }
   }
   if (members.length === 0) {
-    throw new RollcallError('bad_observation', `[${source}] expected members, got others: ${warning}`)
+    throw new RollcallError('bad_observation', `Plugin ${source} returned no valid node: ${warning}`)
   }
   return { source, at: observation.at, outcome: 'partial', members, reason: warning }
 }
@@ -113,7 +113,7 @@ function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
   if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
   const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
-  throw new RollcallError('bad_observation', `[${source}] The plugin returned ${excerpt(result)}. ${advice}`)
+  throw new RollcallError('bad_observation', `Plugin ${source} returned ${excerpt(result)}. ${advice}`)
 }
 
 /** The notices of a plugin follow from its `reason`. A field of that name is its own data, and would not be checked. */
@@ -132,7 +132,7 @@ function explained(error: unknown, { source, signal }: SourceContext, options: u
   if (error instanceof RollcallError || signal.aborted) return error
   const { code } = (error ?? {}) as { code?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
-  const message = `[${source}] expected an answer, got ${redactedReason(error, options)}`
+  const message = `Plugin ${source} failed: ${redactedReason(error, options)}`
   return new AnyCodeError(known, message, { cause: error })
 }
 

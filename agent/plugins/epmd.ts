@@ -56,7 +56,7 @@ async function ask(
   // Other nodes cannot reach this machine as localhost. Its nodes have the same host in their names as this node.
   const known = host === 'localhost' ? self && hostOf(self) : host
   if (known === undefined) {
-    const message = `[epmd] expected hosts on source ${source} other than localhost, got none: set hosts`
+    const message = `Source ${source} cannot name the nodes on localhost without a node name of its own. Set hosts to other host names or addresses.`
     throw new RollcallError('config', message)
   }
   try {
@@ -64,7 +64,7 @@ async function ask(
     const registered = names.map((each) => each.name)
     const wanted = [match].flat().join(' or ')
     const there = registered.length === 0 ? 'no node' : `${listNames(registered)}, and none matches ${wanted}`
-    return { ...nodesAt(known, registered, match), nobody: [{ reason: `the epmd of ${host} has ${there}` }] }
+    return { ...nodesAt(known, registered, match), nobody: [{ reason: `epmd on ${host} has ${there}` }] }
   } catch (error) {
     signal.throwIfAborted()
     if (error instanceof RollcallError) return error
@@ -80,7 +80,7 @@ async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: HostsFile
   if (all.length > 0) return all
   throw new RollcallError(
     'hosts_file_empty',
-    `[epmd] expected a host in ${hostsFile}, got none: add a line 'box.internal'.`,
+    `${hostsFile} lists no hosts. Add one line for each, with its final period: 'box.internal'.`,
   )
 }
 
@@ -92,7 +92,7 @@ async function readHostsFile(file: string, { env, directory }: HostsFileSearch):
     const content = await readIfThere(place)
     if (content !== undefined) return readHosts(content, place)
   }
-  throw new RollcallError('hosts_file_missing', `[epmd] expected a file ${places.join(' or ')}, got none`)
+  throw new RollcallError('hosts_file_missing', `Hosts file not found at ${places.join(' or ')}.`)
 }
 
 async function readIfThere(place: string): Promise<string | undefined> {
@@ -101,6 +101,6 @@ async function readIfThere(place: string): Promise<string | undefined> {
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
-    throw new RollcallError('hosts_file_missing', `[epmd] expected to read ${place}, got ${code}`, { cause })
+    throw new RollcallError('hosts_file_missing', `Cannot read the hosts file ${place} (${code}).`, { cause })
   }
 }

@@ -1,6 +1,6 @@
 import { type ExecOptions, execOptionsSchema } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { printable } from '../../core/common/excerpt.ts'
+import { joinMessages, printable } from '../../core/common/excerpt.ts'
 import { up } from '../../core/model/member.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
@@ -17,7 +17,7 @@ export const execSource: Source<ExecOptions> = {
   options: execOptionsSchema,
   async look({ command, timeout }, { source, signal, now }) {
     const at = now()
-    const text = await runProgram(command, { part: 'exec', signal, timeoutMs: timeout })
+    const text = await runProgram(command, { signal, timeoutMs: timeout })
     return { source, at, ...parseOutput(text) }
   },
 }
@@ -34,7 +34,10 @@ export function parseOutput(text: string): Outcome {
   const { members, warning } = readEntries(entries.map(asMember))
   if (warning === undefined)
     return outcomeOf({ members, warnings: [], nobody: [{ reason: 'the program prints no node' }] })
-  if (members.length === 0) throw badOutput(`node names, a line each, or JSON, got others: ${warning}`)
+  if (members.length === 0)
+    throw badOutput(
+      joinMessages([`The program printed no valid node: ${warning}`, 'Print one node name per line, or JSON.']),
+    )
   return { outcome: 'partial', members, reason: warning }
 }
 
@@ -45,10 +48,14 @@ function jsonEntries(text: string): unknown[] {
   } catch (cause) {
     // Elixir and Erlang print a list of atoms.
     if (/^\[[^[\]{};]*\]$/.test(text)) return readList(text)
-    throw badOutput(`valid JSON, as the output starts with [ or {, got ${printable((cause as Error).message)}`, cause)
+    throw badOutput(
+      `The program's output starts with [ or {, but is not valid JSON: ${printable((cause as Error).message)}`,
+      cause,
+    )
   }
   const entries = Array.isArray(parsed) ? parsed : (parsed as { members?: unknown }).members
-  if (!Array.isArray(entries)) throw badOutput('JSON with a list, or with one under members, got none')
+  if (!Array.isArray(entries))
+    throw badOutput('The program printed JSON without a list. Print a list, or a map with a list under members.')
   return entries
 }
 
@@ -64,6 +71,6 @@ function asMember(entry: unknown): unknown {
   }
 }
 
-function badOutput(expected: string, cause?: unknown): RollcallError {
-  return new RollcallError('bad_output', `[exec] expected ${expected}`, { cause })
+function badOutput(message: string, cause?: unknown): RollcallError {
+  return new RollcallError('bad_output', message, { cause })
 }

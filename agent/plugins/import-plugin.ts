@@ -9,8 +9,6 @@ import type { SourcePlugin } from './plugin.ts'
 type Wrong = (sentence: string) => RollcallError
 type ModuleExports = Readonly<Record<string, unknown>>
 
-const KINDS = { look: 'a function that asks once', watch: 'a function that gives a stream' }
-
 /**
  * Imports the file or npm package that `kind` names, resolved from `directory`, and returns its plugin. Throws the error that `wrong` makes if
  * there is none.
@@ -21,7 +19,9 @@ export async function importPlugin(kind: string, directory: string, wrong: Wrong
     : await importPackage(kind, resolve(directory), wrong)
   const exported = exportOf(loaded)
   if (exported === undefined) {
-    throw wrong(`expected a default export or one named source, got ${Object.keys(loaded).join(', ') || 'no exports'}`)
+    throw wrong(
+      `the plugin needs a default export or one named source (its exports: ${Object.keys(loaded).join(', ') || 'none'})`,
+    )
   }
   return requirePlugin(
     typeof exported === 'function' ? await create(exported as () => unknown, wrong) : exported,
@@ -33,7 +33,7 @@ async function importFile(file: string, wrong: Wrong): Promise<ModuleExports> {
   try {
     await access(file)
   } catch (cause) {
-    throw wrong(`expected a file that can be read at ${file}, got ${(cause as NodeJS.ErrnoException).code}`)
+    throw wrong(`cannot read the plugin file ${file} (${(cause as NodeJS.ErrnoException).code})`)
   }
   try {
     return await import(pathToFileURL(file).href)
@@ -45,7 +45,7 @@ async function importFile(file: string, wrong: Wrong): Promise<ModuleExports> {
       const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
       throw wrong(`${need}. Update Node.js, or compile the plugin to JavaScript`)
     }
-    throw wrong(`expected a module that loads, got ${reasonOf(cause)}`)
+    throw wrong(`cannot load the plugin: ${reasonOf(cause)}`)
   }
 }
 
@@ -74,23 +74,24 @@ async function create(factory: () => unknown, wrong: Wrong): Promise<unknown> {
   try {
     return await factory()
   } catch (cause) {
-    throw wrong(`expected its function to give a source, got ${reasonOf(cause)}`)
+    throw wrong(`the plugin's factory function failed: ${reasonOf(cause)}`)
   }
 }
 
 function requirePlugin(exported: unknown, wrong: Wrong): SourcePlugin<unknown> {
   const source = exported as Partial<Record<keyof SourcePlugin, unknown>> | null
   if (typeof source !== 'object' || source === null || (source.look ?? source.watch) === undefined) {
-    throw wrong(`expected a source with look or watch, got ${excerpt(exported)}`)
+    throw wrong(`the plugin must be an object with look or watch, but is ${excerpt(exported)}`)
   }
   for (const key of ['look', 'watch'] as const) {
     const method = source[key]
     if (method !== undefined && typeof method !== 'function') {
-      throw wrong(`expected ${key} to be ${KINDS[key]}, got ${excerpt(method)}`)
+      throw wrong(`the plugin's ${key} must be a function, but is ${excerpt(method)}`)
     }
   }
   const { parse } = (source.options ?? { parse: () => undefined }) as { parse?: unknown }
-  if (typeof parse !== 'function') throw wrong(`expected options with a function parse, got ${excerpt(source.options)}`)
+  if (typeof parse !== 'function')
+    throw wrong(`the plugin's options must have a parse function, but is ${excerpt(source.options)}`)
   return source as SourcePlugin<unknown>
 }
 

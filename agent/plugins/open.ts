@@ -150,11 +150,8 @@ async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
   if (load !== undefined) return await load()
   const kinds = Object.keys(allSources).join(', ')
   // Leases are held by a function, so a config with `registry` here means the source `function`.
-  const hint = kind === 'registry' ? ': an agent registers through source function, with register: true' : ''
-  throw new RollcallError(
-    'config',
-    `[config] source ${id}: expected a kind that an agent can query (${kinds}), got ${kind}${hint}`,
-  )
+  const hint = kind === 'registry' ? '. To register, use the function source with register: true' : ''
+  throw new RollcallError('config', `source ${id}: an agent cannot query a ${kind} source (supported: ${kinds})${hint}`)
 }
 
 /** Makes a `look` for a source that can only be listened to. */
@@ -168,9 +165,9 @@ function lookByListening(source: Source<unknown>, givenMs: number | undefined): 
         if (listenMs === undefined) break
       }
       if (heard !== undefined) return heard
-      const expected = `[${context.source}] expected to hear of a node`
-      if (signal.aborted) throw new RollcallError('nothing_heard', `${expected} within ${listenMs} ms, got nothing`)
-      throw new RollcallError('watch_ended', `${expected}, got the end of the stream`)
+      const name = `Source ${context.source}`
+      if (signal.aborted) throw new RollcallError('nothing_heard', `${name} heard from no node within ${listenMs} ms.`)
+      throw new RollcallError('watch_ended', `${name} ended its watch without a result.`)
     })
   }
 }

@@ -9,10 +9,10 @@ import type { Source } from '../../sources/source.ts'
 const MAX_BYTES = 32 * 1024 * 1024
 
 const ADVICE: Readonly<Record<number, string>> = {
-  404: 'check stack and service; a new container is listed after a moment, a container outside a service never',
+  404: 'Check stack and service. A new container is listed after a moment, and one outside a service is never listed.',
 }
 
-const NOBODY = [{ reason: 'the service has no container that runs' }]
+const NOBODY = [{ reason: 'the service has no running container' }]
 
 /**
  * Lists the containers of a Rancher 1.x service, through Rancher's metadata service. Throws `http_<status>`, `unreachable`,
@@ -21,9 +21,9 @@ const NOBODY = [{ reason: 'the service has no container that runs' }]
 export const rancherSource: Source<RancherOptions> = {
   options: rancherOptionsSchema,
   async look(options, context) {
-    const basename = basenameFor(options.basename, context, 'rancher')
+    const basename = basenameFor(options.basename, context)
     const target = `${options.url}${servicePath(options)}`
-    const request = { part: 'rancher', target, timeoutMs: options.timeout, maxBytes: MAX_BYTES }
+    const request = { target, timeoutMs: options.timeout, maxBytes: MAX_BYTES }
     const answer = await send(request, context)
     if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
     const body = jsonOf(answer)

@@ -1,5 +1,6 @@
 // The modules of Node.js are not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
+import type { HostPort } from '../../core/common/host-port.ts'
 import { visible } from '../../core/model/parse-name.ts'
 import { decodeText } from '../decode.ts'
 import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-conf.ts'
@@ -16,7 +17,7 @@ export async function exchange(server: string, packet: Uint8Array, signal: Abort
     /^(udp|tcp):\/\/(?:\[([^\]]+)\]|([^:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(server) ?? []
   const host = bracketed ?? plain
   if (host === undefined || Number(port) > 65_535) {
-    throw new RollcallError('config', `[dns] expected a server like udp://10.0.0.2:53, got ${server}`)
+    throw new RollcallError('config', `Invalid DNS server ${server}. Use the form udp://10.0.0.2:53.`)
   }
   signal.throwIfAborted()
   const target = { host, port: Number(port) }
@@ -35,19 +36,9 @@ async function readResolvConf(): Promise<string> {
     return visible(decodeText(await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')))
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
-    throw new RollcallError(
-      'config',
-      '[dns] expected to read /etc/resolv.conf: check its permissions, or set `server`',
-      {
-        cause: error,
-      },
-    )
+    const message = 'Cannot read /etc/resolv.conf. Check its permissions, or set `server`.'
+    throw new RollcallError('config', message, { cause: error })
   }
-}
-
-interface DnsServer {
-  host: string
-  port: number
 }
 
 interface DnsQuery {
@@ -56,7 +47,7 @@ interface DnsQuery {
   server: string
 }
 
-function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
+function overUdp({ host, port }: HostPort, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
   // Each packet gets a new socket, and with it another random port. A connected socket receives only from this server, and reports ICMP
   // errors.
@@ -75,7 +66,7 @@ function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery
   })
 }
 
-function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
+function overTcp(target: HostPort, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
   const socket = process.getBuiltinModule('node:net').createConnection(target)
   const abort = () => reject(signal.reason)
@@ -89,7 +80,7 @@ function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promi
     if (received.length >= end) resolve(received.subarray(2, end))
   })
   socket.on('error', (error) => reject(unreachable(server, error)))
-  socket.once('close', () => reject(unreachable(server, new Error('the connection was closed before the answer'))))
+  socket.once('close', () => reject(unreachable(server, new Error('connection closed before the response'))))
   const length = Buffer.alloc(2)
   length.writeUInt16BE(packet.length)
   socket.write(Buffer.concat([length, packet]))
@@ -102,7 +93,7 @@ function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promi
 function unreachable(server: string, cause: Error): RollcallError {
   return new RollcallError(
     'dns_unreachable',
-    `[dns] expected an answer from ${server}, got ${cause.message}: is a DNS server listening there?`,
+    `Cannot reach ${server} (${cause.message}). Check that a DNS server is listening there.`,
     { cause },
   )
 }

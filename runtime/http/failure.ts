@@ -1,13 +1,13 @@
 import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
-import { firstLine } from '../../core/common/excerpt.ts'
+import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import type { Proxy, ProxyFetch } from './proxy.ts'
 
-/** What was expected, and what to check if no server answers. */
-export interface NoAnswerOptions {
-  /** The beginning of the message: `[consul] expected an answer of https://consul:8501/v1`. */
-  readonly expected: string
-  /** @default 'check url, and that it can be reached from here' */
+/** Which server failed, and what to check if it cannot be reached. */
+export interface NetworkErrorOptions {
+  /** The server as the message names it: `https://consul:8501/v1`, or `PostgreSQL at db:5432`. */
+  readonly server: string
+  /** A whole sentence. @default 'Check url, and that the server is reachable.' */
   readonly advice?: string | undefined
   /** What the message must not quote. `fetch` quotes a header that HTTP does not allow. @default [] */
   readonly secrets?: readonly string[]
@@ -20,7 +20,7 @@ interface TlsFailure {
   readonly cert?: { readonly subjectaltname?: string }
 }
 
-const ADVICE = 'check url, and that it can be reached from here'
+const ADVICE = 'Check url, and that the server is reachable.'
 
 // The codes of Node for the server's certificate: https://nodejs.org/api/tls.html#x509-certificate-error-codes
 const EXPIRED = 'CERT_HAS_EXPIRED'
@@ -47,7 +47,8 @@ export function namingProxy<Result>(via: string, read: () => Result): Result {
   try {
     return read()
   } catch (error) {
-    if (via !== '' && error instanceof RollcallError) error.message += ` (received${via})`
+    if (via !== '' && error instanceof RollcallError)
+      error.message = joinMessages([error.message, `The response came${via}.`])
     throw error
   }
 }
@@ -56,23 +57,25 @@ export function namingProxy<Result>(via: string, read: () => Result): Result {
  * Makes the error for a request that `fetch` could not complete: `tls_untrusted`, `tls_expired` or `tls_wrong_host` if the server's
  * certificate is the reason, else `unreachable`.
  */
-export function noAnswer(cause: unknown, { expected, advice = ADVICE, secrets = [] }: NoAnswerOptions): RollcallError {
+export function networkError(
+  cause: unknown,
+  { server, advice = ADVICE, secrets = [] }: NetworkErrorOptions,
+): RollcallError {
   // The error of fetch itself only says that it failed; its cause says why.
   const { code = '', message, cert } = ((cause as Error).cause ?? cause) as TlsFailure
-  const fail = (kind: ErrorCode, got: string, next: string) =>
-    new RollcallError(kind, `${expected}, got ${got}: ${next}`, { cause })
-  if (code === EXPIRED) return fail('tls_expired', 'a certificate that has expired', 'renew it, or set the clock here')
-  if (code === TOO_EARLY) return fail('tls_expired', 'a certificate that is not valid yet', 'check both clocks')
+  const fail = (kind: ErrorCode, reason: string, next: string) =>
+    new RollcallError(kind, `Cannot reach ${server} (${reason}). ${next}`, { cause })
+  if (code === EXPIRED) return fail('tls_expired', 'certificate expired', 'Renew it, or correct the local clock.')
+  if (code === TOO_EARLY) return fail('tls_expired', 'certificate not yet valid', 'Check both clocks.')
   if (WRONG_HOST.test(code)) {
     const names = firstLine(cert?.subjectaltname ?? '') || 'no host'
-    return fail('tls_wrong_host', `a certificate for ${names}`, 'use a name that the certificate has')
+    return fail('tls_wrong_host', `certificate is for ${names}`, 'Use a host name that it lists.')
   }
   if (UNTRUSTED.test(code)) {
-    const got = `a certificate that is not trusted (${code})`
-    return fail('tls_untrusted', got, 'set caFile to the certificate of the CA that signed it')
+    return fail('tls_untrusted', `certificate not trusted: ${code}`, 'Set caFile to the CA that signed it.')
   }
   if (CLOSED.test(code))
-    return fail('unreachable', code, `${advice}; a service mesh closes each connection if no server listens`)
-  if (PLAIN.test(code)) return fail('unreachable', 'an answer without TLS', 'is it an http:// address?')
+    return fail('unreachable', code, `${advice} A service mesh closes connections if no server listens.`)
+  if (PLAIN.test(code)) return fail('unreachable', 'response is not TLS', 'Check whether it needs http://.')
   return fail('unreachable', code || withoutSecrets(message, secrets), advice)
 }

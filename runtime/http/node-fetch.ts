@@ -133,5 +133,5 @@ function inflate(answer: IncomingMessage): Readable {
 }
 
 function oddAnswer(server: string, { statusCode }: IncomingMessage): string {
-  return `[http] expected a valid answer from ${server}, got the status ${statusCode}: is it the right server?`
+  return `Invalid HTTP response from ${server} (status ${statusCode}). Check that it is the right server.`
 }

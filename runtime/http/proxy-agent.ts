@@ -64,13 +64,13 @@ async function open(
       const { code, message } = cause as NodeJS.ErrnoException
       if (code !== undefined && code === String((socket as TLSSocket).authorizationError)) {
         const advice = `It must be valid for ${host}, and come from a public CA or from one in NODE_EXTRA_CA_CERTS.`
-        const refused = `[proxy] The certificate of ${proxy.name} is not accepted (${code}). ${advice}`
+        const refused = `The certificate of ${proxy.name} is not accepted (${code}). ${advice}`
         throw new RollcallError('proxy_failed', refused, { cause })
       }
-      const got = limit.aborted ? `no tunnel within ${TUNNEL_MS} ms` : (code ?? message)
-      const expected = `[proxy] expected ${proxy.url.host} to lead to ${target}, got ${got}`
-      const advice = `check ${proxy.variable}, or name the host in NO_PROXY`
-      throw new RollcallError('proxy_failed', `${expected}: ${advice}`, { cause })
+      const reason = limit.aborted ? `timed out after ${TUNNEL_MS} ms` : (code ?? message)
+      const problem = `Cannot reach ${target} through the proxy ${proxy.url.host} (${reason}).`
+      const advice = `Check ${proxy.variable}, or add the host to NO_PROXY.`
+      throw new RollcallError('proxy_failed', `${problem} ${advice}`, { cause })
     }
   })
 }

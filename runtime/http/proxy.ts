@@ -46,12 +46,12 @@ export function proxyIn(variable: string, env: ProxyEnvironment): Proxy {
   const address = /^\w+:\/\//.test(written) ? written : `http://${written}`
   const url = URL.canParse(address) && /^https?:/i.test(address) ? new URL(address) : undefined
   if (url === undefined) {
-    const message = `[proxy] ${variable}: expected an address like http://proxy:3128, got another text`
+    const message = `${variable} is not the URL of an HTTP proxy. Use the form http://proxy:3128.`
     throw new RollcallError('config', message)
   }
   // The parser has then taken the beginning of the credentials for the host, and messages would show it.
   if (`${url.pathname}${url.search}${url.hash}`.includes('@')) {
-    const message = `[proxy] The credentials in ${variable} contain /, ? or #. Write these as %2F, %3F and %23.`
+    const message = `The credentials in ${variable} contain /, ? or #. Write these as %2F, %3F and %23.`
     throw new RollcallError('config', message)
   }
   return { url, variable, name: `the proxy ${url.host} (${variable})`, ...credentialsOf(url) }

@@ -1,10 +1,10 @@
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import { excerpt, firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import { readBody } from './body.ts'
 import type { Clock } from '../clock.ts'
-import { noAnswer, proxyOf, through } from './failure.ts'
+import { networkError, proxyOf, through } from './failure.ts'
 import { withDeadline } from '../with-timeout.ts'
 
 // No refusal of an API is longer. To look for secrets in 32 MiB would take seconds.
@@ -13,8 +13,8 @@ const DAY_MS = 86_400_000
 
 /** One HTTP request whose answer is JSON. */
 export interface HttpRequest {
-  /** The part of rollcall that sends the request, for messages. */
-  readonly part: string
+  /** @deprecated Unused: messages name the URL. */
+  readonly part?: string
   /** The whole URL. It must not contain a secret. */
   readonly target: string
   /** The URL in messages. Set it if a part of the real one changes with each request. @default target */
@@ -43,7 +43,6 @@ export interface HttpContext {
 
 /** An answer of any status, with its whole body. */
 export interface HttpResponse {
-  readonly part: string
   /** The URL for messages, with the proxy that the request went through. */
   readonly target: string
   readonly status: number
@@ -57,36 +56,35 @@ export interface HttpResponse {
 
 /**
  * Sends one request for JSON and returns the answer, whatever its status. Does not follow redirects: they could take a token to a host that
- * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link noAnswer}, or the reason of the signal if it was
+ * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link networkError}, or the reason of the signal if it was
  * aborted.
  */
 export async function send(given: HttpRequest, context: HttpContext): Promise<HttpResponse> {
-  const { part, target, timeoutMs, clock } = given
+  const { target, timeoutMs, clock } = given
   const proxy = proxyOf(context.fetch, target)
   const shown = `${given.shown ?? target}${through(proxy)}`
   const request = { ...given, shown, secrets: [...secretsIn(given), ...(proxy?.secrets ?? [])] }
-  const expected = `[${part}] expected an answer of ${shown}`
   try {
-    const deadline = { ms: timeoutMs, signal: context.signal, clock, expected }
+    const deadline = { ms: timeoutMs, signal: context.signal, clock, expected: `a response from ${shown}` }
     return await withDeadline((signal) => exchange(request, { ...context, signal }), deadline)
   } catch (cause) {
     context.signal.throwIfAborted()
     if (cause instanceof RollcallError) throw cause
-    throw noAnswer(cause, { expected, secrets: request.secrets })
+    throw networkError(cause, { server: shown, secrets: request.secrets })
   }
 }
 
 /** Parses the body as JSON. Throws `bad_answer` with the beginning of the body. */
-export function jsonOf({ part, target, text }: HttpResponse): unknown {
+export function jsonOf({ target, text }: HttpResponse): unknown {
   const parsed = parseJson(text)
   if (parsed !== undefined) return parsed
   const got = text === '' ? 'an empty body' : excerpt(text)
-  throw new RollcallError('bad_answer', `[${part}] expected JSON from ${target}, got ${got}: check url`)
+  throw new RollcallError('bad_answer', `${target} returned ${got} instead of JSON. Check url.`)
 }
 
 /** What the caller adds to a refusal. */
 export interface HttpRefusal {
-  /** What the user should check, by status. */
+  /** What the user should check, by status, as whole sentences. */
   readonly advice: Readonly<Record<number, string>>
   /** The code of the error. @default `http_<status>` */
   readonly code?: string | undefined
@@ -96,15 +94,15 @@ export interface HttpRefusal {
 
 /** Makes the error for an answer whose status is not 200. It says what to check, and how long the other side asked to wait. */
 export function refusal(
-  { part, target, status, headers, text, receivedAt }: HttpResponse,
+  { target, status, headers, text, receivedAt }: HttpResponse,
   { advice, code = `http_${status}`, detail = firstLine(text) }: HttpRefusal,
 ): RollcallError {
   const location = headers.get('location')
   const got = [status, detail, status < 400 && location !== null && `to ${location.split('?', 1)[0]}`]
     .filter(Boolean)
     .join(' ')
-  const usual = status === 407 ? "check the proxy's user and password" : 'check url'
-  const message = `[${part}] expected 200 from ${target}, got ${got}: ${advice[status] ?? usual}`
+  const usual = status === 407 ? "Check the proxy's user and password." : 'Check url.'
+  const message = joinMessages([`${target} returned HTTP ${got}`, advice[status] ?? usual])
   return new AnyCodeError(code, message, {
     retryAfterMs: retryAfter(headers.get('retry-after'), receivedAt),
   })
@@ -114,7 +112,7 @@ async function exchange(
   request: HttpRequest & { shown: string; secrets: string[] },
   { fetch, signal, now }: HttpContext,
 ): Promise<HttpResponse> {
-  const { part, target, shown, secrets, method = 'GET', body, maxBytes } = request
+  const { target, shown, secrets, method = 'GET', body, maxBytes } = request
   const type = body !== undefined && { 'Content-Type': 'application/json' }
   const headers = { Accept: 'application/json', ...type, ...request.headers }
   const sentAt = now()
@@ -128,13 +126,13 @@ async function exchange(
   const receivedAt = now()
   const bytes = await readBody(response.body, maxBytes)
   if (bytes === undefined) {
-    throw new RollcallError('bad_answer', `[${part}] expected at most ${maxBytes} bytes of ${shown}, got more`)
+    throw new RollcallError('bad_answer', `The response from ${shown} exceeds ${maxBytes} bytes.`)
   }
   const answered = new TextDecoder().decode(bytes)
   // Messages quote the beginning of an answer that is an error, or no JSON. Some servers and proxies send the request back in it.
   const isJson = response.status === 200 && /^\s*[{[]/.test(answered)
   const text = isJson ? answered : withoutSecrets(answered.slice(0, MAX_QUOTED), secrets, '(token)')
-  return { part, target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
+  return { target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
 }
 
 /** The texts in a request that messages must not quote. */

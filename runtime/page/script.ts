@@ -44,7 +44,7 @@ async function renew() {
     show(!mayRepeat ? '' : isPaused() ? 'Paused at ' + seenAt.toLocaleTimeString() : 'Live')
   } catch {
     if (request !== requests) return
-    show('No answer since ' + seenAt.toLocaleTimeString(), 'bad')
+    show('No response since ' + seenAt.toLocaleTimeString(), 'bad')
   }
   pause.hidden = !mayRepeat
   if (mayRepeat && !isPaused() && !document.hidden) timer = setTimeout(renew, EVERY_MS)

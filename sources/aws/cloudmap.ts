@@ -40,7 +40,6 @@ interface Listed extends CloudmapResponse {
  */
 export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}): Source<CloudmapOptions> {
   const service = createAwsService({
-    part: 'cloudmap',
     variable: 'SERVICEDISCOVERY',
     env,
     async open(config) {
@@ -64,7 +63,7 @@ export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}):
     options: cloudmapOptionsSchema,
     async look(options, context) {
       const at = context.now()
-      const basename = basenameFor(options.basename, context, 'cloudmap')
+      const basename = basenameFor(options.basename, context)
       const answer = await withTimeout({ ms: options.timeout, signal: context.signal }, async (signal) => {
         const asking = { ...context, signal }
         if (listed !== undefined && (await isCurrent(listed, options, asking))) return listed

@@ -55,7 +55,6 @@ interface DescribeInput {
  */
 export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2Seams = {}): Source<Ec2Options> {
   const service = createAwsService({
-    part: 'ec2',
     variable: 'EC2',
     env,
     async open(config) {
@@ -74,7 +73,7 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     options: ec2OptionsSchema,
     async look(options, context) {
       const at = context.now()
-      const basename = basenameFor(options.basename, context, 'ec2')
+      const basename = basenameFor(options.basename, context)
       const { entries, warning } = await withTimeout(
         { ms: options.timeout, signal: context.signal },
         async (signal) => {
@@ -84,14 +83,14 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
       )
       context.signal.throwIfAborted()
       const { members, warnings } = collect(entries)
-      const tags = Object.entries(options.tags).map(([tag, value]) => `${tag}=${value ?? 'that of this instance'}`)
+      const tags = Object.entries(options.tags).map(([tag, value]) => `${tag}=${value ?? "(this instance's value)"}`)
       return {
         source: context.source,
         at,
         ...outcomeOf({
           members,
           warnings: warning === undefined ? warnings : [...warnings, warning],
-          nobody: [{ reason: `no instance that runs${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` }],
+          nobody: [{ reason: `no running instance${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` }],
         }),
       }
     },
@@ -125,7 +124,7 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     }
     return {
       entries,
-      warning: `[ec2] expected at most ${MAX_PAGES} pages of ${pageSize} instances, got more: choose by tags`,
+      warning: `EC2 returned more than ${MAX_PAGES} pages of ${pageSize} instances. Narrow the list with tags.`,
     }
   }
 
@@ -141,20 +140,20 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
   /** The tag's value on this instance: from the metadata, which costs no API call, or from the API if the metadata has no tags. */
   async function ownValue(tag: string, request: Ec2Request): Promise<string> {
     const { context } = request
-    const metadata = await openMetadata({ part: 'ec2', env }, context)
+    const metadata = await openMetadata(env, context)
     const found = await metadata(`tags/instance/${encodeURIComponent(tag)}`)
     if (found !== undefined) return found
     const known = ownTags.get(tag)
     const age = context.now() - (known?.at ?? 0)
     if (known !== undefined && age >= 0 && age < TAG_TTL_MS) return known.value
     const id = await metadata('instance-id')
-    if (id === undefined) throw new RollcallError('no_metadata', '[ec2] expected the id of this instance, got none')
+    if (id === undefined) throw new RollcallError('no_metadata', 'The instance metadata has no instance id.')
     const value = readTag(await describe({ InstanceIds: [id] }, request), tag)
     if (value === undefined) {
       const quoted = JSON.stringify(tag)
       throw new RollcallError(
         'no_tag',
-        `[ec2] expected the tag ${quoted} on this instance ${id}, got none: add it, or set a value`,
+        `This instance (${id}) has no tag ${quoted}. Add the tag, or set its value under tags.`,
       )
     }
     ownTags.set(tag, { value, at: context.now() })

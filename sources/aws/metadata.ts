@@ -4,13 +4,8 @@ import { proxyOf, through } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 
-/** Options of {@link openMetadata}. */
-export interface MetadataOptions {
-  /** The part of rollcall that reads the metadata, for messages. */
-  readonly part: string
-  /** AWS_EC2_METADATA_DISABLED, AWS_EC2_METADATA_SERVICE_ENDPOINT and its _MODE mean the same as for the AWS clients. */
-  readonly env: Readonly<Record<string, string | undefined>>
-}
+/** AWS_EC2_METADATA_DISABLED, AWS_EC2_METADATA_SERVICE_ENDPOINT and its _MODE mean the same as for the AWS clients. */
+export type MetadataEnvironment = Readonly<Record<string, string | undefined>>
 
 /** Reads one path below /latest/meta-data/; undefined if it does not exist. */
 export type Metadata = (path: string) => Promise<string | undefined>
@@ -24,32 +19,32 @@ const TOKEN_TTL_S = '60'
 const IPV4 = 'http://169.254.169.254'
 const IPV6 = 'http://[fd00:ec2::254]'
 const HOP_LIMIT =
-  'is this an EC2 instance? In a container its metadata needs a hop limit of 2 (HttpPutResponseHopLimit)'
+  'Check that this is an EC2 instance. A container needs a metadata hop limit of 2 (HttpPutResponseHopLimit).'
 
 /**
  * Opens the metadata service of the instance that this process runs on. It uses only IMDSv2, because version 1 answers any GET that
  * an attacker can make this machine send. Throws `no_metadata` if the service does not answer or is disabled.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html
  */
-export async function openMetadata({ part, env }: MetadataOptions, context: SourceContext): Promise<Metadata> {
+export async function openMetadata(env: MetadataEnvironment, context: SourceContext): Promise<Metadata> {
   if (env['AWS_EC2_METADATA_DISABLED']?.toLowerCase() === 'true') {
-    throw noMetadata(part, 'AWS_EC2_METADATA_DISABLED')
+    throw noMetadata('AWS_EC2_METADATA_DISABLED is true')
   }
   const base = env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] || (isIpv6(env) ? IPV6 : IPV4)
   const via = through(proxyOf(context.fetch, base))
-  const fail = (got: string, options?: { cause: unknown }) => noMetadata(part, `${got}${via}`, options)
+  const fail = (reason: string, options?: { cause: unknown }) => noMetadata(`${reason}${via}`, options)
   const token = await ask('/latest/api/token', {
     method: 'PUT',
     headers: { 'x-aws-ec2-metadata-token-ttl-seconds': TOKEN_TTL_S },
   })
-  if (token.status !== 200 || !/^[!-~]+$/.test(token.text)) throw fail(`${token.status} to PUT for a token`)
+  if (token.status !== 200 || !/^[!-~]+$/.test(token.text)) throw fail(`HTTP ${token.status} for the token request`)
 
   return async (path) => {
     const headers = { 'x-aws-ec2-metadata-token': token.text }
     const { status, text } = await ask(`/latest/meta-data/${path}`, { headers })
     if (status === 404) return undefined
     if (status === 200) return text
-    throw fail(`${status} to GET ${path}`)
+    throw fail(`HTTP ${status} for GET ${path}`)
   }
 
   async function ask(path: string, request: RequestInit): Promise<{ status: number; text: string }> {
@@ -61,18 +56,18 @@ export async function openMetadata({ part, env }: MetadataOptions, context: Sour
       } catch (cause) {
         if (context.signal.aborted && !isOverdue(context.signal)) throw context.signal.reason
         const { code, name } = ((cause as Error).cause ?? cause) as { code?: string; name: string }
-        throw fail(signal.aborted ? 'none in time' : (code ?? name), { cause })
+        throw fail(signal.aborted ? 'timed out' : (code ?? name), { cause })
       }
       throw fail(`more than ${MAX_BYTES} bytes`)
     })
   }
 }
 
-function isIpv6(env: MetadataOptions['env']): boolean {
+function isIpv6(env: MetadataEnvironment): boolean {
   return env['AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE']?.toLowerCase() === 'ipv6'
 }
 
-function noMetadata(part: string, got: string, options: { cause?: unknown } = {}): RollcallError {
-  const message = `[${part}] expected an answer of the instance metadata service, got ${got}: ${HOP_LIMIT}`
+function noMetadata(reason: string, options: { cause?: unknown } = {}): RollcallError {
+  const message = `Cannot read the instance metadata: ${reason}. ${HOP_LIMIT}`
   return new RollcallError('no_metadata', message, options)
 }

@@ -2,10 +2,10 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, factOf } from '../../core/common/excerpt.ts'
 import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { noAnswer, proxyOf, through } from '../../runtime/http/failure.ts'
+import { networkError, proxyOf, through } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
-import { openMetadata } from './metadata.ts'
+import { type MetadataEnvironment, openMetadata } from './metadata.ts'
 import { explain } from './refusal.ts'
 
 /** The settings of an SDK client. */
@@ -26,8 +26,8 @@ interface AwsClient {
 
 /** How to load and name the client of one AWS service. */
 export interface AwsServiceOptions<Client> {
-  /** The part of rollcall that makes the calls, for messages. */
-  readonly part: string
+  /** @deprecated Unused: messages name the operation. */
+  readonly part?: string
   /** The service in the name of the variable that sets its endpoint: `AWS_ENDPOINT_URL_<variable>`. */
   readonly variable: string
   /** Loads the package and makes a client. */
@@ -66,6 +66,7 @@ interface RequestHandler {
 
 // A page of 500 instances with tags, disks and network interfaces is some 5 MB.
 const MAX_BYTES = 32 * 1024 * 1024
+const REACHABLE = 'Check that AWS is reachable from here.'
 
 /**
  * Makes calls to one AWS service with the AWS SDK, which looks for credentials in the usual places: environment, web identity,
@@ -73,7 +74,7 @@ const MAX_BYTES = 32 * 1024 * 1024
  * they may have been rotated. Rejects with the codes of `explain`, `no_package` and `no_region`.
  */
 export function createAwsService<Client extends AwsClient>(given: AwsServiceOptions<Client>): AwsService<Client> {
-  const { part, env, open } = given
+  const { env, open } = given
   let client: Client | undefined
   let [region, clockOffset]: [string | undefined, number] = [undefined, 0]
   // Names the proxy of the last request. Only the SDK knows the URLs of a call.
@@ -84,7 +85,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     via = ''
     try {
       signal.throwIfAborted()
-      region ??= await regionOf(options, given, context)
+      region ??= await regionOf(options, env, context)
       client ??= await opened(region, options, context)
       return await untilAborted(
         send(client, { abortSignal: signal }, () => via),
@@ -92,8 +93,8 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       )
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
-      if (signal.aborted) throw endOf(signal, `${expectation(operation)} within ${options.timeout} ms`)
-      const error = explain(cause, { part, via, expected: expectation(operation), now: context.now() })
+      if (signal.aborted) throw abortError(signal, `${describeCall(operation)} timed out after ${options.timeout} ms.`)
+      const error = explain(cause, { call: describeCall(operation), now: context.now() })
       if (error.code === 'credentials_refused') {
         // The client learned from the refusal how wrong the local clock is.
         clockOffset = client?.config.systemClockOffset ?? 0
@@ -103,8 +104,8 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     }
   }
 
-  function expectation(operation: string): string {
-    return `[${part}] expected an answer to ${operation}${region === undefined ? '' : ` in ${region}`}${via}`
+  function describeCall(operation: string): string {
+    return `${operation}${region === undefined ? '' : ` in ${region}`}${via}`
   }
 
   async function opened(region: string, { endpoint, timeout }: AwsOptions, { fetch }: SourceContext): Promise<Client> {
@@ -116,47 +117,33 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       // The next look is the next attempt. Retries would triple the calls while AWS throttles them.
       maxAttempts: 1,
       systemClockOffset: clockOffset,
-      requestHandler: createRequestHandler({
-        part,
-        fetch,
-        timeoutMs: timeout,
-        onRequest: (words) => void (via = words),
-      }),
+      requestHandler: createRequestHandler({ fetch, timeoutMs: timeout, onRequest: (words) => void (via = words) }),
     })
   }
 }
 
-async function regionOf(
-  { region }: AwsOptions,
-  { part, env }: Pick<AwsServiceOptions<unknown>, 'part' | 'env'>,
-  context: SourceContext,
-): Promise<string> {
+async function regionOf({ region }: AwsOptions, env: MetadataEnvironment, context: SourceContext): Promise<string> {
   const configured = region || env['AWS_REGION'] || env['AWS_DEFAULT_REGION']
-  const found = configured || (await ownRegion({ part, env }, context))
+  const found = configured || (await ownRegion(env, context))
   if (isRegion(found)) return found
-  throw noRegion(part, excerpt(found))
+  throw noRegion(`Invalid AWS region ${excerpt(found)}`)
 }
 
-async function ownRegion(
-  options: Pick<AwsServiceOptions<unknown>, 'part' | 'env'>,
-  context: SourceContext,
-): Promise<string> {
+async function ownRegion(env: MetadataEnvironment, context: SourceContext): Promise<string> {
   try {
-    const metadata = await openMetadata(options, context)
+    const metadata = await openMetadata(env, context)
     return (await metadata('placement/region')) ?? ''
   } catch (cause) {
     if (!(cause instanceof RollcallError)) throw cause
-    throw noRegion(options.part, `none (${factOf(cause.message)})`, { cause })
+    throw noRegion(`No AWS region is set. ${factOf(cause.message)}`, { cause })
   }
 }
 
-function noRegion(part: string, got: string, options: { cause?: unknown } = {}): RollcallError {
-  const message = `[${part}] expected region, AWS_REGION or the region of this instance, got ${got}: set region`
-  return new RollcallError('no_region', message, options)
+function noRegion(problem: string, options: { cause?: unknown } = {}): RollcallError {
+  return new RollcallError('no_region', `${problem}. Set region or AWS_REGION.`, options)
 }
 
 interface HandlerOptions {
-  readonly part: string
   readonly fetch: SourceContext['fetch']
   /** How long one answer may take, in ms. The SDK gives no signal to its requests for credentials. */
   readonly timeoutMs: number
@@ -165,7 +152,7 @@ interface HandlerOptions {
 }
 
 /** Sends the signed requests of the SDK with `fetch`, and limits the size of the answers. The SDK's own handlers have no limit. */
-function createRequestHandler({ part, fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
+function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
   async function answerTo(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
     const { method, protocol, hostname, port, path, headers, body } = request
     const target = `${protocol}//${hostname}${port === undefined ? '' : `:${port}`}`
@@ -186,12 +173,12 @@ function createRequestHandler({ part, fetch, timeoutMs, onRequest }: HandlerOpti
       }
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
-      const [expected, advice] = [`[${part}] expected an answer of ${target}${via}`, 'can it be reached from here?']
-      if (!signal.aborted) throw noAnswer(cause, { expected, advice })
+      const server = `${target}${via}`
+      if (!signal.aborted) throw networkError(cause, { server, advice: REACHABLE })
       if (!isOverdue(signal)) throw cause
-      throw new RollcallError('timeout', `${expected} within ${timeoutMs} ms, got none: ${advice}`, { cause })
+      throw new RollcallError('timeout', `No response from ${server} within ${timeoutMs} ms. ${REACHABLE}`, { cause })
     }
-    throw new RollcallError('bad_answer', `[${part}] expected at most ${MAX_BYTES} bytes of ${target}${via}, got more`)
+    throw new RollcallError('bad_answer', `The response from ${target}${via} exceeds ${MAX_BYTES} bytes.`)
   }
 
   return {
@@ -224,8 +211,8 @@ async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T
   }
 }
 
-function endOf(signal: AbortSignal, expected: string): unknown {
+function abortError(signal: AbortSignal, timedOut: string): unknown {
   const { reason: cause } = signal
   if (!isOverdue(signal)) return cause
-  return new RollcallError('timeout', `${expected}, got none: can AWS be reached from here?`, { cause })
+  return new RollcallError('timeout', `${timedOut} ${REACHABLE}`, { cause })
 }

@@ -1,4 +1,5 @@
-import { type DnsResult, type DnsQuestion, dnsError, isDnsName } from '../../core/sources/dns.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { type DnsResult, type DnsQuestion, isDnsName } from '../../core/sources/dns.ts'
 
 // Enough for the reverse lookups of a /22 network. Further questions fail, and the answer is then `partial`.
 const MAX_QUESTIONS = 1_000
@@ -18,10 +19,10 @@ export function createDnsClient(ask: DnsClient): DnsClient {
   async function askBounded(question: DnsQuestion, ms: number): Promise<DnsResult> {
     // A target or an alias comes from a server and may contain any bytes. Encoded again, they could make another message.
     if (!isDnsName(question.name)) {
-      throw dnsError('dns_malformed', `a name to ask for, got ${JSON.stringify(question.name)}`)
+      throw new RollcallError('dns_malformed', `Invalid DNS name ${JSON.stringify(question.name)}.`)
     }
     if (++questions > MAX_QUESTIONS) {
-      throw dnsError('dns_too_many_questions', `at most ${MAX_QUESTIONS} questions in one look`)
+      throw new RollcallError('dns_too_many_questions', `The lookup needs over ${MAX_QUESTIONS} DNS queries.`)
     }
     return await ask(question, ms)
   }
@@ -33,7 +34,7 @@ export function createDnsClient(ask: DnsClient): DnsClient {
       if (answer.alias === undefined) return answer
       name = answer.alias
     }
-    throw dnsError('dns_alias_loop', `${question.name} to end, got ${MAX_ALIASES} aliases`)
+    throw new RollcallError('dns_alias_loop', `${question.name} has a chain of over ${MAX_ALIASES} CNAMEs.`)
   }
 }
 

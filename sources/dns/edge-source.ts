@@ -1,4 +1,5 @@
-import { type DnsOptions, dnsError, dnsOptionsSchema } from '../../core/sources/dns.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { type DnsOptions, dnsOptionsSchema } from '../../core/sources/dns.ts'
 import { lookUp, type Nameservers } from './lookup.ts'
 import { askOverHttps } from './over-https.ts'
 import type { Source, SourceContext } from '../source.ts'
@@ -18,7 +19,7 @@ export async function httpsNameserver(
   { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
 ): Promise<Nameservers> {
   if (!server.startsWith('http')) {
-    throw dnsError('config', `an https:// server where there are no sockets, got ${server}`)
+    throw new RollcallError('config', `Cannot query ${server} without sockets. Use an https:// server.`)
   }
   return { ask: (question) => askOverHttps(server, question, { fetch, signal, now }) }
 }

@@ -51,7 +51,7 @@ export async function lookUp(
 ): Promise<Observation> {
   const { source, self, signal: ending, now } = context
   const at = now()
-  const basename = basenameFor(options.basename, context, 'dns')
+  const basename = basenameFor(options.basename, context)
   const own = ownFamily(self)
   const families = own === 6 ? (['AAAA', 'A'] as const) : (['A', 'AAAA'] as const)
   // Nodes of the other family cannot connect to this one.
@@ -125,19 +125,19 @@ async function findByAddress(
     const answer = known.hosts.length > 0 ? noted(known) : await resolve({ name, type })
     if (answer.hosts.length > 0 || answer.warnings.length > 0) return membersOf(basename, answer)
   }
-  return leftOut(`an address of ${name}`)
+  return skipped(`${name} has no address`)
 }
 
 async function findByName(address: string, domain: string, { basename, resolve }: Lookup): Promise<ParsedResponse> {
   const { hosts, warnings } = await resolve({ name: reverseName(address), type: 'PTR' })
   const name = nameUnder(domain, hosts)
   return name === undefined
-    ? together([{ members: [], warnings }, leftOut(`a PTR record of ${address}`)])
+    ? together([{ members: [], warnings }, skipped(`${address} has no PTR record`)])
     : membersOf(basename, { hosts: [name], isFull: false, warnings })
 }
 
-function leftOut(wanted: string): ParsedResponse {
-  return { members: [], warnings: [`[dns] expected ${wanted}, got none: its node is left out`] }
+function skipped(problem: string): ParsedResponse {
+  return { members: [], warnings: [`${problem}, so its node is skipped.`] }
 }
 
 /** Joins the answers of all parts. A part that fails becomes a warning. Throws the first failure if all fail. */

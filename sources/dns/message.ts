@@ -1,6 +1,6 @@
 import { type Answer, decode, encode, RECURSION_DESIRED } from 'dns-packet'
-import type { RollcallError } from '../../core/common/error.ts'
-import { type DnsMessage, type DnsQuestion, dnsError, nameOfServer } from '../../core/sources/dns.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { type DnsMessage, type DnsQuestion, nameOfServer } from '../../core/sources/dns.ts'
 
 /** Encodes a question. An OPT record in `additionals` makes it one with EDNS. */
 export function encodeQuestion({ name, type }: DnsQuestion, id: number, additionals: Answer[] = []): Uint8Array {
@@ -17,19 +17,19 @@ export function decodeMessage(bytes: Buffer, id: number, server: string): DnsMes
   }
   // dns-packet ignores the length of a record with an address, and reads one beyond the end without complaint.
   if (decode.bytes !== bytes.length) throw malformed(server, `${bytes.length} of ${decode.bytes} bytes`)
-  if (message.id !== id) throw malformed(server, 'the answer to another question')
+  if (message.id !== id) throw malformed(server, 'wrong query id')
   return message
 }
 
 /** Makes the error for a question that no server answered in time. */
 export function timeout({ type, name }: DnsQuestion, ...servers: string[]): RollcallError {
-  return dnsError(
+  return new RollcallError(
     'dns_timeout',
-    `an answer for ${type} ${name} from ${servers.map(nameOfServer).join(', ')} in time, got none: is it reachable from here?`,
+    `Timed out querying ${servers.map(nameOfServer).join(', ')} for ${type} ${name}. Check that it is reachable.`,
   )
 }
 
 /** Makes the error for an answer that is no DNS message. */
-export function malformed(server: string, got: string, cause?: unknown): RollcallError {
-  return dnsError('dns_malformed', `a DNS message from ${server}, got ${got}`, { cause })
+export function malformed(server: string, reason: string, cause?: unknown): RollcallError {
+  return new RollcallError('dns_malformed', `Invalid DNS response from ${server} (${reason}).`, { cause })
 }

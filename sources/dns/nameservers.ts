@@ -1,5 +1,5 @@
 import { RollcallError } from '../../core/common/error.ts'
-import { type DnsResult, type DnsOptions, type DnsQuestion, dnsError } from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsOptions, type DnsQuestion } from '../../core/sources/dns.ts'
 import type { DnsClient } from './client.ts'
 import type { Nameservers } from './lookup.ts'
 import { timeout } from './message.ts'
@@ -21,7 +21,7 @@ export async function nameserversOf(
   context: Context & Pick<SourceContext, 'resolvConf'>,
 ): Promise<Nameservers> {
   const resolver = server === undefined ? await context.resolvConf?.() : resolverOf(server)
-  if (resolver === undefined) throw dnsError('config', '`server`, got none: there is no resolv.conf here')
+  if (resolver === undefined) throw new RollcallError('config', 'This host has no resolv.conf. Set `server`.')
   return {
     ask: createFailover(resolver, context),
     search: (query, find) => search(query, { names: resolver.namesFor(query), timeoutMs, find }),

@@ -1,18 +1,11 @@
 // Without `node:`, a bundle for a browser gets the package of this name. dns-packet needs it there too.
 import { Buffer } from 'buffer'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import {
-  type DnsResult,
-  type DnsQuestion,
-  dnsError,
-  longest,
-  nameOfServer,
-  readResponse,
-} from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsQuestion, longest, nameOfServer, readResponse } from '../../core/sources/dns.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { retryAfter } from '../../runtime/http/request.ts'
 import { basicCredentials } from '../../runtime/http/credentials.ts'
-import { noAnswer, proxyOf, through } from '../../runtime/http/failure.ts'
+import { networkError, proxyOf, through } from '../../runtime/http/failure.ts'
 import { decodeMessage, encodeQuestion, malformed, timeout } from './message.ts'
 import type { SourceContext } from '../source.ts'
 
@@ -52,10 +45,7 @@ export async function askOverHttps(
   } catch (error) {
     if (error instanceof RollcallError) throw error
     if (signal.aborted) throw timeout(question, name)
-    const { code, message } = noAnswer(error, {
-      expected: `[dns] expected an answer from ${name}`,
-      advice: 'does a server listen there?',
-    })
+    const { code, message } = networkError(error, { server: name, advice: 'Check server.' })
     // The error of Deno has the whole address.
     const shown = message.replaceAll(url, () => nameOfServer(server))
     throw new AnyCodeError(code === 'unreachable' ? 'dns_unreachable' : code, shown, { cause: error })
@@ -85,5 +75,5 @@ function holdOf({ holdsMs }: DnsResult, headers: Headers): number | undefined {
 function refusedByHttp(server: string, { status, headers }: Response, now: number): RollcallError {
   const retryAfterMs = retryAfter(headers.get('retry-after'), now)
   const part = [401, 403, 407].includes(status) ? 'token or password' : 'path'
-  return dnsError('dns_http', `HTTP 200 from ${server}, got ${status}: is its ${part} right?`, { retryAfterMs })
+  return new RollcallError('dns_http', `${server} returned HTTP ${status}. Check its ${part}.`, { retryAfterMs })
 }

@@ -1,6 +1,6 @@
 import type { Answer } from 'dns-packet'
 import { RollcallError } from '../../core/common/error.ts'
-import { type DnsResult, type DnsMessage, type DnsQuestion, dnsError, readResponse } from '../../core/sources/dns.ts'
+import { type DnsResult, type DnsMessage, type DnsQuestion, readResponse } from '../../core/sources/dns.ts'
 import type { SourceContext } from '../source.ts'
 import { decodeMessage, encodeQuestion } from './message.ts'
 
@@ -82,9 +82,9 @@ function withoutTcp(
 ): DnsResult {
   if (answer.alias !== undefined) return answer
   const [, port = '53'] = /:(\d+)\/?$/.exec(server) ?? []
-  const failure = dnsError(
+  const failure = new RollcallError(
     'dns_truncated',
-    `all ${type} records of ${name} from ${server}, got ${answer.hosts.length}: they do not fit into UDP, so TCP port ${port} must be open`,
+    `The ${type} records of ${name} do not fit into UDP (${answer.hosts.length} received), and ${server} failed. Open TCP port ${port}.`,
     { cause },
   )
   if (answer.hosts.length === 0) throw failure

@@ -3,7 +3,5 @@ import { explainMissing } from './missing.ts'
 
 /** Loads the client of Cloud Map. Rejects with `no_package`. */
 export function loadCloudmap(): Promise<typeof Cloudmap> {
-  return import('@aws-sdk/client-servicediscovery').catch(
-    explainMissing('cloudmap', '@aws-sdk/client-servicediscovery'),
-  )
+  return import('@aws-sdk/client-servicediscovery').catch(explainMissing('@aws-sdk/client-servicediscovery'))
 }

@@ -3,5 +3,5 @@ import { explainMissing } from './missing.ts'
 
 /** Loads the client of DynamoDB. Rejects with `no_package`. */
 export function loadDynamodb(): Promise<typeof Dynamodb> {
-  return import('@aws-sdk/client-dynamodb').catch(explainMissing('registry', '@aws-sdk/client-dynamodb'))
+  return import('@aws-sdk/client-dynamodb').catch(explainMissing('@aws-sdk/client-dynamodb'))
 }

@@ -3,5 +3,5 @@ import { explainMissing } from './missing.ts'
 
 /** Loads the client of EC2. Rejects with `no_package`. */
 export function loadEc2(): Promise<typeof Ec2> {
-  return import('@aws-sdk/client-ec2').catch(explainMissing('ec2', '@aws-sdk/client-ec2'))
+  return import('@aws-sdk/client-ec2').catch(explainMissing('@aws-sdk/client-ec2'))
 }

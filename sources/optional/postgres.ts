@@ -1,10 +1,10 @@
 import type { Client } from 'pg'
 import { explainMissing } from './missing.ts'
 
-/** Loads the class of a connection to PostgreSQL, for a part of rollcall. Rejects with `no_package`. */
-export async function loadPostgres(part: string): Promise<typeof Client> {
+/** Loads the PostgreSQL client class. Rejects with `no_package`. */
+export async function loadPostgres(): Promise<typeof Client> {
   // The entry of the package would also load its pool, and bindings to libpq that a bundler cannot find.
   // With a file extension, the bundlers of Vercel and Netlify misread the exports of the package, and leave it out.
   // @ts-expect-error -- this file has no types of its own
-  return (await import('pg/lib/client').catch(explainMissing(part, 'pg'))).default
+  return (await import('pg/lib/client').catch(explainMissing('pg'))).default
 }

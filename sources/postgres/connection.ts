@@ -6,7 +6,7 @@ import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { cleanError, secretsOf } from '../../core/schema/redact.ts'
 import { findUrlMistake, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
 import { readCa } from '../../runtime/http/ca.ts'
-import { noAnswer } from '../../runtime/http/failure.ts'
+import { networkError } from '../../runtime/http/failure.ts'
 import { readPem } from '../../runtime/pem-file.ts'
 import { loadPostgres } from '../optional/postgres.ts'
 
@@ -21,10 +21,10 @@ export interface PostgresConnection {
   readonly close: () => void
 }
 
-/** Who connects, and for how long. */
+/** The time limit and the lifetime of a connection. */
 export interface ConnectOptions {
-  /** The part of rollcall that connects, for messages. */
-  readonly part: string
+  /** @deprecated Unused: messages name the server. */
+  readonly part?: string
   /** How long all servers together may take to accept the connection, and one to answer a query, in ms. */
   readonly timeoutMs: number
   /** Ends the connection. */
@@ -42,10 +42,10 @@ const TCP_KEEPALIVE_MS = 15_000
 
 // What to do for an error of the server, by the beginning of its code: https://www.postgresql.org/docs/current/errcodes-appendix.html
 const ADVICE: readonly (readonly [string, string])[] = [
-  ['28', 'check the user and the password in url, and pg_hba.conf at the server'],
-  ['3D', 'check the database in url'],
-  ['42501', 'give the user this right'],
-  ['53300', 'raise max_connections at the server'],
+  ['28', "Check the user and password in url, and the server's pg_hba.conf."],
+  ['3D', 'Check the database name in url.'],
+  ['42501', 'Grant the user this privilege.'],
+  ['53300', 'Raise max_connections on the server.'],
 ]
 
 // The client gives its two timeouts no code and no field, only these messages.
@@ -63,8 +63,8 @@ export async function connectPostgres(
 ): Promise<PostgresConnection> {
   const mistake = findUrlMistake(options.url)
   // A registry does not check its address before, because that would make each Worker larger.
-  if (mistake !== undefined) throw new RollcallError('config', `[${given.part}] ${mistake}: check url`)
-  const load = await loadPostgres(given.part)
+  if (mistake !== undefined) throw new RollcallError('config', `url: ${mistake}`)
+  const load = await loadPostgres()
   if (options.caFile !== undefined) await readCa(options.caFile)
   const failures: RollcallError[] = []
   const servers = serversOf(options, process.env['PGSSLMODE'])
@@ -74,7 +74,7 @@ export async function connectPostgres(
     try {
       return await connectEitherWay(server, load, { ...given, connectMs })
     } catch (cause) {
-      failures.push(explain(cause, { part: given.part, host: server.host, url: options.url }))
+      failures.push(explain(cause, { host: server.host, url: options.url }))
     }
   }
   const [first] = failures
@@ -104,7 +104,7 @@ async function connectEitherWay(
 async function connectTo(
   server: PostgresServer,
   PostgresClient: typeof Client,
-  { part, timeoutMs, signal, connectMs }: ConnectOptions & { connectMs: number },
+  { timeoutMs, signal, connectMs }: ConnectOptions & { connectMs: number },
 ): Promise<PostgresConnection> {
   const { url, host } = server
   const client = new PostgresClient({
@@ -136,7 +136,7 @@ async function connectTo(
     const { rows } = await client.query('SELECT pg_is_in_recovery() AS standby, pg_backend_pid() AS pid')
     const [{ standby, pid }] = rows as [{ standby: boolean; pid: number }]
     if (standby) {
-      const message = `[${part}] expected ${host} to accept writes, got a standby: add the primary to the hosts in url`
+      const message = `PostgreSQL at ${host} is a read-only standby. Add the primary to the hosts in url.`
       throw new RollcallError('postgres_read_only', message)
     }
     // A pooler answers with a number of its own.
@@ -172,35 +172,31 @@ function isNotAdmitted({ code, routine }: PostgresFailure): boolean {
 /**
  * Makes the error for a failed connection or query to the database at `url`, without its password. An error of rollcall stays as it is.
  */
-export function explain(
-  cause: unknown,
-  { part, host, url }: { part: string; host: string; url: string },
-): RollcallError {
+export function explain(cause: unknown, { host, url }: { part?: string; host: string; url: string }): RollcallError {
   if (cause instanceof RollcallError) return cause
   const { message = '', severity, code = '', syscall, path, transport } = cause as PostgresFailure
   // Logs print the cause too.
   cleanError(cause, secretsOf(url))
   const server = host === '' ? 'the PostgreSQL server' : `PostgreSQL at ${host}`
-  const expected = `[${part}] expected an answer of ${server}`
   if (severity !== undefined) {
-    const [, found = 'look at the log of the server'] = ADVICE.find(([start]) => code.startsWith(start)) ?? []
+    const [, found = "See the server's log."] = ADVICE.find(([start]) => code.startsWith(start)) ?? []
     const advice =
       transport === 'plain' && isNotAdmitted(cause as PostgresFailure)
-        ? 'it wants TLS: set sslmode=require or caFile'
+        ? 'The server requires TLS. Set sslmode=require or caFile.'
         : found
     const got = firstLine((cause as DatabaseError).message)
-    return new RollcallError('postgres_refused', `${expected}, got ${got} (${code}): ${advice}`, { cause })
+    return new RollcallError('postgres_refused', `Error from ${server}: ${got} (${code}). ${advice}`, { cause })
   }
   if (syscall === 'open') {
     const advice = 'Check sslrootcert, sslcert and sslkey in url.'
-    return new RollcallError('tls_file', `[${part}] Cannot read ${path} (${code}). ${advice}`, { cause })
+    return new RollcallError('tls_file', `Cannot read ${path} (${code}). ${advice}`, { cause })
   }
   if (TIMEOUTS.has(message)) {
-    return new RollcallError('timeout', `${expected}, got none in time: can it be reached from here?`, { cause })
+    return new RollcallError('timeout', `Timed out waiting for ${server}. Check that it is reachable.`, { cause })
   }
   if (transport === 'declined') {
-    const advice = 'turn on ssl at the server, or remove sslmode and caFile'
-    return new RollcallError('unreachable', `${expected} over TLS, got a refusal: ${advice}`, { cause })
+    const advice = 'Enable ssl on the server, or remove sslmode and caFile.'
+    return new RollcallError('unreachable', `TLS was refused by ${server}. ${advice}`, { cause })
   }
-  return noAnswer(cause, { expected })
+  return networkError(cause, { server })
 }

@@ -25,10 +25,10 @@ const CHECK_MS = 3_000
 const CHECK_CHANNEL = 'rollcall_check'
 
 const NOTES = {
-  malformed: 'a notification is not the name of a node: it is ignored; another program may use the channel',
+  malformed: 'ignoring a notification that is not a node name: another program may be using the channel',
   undistributed:
-    'a node announces itself as nonode@nohost: it is ignored; start it with a name (RELEASE_DISTRIBUTION=name)',
-  full: 'too many nodes announce themselves: new ones are ignored; give other clusters another channel',
+    'ignoring a node that announces itself as nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
+  full: 'too many nodes on the channel, ignoring new ones: give each cluster its own channel',
 }
 
 /** What a source keeps from one watch to the next. */
@@ -77,7 +77,7 @@ function follow(session: Session, clock: Clock): AsyncGenerator<Observation> {
     heartbeatMs: options.heartbeat,
     open: (onNews) => createListener(session, onNews),
     reason() {
-      const reason = 'postgres lists the nodes that it hears, and a silent node may still run'
+      const reason = 'postgres lists only nodes that send heartbeats, and a silent node may still be running'
       return memory.ignored === 0 ? reason : `${reason}; ${memory.ignored} other notifications were ignored`
     },
   })
@@ -90,7 +90,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
   const isSender = self !== undefined && !context.listenOnly
   const nodes = createHeartbeatTable({ heardMs: heardMsOf(heartbeat) })
   const closing = new AbortController()
-  const given = { part: 'postgres', timeoutMs: TIMEOUT_MS, signal: closing.signal }
+  const given = { timeoutMs: TIMEOUT_MS, signal: closing.signal }
   let connection: PostgresConnection | undefined
   let unheard = 0
   let wasHearing = true
@@ -174,7 +174,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
         failures = 0
         return undefined
       } catch (cause) {
-        failure = explain(cause, { part: 'postgres', host: connection?.host ?? '', url: options.url })
+        failure = explain(cause, { host: connection?.host ?? '', url: options.url })
         connection?.close()
         // The next attempt comes after 1, 2, 4 … heartbeats.
         pauses = Math.min(2 ** failures++, Math.ceil(MAX_WAIT_MS / heartbeat)) - 1
@@ -189,7 +189,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
 
 function poolerError(host: string): RollcallError {
   const advice =
-    'a pooler such as PgBouncer drops them in transaction mode; set url to the database itself, or use pool_mode=session'
-  const message = `[postgres] expected the notifications of ${host}, got none: ${advice}`
+    'A pooler such as PgBouncer drops them in transaction mode. Point url at the database itself, or use pool_mode=session.'
+  const message = `No notifications arrive from PostgreSQL at ${host}. ${advice}`
   return new RollcallError('postgres_pooler', message)
 }

@@ -9,9 +9,11 @@ import type { SourceContext } from '../source.ts'
 export function basenameFor(
   chosen: string | undefined,
   { self, source }: Pick<SourceContext, 'self' | 'source'>,
-  part: string,
 ): string {
   const basename = chosen ?? (self === undefined ? undefined : basenameOf(self))
   if (basename !== undefined) return basename
-  throw new RollcallError('config', `[${part}] expected \`basename\` on source ${source}, got none: set it`)
+  throw new RollcallError(
+    'config',
+    `Source ${source} has no \`basename\`. Set it to the part of the node names before the @.`,
+  )
 }

@@ -1,5 +1,5 @@
 import { describeError, RollcallError } from '../../core/common/error.ts'
-import { hideCredentials } from '../../core/common/excerpt.ts'
+import { excerpt, hideCredentials } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
 import { observe, type Source, type SourceContext } from '../source.ts'
@@ -41,8 +41,8 @@ export function createLook(source: Source<unknown>, { options, context, clock, t
     }
     try {
       if (hung >= MAX_HUNG)
-        throw new RollcallError('timeout', `[${name}] expected an answer, got none: ${hung} looks hang`)
-      return await withDeadline(ask, { ms: timeoutMs, signal, clock, expected: `[${name}] expected an answer` })
+        throw new RollcallError('timeout', `Source ${name} was not queried: ${hung} earlier lookups are still hanging.`)
+      return await withDeadline(ask, { ms: timeoutMs, signal, clock, expected: `a response from source ${name}` })
     } catch (error) {
       abandoned = pending && hung < MAX_HUNG
       if (abandoned) hung++
@@ -66,18 +66,16 @@ export function requireObservation(given: unknown, source: string, options?: unk
       (outcome === 'complete' || outcome === 'partial') &&
       typeof reason === 'string' &&
       typeof how === 'string'
-  if (isSound && Number.isFinite(at)) return discreet(given as Observation, secretsOf(options))
-  const got = `at ${String(at)}, outcome ${String(outcome)}`
-  throw new RollcallError('bad_observation', `[${source}] expected an observation with its members, got ${got}`)
+  if (isSound && Number.isFinite(at)) return redact(given as Observation, secretsOf(options))
+  const isMap = typeof given === 'object' && given !== null && !Array.isArray(given)
+  const got = isMap ? `at: ${excerpt(at)}, outcome: ${excerpt(outcome)}` : excerpt(given)
+  const advice = "Return { source, at, outcome: 'complete', members }. See docs/guides/plugins.md."
+  throw new RollcallError('bad_observation', `Source ${source} returned an invalid observation (${got}). ${advice}`)
 }
 
 /** Hides secrets in a source's texts, because the texts reach the logs, the state file and /v1/plan. */
-function discreet(given: Observation, secrets: readonly string[]): Observation {
-  // The part at the beginning is a word of rollcall. A password of a test may be the same word.
-  const hide = (text: string) => {
-    const [part = ''] = /^\[[^\]]*\] /.exec(text) ?? []
-    return part + withoutSecrets(hideCredentials(text.slice(part.length)), secrets)
-  }
+function redact(given: Observation, secrets: readonly string[]): Observation {
+  const hide = (text: string) => withoutSecrets(hideCredentials(text), secrets)
   if (given.outcome === 'failed') return { ...given, error: { ...given.error, message: hide(given.error.message) } }
   const { reason, notices } = given
   return {

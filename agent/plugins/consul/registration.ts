@@ -13,7 +13,7 @@ const FAREWELL_MS = 1_000
 const ONCE = 'once'
 
 const ADVICE: Readonly<Record<number, string>> = {
-  403: 'check token, and that it may write the service (service:write)',
+  403: 'Check token, and that it has service:write for the service.',
 }
 
 /** Gives the keeper of this node's registration; undefined if the node must not be registered. `isStart`: this is a new start of the node. */
@@ -57,7 +57,6 @@ function createLeaseClient(
   async function put(path: string, signal: AbortSignal, body?: object): Promise<boolean> {
     const answer = await send(
       {
-        part: 'consul',
         target: `${url}/v1/agent${path}`,
         method: 'PUT',
         ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
@@ -118,7 +117,6 @@ export async function tryRegistration(
   const Service = { Verb: 'cas', Node: 'rollcall', Service: { ID: 'rollcall', Service: service, ModifyIndex: 1 } }
   const answer = await send(
     {
-      part: 'consul',
       target: `${url}/v1/txn`,
       method: 'PUT',
       ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),

@@ -34,10 +34,10 @@ const MAX_CONTACT_MS = 5_000
 const SPREAD = 17 / 16
 
 const ADVICE: Readonly<Record<number, string>> = {
-  400: 'check filter',
-  403: 'check token, and that it may read the service and its nodes (service:read, node:read)',
-  429: 'Consul limits the request rate: raise interval',
-  500: 'check filter, that the cluster has a leader, and that the datacenter exists',
+  400: 'Check filter.',
+  403: 'Check token, and that it may read the service and its nodes (service:read, node:read).',
+  429: 'Consul is limiting the request rate. Raise interval.',
+  500: 'Check filter, that Consul has a leader, and that the datacenter exists.',
 }
 
 interface HealthAnswer extends ParsedResponse {
@@ -157,11 +157,10 @@ async function ask(
   { datacenter, since }: HealthQuestion,
   { options, context, clock }: HealthRequest,
 ): Promise<HealthAnswer> {
-  const basename = basenameFor(options.basename, context, 'consul')
+  const basename = basenameFor(options.basename, context)
   const { url, token, timeout } = options
   const answer = await send(
     {
-      part: 'consul',
       target: `${url}${healthPath(options, { datacenter, since })}`,
       // Shown without the index, which changes, so that the same failure has the same message.
       shown: `${url}${healthPath(options, { datacenter })}`,
@@ -205,7 +204,7 @@ function hiddenBy(
   const isFiltered = headers.get('x-consul-results-filtered-by-acls') === 'true'
   const isDenied = isAnonymous && isEmpty && headers.get('x-consul-default-acl-policy') === 'deny'
   if (!isFiltered && !isDenied) return undefined
-  return `[consul] expected all instances from ${target}, got a list that ACLs have filtered: ${ADVICE[403]}`
+  return `Consul ACLs filtered the instances from ${target}. ${ADVICE[403]}`
 }
 
 /**
@@ -217,7 +216,7 @@ function staleness({ target, headers }: HttpResponse): string | undefined {
   const isStreamed = headers.get('x-consul-query-backend') === 'streaming'
   const hasLeader = isStreamed || headers.get('x-consul-knownleader') !== 'false'
   if (hasLeader && !(Number(headers.get('x-consul-lastcontact')) > MAX_CONTACT_MS)) return undefined
-  return `[consul] expected a server with a leader at ${target}, got a list that may be out of date`
+  return `The list from ${target} may be stale: the Consul server has lost contact with its leader.`
 }
 
 /** The datacenters to query; undefined stands for that of the Consul agent. */

@@ -112,7 +112,7 @@ export function createLeaseKeeper({
     registeredAt ??= clock.now()
     // An answer from before another start took the lease is out of date.
     if (failing !== undefined && !isReplaced) {
-      emitEvent(log, { type: 'registration_recovered', source }, 'this node is registered again')
+      emitEvent(log, { type: 'registration_recovered', source }, 'node registered again')
       failing = undefined
     }
     failures = 0
@@ -121,7 +121,7 @@ export function createLeaseKeeper({
     emitEvent(
       log,
       { type: 'lease_shortened', source, ttlMs: granted },
-      `the registry grants a shorter lease than ${ttlMs} ms: raise its ttl`,
+      `lease is shorter than the requested ${ttlMs} ms: raise the registry's ttl`,
     )
   }
 
@@ -134,7 +134,7 @@ export function createLeaseKeeper({
     if (code === 'left') hasLeft = true
     // Log a failure once, not at each renewal.
     if (failing !== code)
-      emitEvent(log, { type: 'registration_failed', source, code }, `this node could not be registered: ${message}`)
+      emitEvent(log, { type: 'registration_failed', source, code }, `cannot register this node: ${message}`)
     failing = code
   }
 
@@ -164,11 +164,11 @@ export function createLeaseKeeper({
       const listed = members.find(({ node }) => node === self)
       const isOther = listed?.id !== undefined && listed.id !== id()
       if (isOther && !isReplaced) {
-        const advice = 'stop one of the two, or give it another name'
+        const advice = 'stop or rename one of the two'
         emitEvent(
           log,
           { type: 'registration_failed', source, code: 'replaced' },
-          `another start of ${self} has registered, so this one does not: ${advice}`,
+          `another instance of ${self} holds the lease, so this one does not register: ${advice}`,
         )
         failing = 'replaced'
       }

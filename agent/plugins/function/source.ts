@@ -48,8 +48,8 @@ export function createFunctionSource({
   ): Client {
     // No retries, because the source is queried again anyway.
     const rest = { fetch, clock: { ...clock, now }, timeoutMs: timeout, retries: 0 }
-    const reader = { part: 'function', advice: 'write only the token into tokenFile, and let this user read it' }
-    const readToken = tokenFile === undefined ? undefined : () => readTokenFile(tokenFile, reader)
+    const advice = 'Put only the token in tokenFile, and make it readable by this user.'
+    const readToken = tokenFile === undefined ? undefined : () => readTokenFile(tokenFile, advice)
     client ??= createClient({ url, topology, token, readToken, ...rest })
     return client
   }
@@ -259,7 +259,7 @@ function outcomeOf(listing: Listing) {
   const { members, warning, outcome } = listing
   if (outcome === 'complete' && warning === undefined)
     return { outcome, members, ...holdOf(listing), ...nobodyOf(listing) }
-  const reason = warning ?? (failuresOf(listing) || 'the function says that it is partial')
+  const reason = warning ?? (failuresOf(listing) || 'the discovery function returned a partial list')
   return { outcome: 'partial' as const, members, reason, ...holdOf(listing) }
 }
 
@@ -283,12 +283,13 @@ function nobodyOf({ members, sources }: Listing): { reason?: string; code?: stri
   )
   const reasons = empty.map(({ source, message }) => `${message} (source ${source})`)
   const code = empty.find((each) => each.code !== undefined)?.code
-  const reason = `the function says ${reasons.join('; ') || 'that there is no node'}`
+  const reason = `the discovery function reports ${reasons.join('; ') || 'no nodes'}`
   return { reason, ...(code !== undefined && { code }) }
 }
 
 function staleOutcome(listing: Listing) {
-  const message = `[function] expected a fresh answer, got one of ${Math.round(listing.ageMs / 1_000)} s ago: ${failuresOf(listing)}`
+  const problem = `The discovery function's list is stale (${Math.round(listing.ageMs / 1_000)} s old)`
+  const message = `${[problem, failuresOf(listing)].filter(Boolean).join(': ')}.`
   return { outcome: 'failed' as const, members: listing.members, error: { code: 'stale', message } }
 }
 
@@ -302,7 +303,7 @@ function failuresOf({ sources }: Listing): string {
         error,
         reason = error && [error.code, factOf(error.message)].filter(Boolean).join(', '),
       }) => {
-        return `${source} is ${outcome}${reason === undefined ? '' : ` (${reason})`}`
+        return `${source} ${outcome === 'failed' ? 'failed' : `is ${outcome}`}${reason === undefined ? '' : ` (${reason})`}`
       },
     )
     .join(', ')

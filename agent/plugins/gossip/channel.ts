@@ -63,14 +63,14 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       const { code } = cause as NodeJS.ErrnoException
       const advice =
         code === 'EADDRINUSE'
-          ? 'another program uses the port and does not share it'
-          : 'check bind, and that this user may take the port'
-      throw new RollcallError('gossip_bind', `[gossip] expected UDP port ${port} on ${bind}, got ${code}: ${advice}`, {
+          ? 'Another program holds the port exclusively. Stop it, or set another port.'
+          : 'Check bind, and that this user may open the port.'
+      throw new RollcallError('gossip_bind', `Cannot bind UDP port ${port} on ${bind} (${code}). ${advice}`, {
         cause,
       })
     }
     if (socket !== opened) {
-      throw new RollcallError('gossip_bind', `[gossip] expected UDP port ${port} on ${bind}, got the end of the socket`)
+      throw new RollcallError('gossip_bind', `Cannot bind UDP port ${port} on ${bind}: the socket was closed.`)
     }
     // An error without a listener would end the process. The next `refresh` opens another socket.
     opened.on('error', close)
@@ -133,7 +133,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       if (joined.size > 0) return
       // Two interfaces may have swapped addresses. A new socket has no old memberships that prevent a join.
       close()
-      throw noInterface(`an interface that takes multicast, got ${String(failure)}`, failure)
+      throw noInterface(`No network interface can join the multicast group (${String(failure)})`, failure)
     },
 
     async send(datagram) {
@@ -152,9 +152,9 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
         }
       }
       if (sent > 0) return
-      const { code = 'a closed socket' } = (failure ?? {}) as NodeJS.ErrnoException
+      const { code = 'socket closed' } = (failure ?? {}) as NodeJS.ErrnoException
       const tried = [...joined.values()].map(({ name, address, to }) => `${to} from ${name} (${address})`).join(', ')
-      const message = `[gossip] expected to send to ${tried || 'the group'}, got ${code}: is the network up, and does a firewall let UDP port ${port} out?`
+      const message = `Cannot send gossip to ${tried || 'the group'} (${code}). Check that the network is up and that the firewall allows outbound UDP port ${port}.`
       throw new RollcallError('gossip_unsent', message, { cause: failure })
     },
 
@@ -187,11 +187,13 @@ export function findInterfaces(all: ReturnType<typeof networkInterfaces>, wanted
       : found.filter(({ name, address }) => name === wanted || address === wanted)
   if (chosen.length > 0) return chosen.map(({ name, address, broadcast }) => ({ name, address, broadcast }))
   const known = found.map(({ name, address }) => `${name} (${address})`).join(', ') || 'none'
-  throw noInterface(`${wanted ?? 'an interface'} with an IPv4 address, got ${known}`)
+  throw noInterface(
+    `No network interface${wanted === undefined ? '' : ` ${wanted}`} with an IPv4 address (found: ${known})`,
+  )
 }
 
-function noInterface(expected: string, cause?: unknown): RollcallError {
-  const message = `[gossip] expected ${expected}: check interface, and that it is up`
+function noInterface(problem: string, cause?: unknown): RollcallError {
+  const message = `${problem}. Check the interface option, and that the interface is up.`
   return new RollcallError('gossip_interface', message, { cause })
 }
 

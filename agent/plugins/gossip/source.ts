@@ -26,22 +26,21 @@ const MAX_BYTES = 1_400
 // How many times a node announces that it leaves. One datagram may be lost, but three are rarely lost together.
 const LEAVE_DATAGRAMS = 3
 const LEAVE_PAUSE_MS = 50
-const REASON = 'gossip lists the nodes that it hears, and a silent node may still run'
+const REASON = 'gossip lists only nodes that send heartbeats, and a silent node may still be running'
 
 const NOTES: Record<Exclude<DatagramRefusal, 'other_cluster'> | 'skewed' | 'unproven' | 'full' | 'flood', string> = {
-  plain: 'a node gossips without a secret: it is ignored; give it the secret',
-  sealed: 'a node gossips with a secret, or with other datagrams: it is ignored; give this one the secret',
-  other_secret: 'a node gossips with another secret: it is ignored; give all nodes the same',
-  other_wire: 'a node gossips with datagrams of the other wire: it is ignored; give all nodes the same wire',
-  other_version: 'a node gossips in another version of the datagram: it is ignored; run one version of rollcall',
-  undistributed: 'a node gossips as nonode@nohost: it is ignored; start it with a name (RELEASE_DISTRIBUTION=name)',
+  plain: 'ignoring gossip without a secret: give the sender the secret',
+  sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
+  other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
+  other_wire: 'ignoring gossip in the other wire format: give all nodes the same wire',
+  other_version: 'ignoring gossip in another version of the protocol: run the same rollcall version on all nodes',
+  undistributed: 'ignoring gossip from nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
   malformed:
-    'a datagram is not from gossip, or names no node: it is ignored; another program may use the port, or a node has an odd name',
-  skewed: 'the clock of a node is more than 5 minutes away from this one: it is ignored; keep both by NTP',
-  unproven:
-    'a datagram without a secret says that a node leaves: it is ignored, because any host can send it; set a secret',
-  full: 'too many nodes gossip: new ones are ignored; set a secret, or give other clusters another port',
-  flood: 'too many datagrams arrive: they are dropped until the next heartbeat; find the program that floods the port',
+    'ignoring a datagram that is not gossip or has an invalid node name: another program may be using the port',
+  skewed: 'ignoring gossip from a node whose clock differs by more than 5 minutes: synchronize both clocks with NTP',
+  unproven: 'ignoring a leave notice without a secret, because any host could send it: set a secret',
+  full: 'too many nodes gossip, ignoring new ones: set a secret, or give each cluster its own port',
+  flood: 'too many datagrams, dropping them until the next heartbeat: find the program that floods the port',
 }
 
 /** What a source keeps from one watch to the next. */
@@ -204,7 +203,7 @@ function aheadMs({ stamp }: Heartbeat, now: number): number {
 
 function deaf({ port, group, broadcast }: GossipOptions): RollcallError {
   const where = group ?? (broadcast ? 'its broadcast address' : DEFAULT_GROUP)
-  const advice = `does a firewall let UDP port ${port} in, is bind 0.0.0.0, and does the interface do ${broadcast ? 'broadcast' : 'multicast'}?`
-  const message = `[gossip] expected to hear at least its own datagrams on ${where}, got none of ${MAX_UNHEARD}: ${advice}`
+  const advice = `Check that the firewall allows inbound UDP port ${port}, that bind is 0.0.0.0, and that the interface supports ${broadcast ? 'broadcast' : 'multicast'}.`
+  const message = `None of this node's last ${MAX_UNHEARD} gossip datagrams to ${where} came back to it. ${advice}`
   return new RollcallError('gossip_deaf', message)
 }

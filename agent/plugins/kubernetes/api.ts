@@ -13,7 +13,7 @@ import { withoutSecrets } from '../../../core/schema/redact.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
-import { noAnswer } from '../../../runtime/http/failure.ts'
+import { networkError } from '../../../runtime/http/failure.ts'
 import { type Connections, createConnections } from '../../../runtime/http/node-fetch.ts'
 import { parseBoundedJson, readLines, readStart } from './json.ts'
 import { findTarget, type InClusterConfig } from './in-cluster-config.ts'
@@ -49,6 +49,9 @@ const MAX_LINE_BYTES = 4 * 1024 * 1024
 // Only the message of a refusal is used.
 const MAX_REFUSAL_BYTES = 64 * 1024
 
+/** The advice for a watch that ends early. */
+export const CHECK_PROXIES = 'Check any proxy or load balancer in front of the API server.'
+
 /** Makes a client of the API server. It reads the token and the CA again for each request. */
 export function createApi({ options, namespace, context, inCluster, clock }: ApiOptions): Api {
   const kind = kubernetesKinds[options.resource]
@@ -79,7 +82,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
       const { target, headers, fetch } = await prepare(query)
       const limits = { timeoutMs: TIMEOUT_MS, maxBytes: MAX_PAGE_BYTES, clock }
       // The API server compresses answers above 128 KiB. A watch is not compressed: that would hold events back.
-      const asked = { part: 'kubernetes', target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
+      const asked = { target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
       const answer = await reached(() => send(asked, { ...context, fetch, signal }), { target, signal })
       if (answer.status !== 200) throw refused(answer, 'list')
       if (!isJson(answer)) throw noJson(answer)
@@ -93,7 +96,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
       const response = await reached(() => fetch(target, given), { target, signal })
       const { status, body } = response
       const receivedAt = context.now()
-      const answer = { part: 'kubernetes', target, status, headers: response.headers, sentAt, receivedAt }
+      const answer = { target, status, headers: response.headers, sentAt, receivedAt }
       if (status === 200 && isJson(answer)) return eventsOf(body ?? empty())
       // Read the body in any case, because an unread body keeps its connection open.
       const text = await reached(() => readStart(body ?? empty(), MAX_REFUSAL_BYTES), { target, signal })
@@ -105,7 +108,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
   }
 }
 
-/** Runs `work`. If the connection fails, throws an error of {@link noAnswer} with advice for Kubernetes. */
+/** Runs `work`. If the connection fails, throws an error of {@link networkError} with advice for Kubernetes. */
 async function reached<T>(
   work: () => Promise<T>,
   { target, signal }: { target: string; signal: AbortSignal },
@@ -114,8 +117,8 @@ async function reached<T>(
     return await work()
   } catch (cause) {
     if (signal.aborted || (cause instanceof RollcallError && cause.code !== 'unreachable')) throw cause
-    const advice = 'check server, and that it can be reached from here'
-    throw noAnswer(cause, { expected: `[kubernetes] expected an answer of ${target}`, advice })
+    const advice = 'Check server, and that the API server is reachable.'
+    throw networkError(cause, { server: target, advice })
   }
 }
 
@@ -125,8 +128,8 @@ async function* eventsOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<WatchE
   } catch (cause) {
     if (cause instanceof RollcallError) throw cause
     const { code, message } = cause as NodeJS.ErrnoException
-    const got = `[kubernetes] expected the end of the watch, got ${code ?? message}`
-    throw new RollcallError('watch_cut', `${got}: what is between it and the API server?`, { cause })
+    const problem = `The Kubernetes watch was interrupted (${code ?? message}).`
+    throw new RollcallError('watch_cut', `${problem} ${CHECK_PROXIES}`, { cause })
   }
 }
 
@@ -138,7 +141,7 @@ function isJson({ headers }: Pick<HttpResponse, 'headers'>): boolean {
 
 function noJson({ headers, target }: Pick<HttpResponse, 'headers' | 'target'>): RollcallError {
   const type = firstLine(headers.get('content-type') ?? 'no content type')
-  const message = `[kubernetes] expected JSON from ${target}, got ${type}: is it a Kubernetes API server?`
+  const message = `${target} returned ${type} instead of JSON. Check that it is a Kubernetes API server.`
   return new RollcallError('bad_answer', message)
 }
 
@@ -153,24 +156,24 @@ function messageOf(text: string): string {
   }
 }
 
-/** Says what the Role lacks, and where it is. */
+/** Says which RBAC permission is missing, as a sentence without its period. */
 export function missingVerb(verb: Verb, { options, namespace }: Pick<ApiOptions, 'options' | 'namespace'>): string {
   const { group } = kubernetesKinds[options.resource]
   const what = `${options.resource}${group === '' ? '' : `.${group}`}`
-  return `the Role lacks the verb ${verb} on ${what} in namespace ${namespace}: see infra/kubernetes/rbac.yaml`
+  return `The Role lacks the verb ${verb} on ${what} in namespace ${namespace} (see infra/kubernetes/rbac.yaml)`
 }
 
 /** What to do about a refusal, by status. */
 function adviceFor(verb: Verb, options: KubernetesOptions, namespace: string): Readonly<Record<number, string>> {
   const { path } = kubernetesKinds[options.resource]
-  const down = 'the API server has a fault; rollcall tries again'
+  const down = 'The API server is failing, and rollcall will retry.'
   return {
-    400: 'check selector',
-    401: 'the token is not accepted: check tokenFile, and that it is a token of this cluster',
-    403: missingVerb(verb, { options, namespace }),
-    404: `the server has no ${path}: check server; endpointslices need Kubernetes 1.21`,
-    410: 'the resource version is too old; rollcall lists again',
-    429: 'the API server limits requests; rollcall waits before the next: raise interval',
+    400: 'Check selector.',
+    401: 'The token was rejected. Check tokenFile, and that the token belongs to this Kubernetes cluster.',
+    403: `${missingVerb(verb, { options, namespace })}.`,
+    404: `The server has no ${path}. Check server. EndpointSlices need Kubernetes 1.21.`,
+    410: 'The resource version is too old, and rollcall will list again.',
+    429: 'The API server is limiting requests, and rollcall will back off. Raise interval.',
     500: down,
     502: down,
     503: down,

@@ -51,9 +51,9 @@ export async function findNamespace(
 ): Promise<string> {
   if (namespace !== undefined) return namespace
   const file = join(serviceAccount, 'namespace')
-  const found = await readValue(file, 'namespace_unknown', { part: 'kubernetes', advice: 'set namespace' })
+  const found = await readValue(file, 'namespace_unknown', 'Set namespace.')
   if (/^[a-z0-9-]{1,63}$/.test(found)) return found
-  throw new RollcallError('namespace_unknown', `[kubernetes] expected a namespace in ${file}, got none: set namespace`)
+  throw new RollcallError('namespace_unknown', `${file} does not contain a valid namespace. Set namespace.`)
 }
 
 function inClusterUrl({
@@ -61,12 +61,11 @@ function inClusterUrl({
   KUBERNETES_SERVICE_PORT: port,
 }: InClusterConfig['env']): string {
   if (host && port) return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
-  const got = 'no KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT'
-  const advice = 'set server, http://127.0.0.1:8001 beside a kubectl proxy'
-  throw new RollcallError('not_in_cluster', `[kubernetes] expected to run in a pod, got ${got}: ${advice}`)
+  const problem = 'Not running in a Kubernetes pod: KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set.'
+  const advice = 'Set server, for example to http://127.0.0.1:8001 with kubectl proxy.'
+  throw new RollcallError('not_in_cluster', `${problem} ${advice}`)
 }
 
 function readToken(file: string): Promise<string> {
-  const advice = 'mount the service account (automountServiceAccountToken), or set tokenFile'
-  return readTokenFile(file, { part: 'kubernetes', advice })
+  return readTokenFile(file, 'Mount the service account (automountServiceAccountToken), or set tokenFile.')
 }

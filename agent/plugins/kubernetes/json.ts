@@ -30,7 +30,7 @@ export async function* readLines(chunks: AsyncIterable<Uint8Array>, maxBytes: nu
   for await (const chunk of chunks) {
     let from = 0
     for (let end = chunk.indexOf(LINE_FEED); end >= 0; end = chunk.indexOf(LINE_FEED, from)) {
-      if (bytes + end - from > maxBytes) throw invalidResponse(`lines of at most ${maxBytes} bytes, got a longer one`)
+      if (bytes + end - from > maxBytes) throw invalidResponse(`a line of more than ${maxBytes} bytes`)
       const line = Buffer.concat([...parts, chunk.subarray(from, end)]).toString()
       parts = []
       bytes = 0
@@ -39,7 +39,7 @@ export async function* readLines(chunks: AsyncIterable<Uint8Array>, maxBytes: nu
     }
     const rest = chunk.subarray(from)
     bytes += rest.byteLength
-    if (bytes > maxBytes) throw invalidResponse(`lines of at most ${maxBytes} bytes, got a longer one`)
+    if (bytes > maxBytes) throw invalidResponse(`a line of more than ${maxBytes} bytes`)
     if (rest.byteLength > 0) parts.push(rest)
     // If a line arrives byte by byte, its parts take a hundred times its size in memory.
     if (parts.length > MAX_PARTS) parts = [Buffer.concat(parts)]
@@ -48,11 +48,11 @@ export async function* readLines(chunks: AsyncIterable<Uint8Array>, maxBytes: nu
 
 /** Parses JSON. Throws `bad_answer` if the text is no JSON, or is nested deeper than any object of the API. */
 export function parseBoundedJson(text: string): unknown {
-  if (isDeep(text)) throw invalidResponse(`JSON at most ${MAX_DEPTH} deep, got deeper`)
+  if (isDeep(text)) throw invalidResponse(`JSON nested more than ${MAX_DEPTH} levels deep`)
   try {
     return JSON.parse(text)
   } catch (cause) {
-    throw invalidResponse(`JSON, got ${excerpt(text)}`, cause)
+    throw invalidResponse(`${excerpt(text)} instead of JSON`, cause)
   }
 }
 
@@ -79,7 +79,7 @@ function endOfText(text: string, from: number): number {
   return text.length
 }
 
-function invalidResponse(expected: string, cause?: unknown): RollcallError {
-  const message = `[kubernetes] expected ${expected}: is it a Kubernetes API server?`
+function invalidResponse(what: string, cause?: unknown): RollcallError {
+  const message = `The server sent ${what}. Check that it is a Kubernetes API server.`
   return new RollcallError('bad_answer', message, { cause })
 }

@@ -36,7 +36,7 @@ export function createObjectStore(naming: Naming): ObjectStore {
       readings.set(reading.name, reading)
       result = undefined
       if (entries <= MAX_ENTRIES) return
-      const message = `[kubernetes] expected at most ${MAX_ENTRIES} endpoints, got more: narrow the selector`
+      const message = `Kubernetes lists more than ${MAX_ENTRIES} endpoints. Narrow the selector.`
       throw new RollcallError('too_many', message)
     },
     delete: remove,

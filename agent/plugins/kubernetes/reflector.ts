@@ -4,7 +4,7 @@ import type { Naming } from '../../../core/sources/kubernetes-members.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter } from '../../../runtime/clock.ts'
 import { withDeadline, withTimeout } from '../../../runtime/with-timeout.ts'
-import type { Api } from './api.ts'
+import { type Api, CHECK_PROXIES } from './api.ts'
 import { createObjectStore, type ObjectStore } from './object-store.ts'
 
 /** What is needed to list and watch one resource. */
@@ -68,14 +68,14 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
   async function read(own: AbortSignal): Promise<void> {
     const query = { resourceVersion: cursor.resourceVersion, timeoutSeconds: String(seconds) }
     const within = (ms: number, expected: string) => ({ ms, expected, signal: own, clock })
-    const head = within(HEAD_MS, '[kubernetes] expected the beginning of a watch')
+    const head = within(HEAD_MS, 'the Kubernetes watch to start')
     const events = (await withDeadline(() => api.watch(query, own), head))[Symbol.asyncIterator]()
     for (;;) {
-      const wait = within(patienceMs(), '[kubernetes] expected an event or a bookmark')
+      const wait = within(patienceMs(), 'an event or a bookmark from Kubernetes')
       const { done, value: event } = await withDeadline(() => events.next(), wait)
       if (done) return
       if (event.type === 'error') {
-        const message = `[kubernetes] expected events, got an error ${event.status}: ${excerpt(event.message, 200)}`
+        const message = `The Kubernetes watch failed with status ${event.status}: ${excerpt(event.message, 200)}.`
         throw new RollcallError(`http_${event.status}`, message)
       }
       if (event.type === 'set') objects.set(event.object)
@@ -93,16 +93,16 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
     if (signal.aborted || !(error instanceof RollcallError)) throw error
     failure = error
   }
-  if (patienceMs() <= 0) return 'the watch has been silent for long: listing again'
+  if (patienceMs() <= 0) return 'watch silent for too long, listing again'
   // The API server keeps only the changes of the last minutes. This error comes as a status or as an event.
-  if (failure?.code === 'http_410') return 'the watch is too old to go on: listing again'
+  if (failure?.code === 'http_410') return 'watch expired, listing again'
   const hasWorked = hasEvents || now() - openedAt >= SHORT_MS
   if (hasWorked && (failure === undefined || failure.code === 'watch_cut')) {
-    if (failure !== undefined) log.debug({ source, err: failure }, 'the watch was cut')
+    if (failure !== undefined) log.debug({ source, err: failure }, 'watch interrupted')
     return undefined
   }
   if (failure !== undefined) throw failure
-  const message = `[kubernetes] expected a watch of ${seconds} s, got its end at once: what is between it and the API server?`
+  const message = `The Kubernetes watch ended immediately instead of after ${seconds} s. ${CHECK_PROXIES}`
   throw new RollcallError('watch_ended', message)
 }
 
@@ -123,11 +123,11 @@ export async function list(
         next = page.next
         if (next === '') return { objects, resourceVersion: page.resourceVersion }
       }
-      throw new RollcallError('bad_answer', `[kubernetes] expected at most ${MAX_PAGES} pages, got more`)
+      throw new RollcallError('bad_answer', `The Kubernetes list has more than ${MAX_PAGES} pages.`)
     } catch (error) {
       const isOld = error instanceof RollcallError && error.code === 'http_410'
       if (!isOld || next === '' || limit === undefined) throw error
-      context.log.debug({ source: context.source }, 'the list grew too old between two pages')
+      context.log.debug({ source: context.source }, 'list expired between two pages')
     }
   }
 }

@@ -14,7 +14,7 @@ import { type Cursor, HEAD_MS, list, PROOF_MS, type Reflector, watchOnce } from 
 import { findNamespace, podConfig, type InClusterConfig } from './in-cluster-config.ts'
 
 const HIDDEN =
-  'endpoints do not show that a pod is terminating, so other nodes dial a node again after it has left: use resource: endpointslices'
+  'endpoints do not show terminating pods, so nodes reconnect to a node that has left: use resource: endpointslices'
 
 /** The event and the code for a watch that the Role does not allow. */
 const REFUSED = 'watch_refused'
@@ -51,7 +51,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
       hasWarned = true
       emitEvent(context.log, { type: 'leaving_hidden', source: context.source }, HIDDEN)
     }
-    const basename = basenameFor(options.basename, context, 'kubernetes')
+    const basename = basenameFor(options.basename, context)
     const namespace = await findNamespace(options, inCluster)
     const naming = { options, basename, namespace, family: ownFamily(context.self) }
     return { api: createApi({ options, namespace, context, inCluster, clock }), naming, context, clock }
@@ -110,7 +110,7 @@ function isRefused(error: unknown): boolean {
 }
 
 function refusalOf({ naming }: Reflector): string {
-  return `${missingVerb('watch', naming)}; rollcall lists at each interval instead`
+  return `${missingVerb('watch', naming)}, so rollcall polls at each interval instead.`
 }
 
 /** Begins a watch and ends it. Says why the API server refuses it. Throws if it fails otherwise. */
@@ -120,7 +120,7 @@ async function tryWatch(reflector: Reflector, resourceVersion: string): Promise<
     ms: HEAD_MS,
     signal: context.signal,
     clock,
-    expected: '[kubernetes] expected the beginning of a watch',
+    expected: 'the Kubernetes watch to start',
   }
   try {
     await withDeadline((signal) => api.watch({ resourceVersion, timeoutSeconds: '1' }, signal), limit)
