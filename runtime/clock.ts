@@ -1,11 +1,14 @@
-/** The longest time for setTimeout, in ms. With a longer one it fires at once. */
+// `runtime/` holds the I/O that agents, discovery functions and sources share: time, logging, HTTP, DNS, files and child processes. It knows nothing
+// about clusters. This file has the clock, which tests and the simulator replace, and the backoff and jitter that are built on it.
+
+/** The maximum delay of setTimeout, in ms. With a longer one it fires at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Time and randomness. Everything that waits uses a clock, so that tests can replace it. */
 export interface Clock {
   /** Ms since the Unix epoch. */
   readonly now: () => number
-  /** From 0 to 1, without 1. */
+  /** A number in [0, 1). */
   readonly random: () => number
   /** Resolves after `ms` (Infinity: never), or as soon as `signal` is aborted. Never rejects. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
@@ -31,7 +34,7 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
   })
 }
 
-/** Returns how long to wait after `failures` failures in a row, in ms. The longest wait doubles from `baseMs` up to `maxMs`: see {@link spread}. */
+/** Returns the exponential backoff after `failures` consecutive failures, in ms: `baseMs` doubles up to `maxMs`, with the jitter of {@link spread}. */
 export function backoffMs(failures: number, limits: { baseMs: number; maxMs: number; clock: Clock }): number {
   const { baseMs, maxMs, clock } = limits
   return spread(Math.min(maxMs, baseMs * 2 ** Math.min(failures, 30)), clock)
@@ -45,7 +48,7 @@ export function spread(ms: number, clock: Clock): number {
   return ms * (0.1 + 0.9 * clock.random())
 }
 
-/** Returns 0.8 to 1.0 of `ms`, so that nodes that start together do not keep the same rhythm. */
+/** Returns 0.8 to 1.0 of `ms`, so that nodes that start together do not stay in lockstep. */
 export function jitter(ms: number, clock: Clock): number {
   return ms * (0.8 + 0.2 * clock.random())
 }

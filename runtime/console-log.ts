@@ -3,12 +3,12 @@ import { LOG_LEVELS } from '../core/config/function-config.ts'
 import type { Log, LogLevel } from './log.ts'
 
 /**
- * Makes a log that writes JSON lines to the console, where function hosts collect them. It drops lines below the level `least`. The method of the
- * console tells the host the level: https://docs.aws.amazon.com/lambda/latest/dg/nodejs-logging.html
+ * Creates a log that writes JSON lines to the console, where function hosts collect them. It drops lines below `minLevel`. The host
+ * takes the level from the console method: https://docs.aws.amazon.com/lambda/latest/dg/nodejs-logging.html
  */
-export function createConsoleLog(least: (typeof LOG_LEVELS)[number]): Log {
+export function createConsoleLog(minLevel: (typeof LOG_LEVELS)[number]): Log {
   const write = (level: LogLevel) => {
-    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(least)) return () => undefined
+    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(minLevel)) return () => undefined
     return (fields: object, message: string) => {
       const line = JSON.stringify({ time: new Date(), severity: level, level, message, ...fields }, errorsAsText)
       // oxlint-disable-next-line no-console -- this log is the only place that uses it

@@ -3,7 +3,7 @@ const UTF8 = new TextDecoder()
 const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----([A-Za-z\d+/=\s]*)-----END \1-----/g
 
 /**
- * Decodes a text as editors and Windows save it: UTF-8 or UTF-16, with or without a byte order mark, and with any line ends. The result has only
+ * Decodes a text file: UTF-8 or UTF-16, with or without a byte order mark, and with any line endings. The result has only
  * `\n`. A byte of another encoding becomes U+FFFD.
  */
 export function decodeText(bytes: Uint8Array): string {
@@ -21,7 +21,7 @@ function decoderOf([first, second]: Uint8Array): typeof UTF8 {
  * for its line breaks, and a certificate in DER, as Windows exports it. OpenSSL would skip such a certificate without an error.
  */
 export function decodePem(bytes: Uint8Array): string {
-  // A sequence that is longer than 255 bytes. No text begins so.
+  // A DER SEQUENCE of more than 255 bytes. No text starts with these bytes.
   if (bytes[0] === 0x30 && bytes[1] === 0x82) return pemBlock('CERTIFICATE', Buffer.from(bytes).toString('base64'))
   // A certificate on one line stays untrusted if that line is commented out.
   const text = decodeText(bytes).replace(/^[^\S\n]*(#.*)?/gm, '')

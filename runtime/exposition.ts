@@ -13,7 +13,7 @@ export type Sample = readonly [labels: Readonly<Record<string, string>>, value: 
 /** The Content-Type of {@link renderMetrics}. */
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** Writes metrics in the text format of Prometheus: https://prometheus.io/docs/instrumenting/exposition_formats/ */
+/** Writes metrics in the Prometheus text format: https://prometheus.io/docs/instrumenting/exposition_formats/ */
 export function renderMetrics(metrics: readonly Metric[]): string {
   return metrics.map(renderMetric).join('')
 }

@@ -17,13 +17,13 @@ export async function readPem(file: string | undefined, kind: PemKind): Promise<
   })
   if (bytes.length === 0) return ''
   const pem = decodePem(bytes)
-  const flaw = flawOfPem(pem, kind)
-  if (flaw === undefined) return pem
-  throw new RollcallError('tls_file', `${file} ${flaw}`)
+  const problem = findPemProblem(pem, kind)
+  if (problem === undefined) return pem
+  throw new RollcallError('tls_file', `${file} ${problem}`)
 }
 
 /** Says why TLS could use nothing in this text, to follow the name of its file. Undefined if its first certificate or key is valid. */
-export function flawOfPem(pem: string, kind: PemKind): string | undefined {
+export function findPemProblem(pem: string, kind: PemKind): string | undefined {
   const { createPrivateKey, X509Certificate } = process.getBuiltinModule('node:crypto')
   try {
     void (kind === 'key' ? createPrivateKey(pem) : new X509Certificate(pem))

@@ -5,7 +5,7 @@ import { secretsOf, withoutSecrets } from '../core/schema/redact.ts'
 import { decodeText } from './decode.ts'
 import { isOverdue, withTimeout } from './with-timeout.ts'
 
-/** How long a program may run, and who runs it. */
+/** The limits of one run. */
 export interface ProgramOptions {
   /** @deprecated Unused: messages name the program. */
   part?: string
@@ -13,11 +13,11 @@ export interface ProgramOptions {
   signal: AbortSignal
   /** After this time the program is killed, in ms. */
   timeoutMs: number
-  /** The command as it is in the config, if names of nodes were filled in: messages may show those. */
+  /** The command as configured, if node names were substituted into it. Its arguments are redacted from messages, and the names are not. */
   template?: readonly string[]
 }
 
-// A list of 10,000 members as JSON is below 2 MB. A program that prints more prints something else.
+// A list of 10,000 members as JSON is below 2 MB. A program that prints more is not printing a node list.
 const MAX_OUTPUT_BYTES = 8 * 1024 * 1024
 const MAX_STDERR_BYTES = 4 * 1024
 // Between SIGTERM and SIGKILL.
@@ -52,7 +52,7 @@ async function run(
   })
   const output: Buffer[] = []
   let bytes = 0
-  let complaint = ''
+  let errorOutput = ''
   let reason: unknown
   let force: NodeJS.Timeout | undefined
 
@@ -66,8 +66,8 @@ async function run(
     child.stderr?.destroy()
   }
 
-  const overdue = `${file} did not exit within ${timeoutMs} ms.`
-  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', overdue) : signal.reason)
+  const timedOut = `${file} did not exit within ${timeoutMs} ms.`
+  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', timedOut) : signal.reason)
   signal.addEventListener('abort', abort, { once: true })
 
   // A process that could not start (no file descriptors left) has no streams.
@@ -77,14 +77,14 @@ async function run(
     else end(new RollcallError('program_output', `${file} printed more than ${MAX_OUTPUT_BYTES} bytes.`))
   })
   child.stderr?.on('data', (chunk: Buffer) => {
-    if (complaint.length < MAX_STDERR_BYTES) complaint += chunk.toString().slice(0, MAX_STDERR_BYTES)
+    if (errorOutput.length < MAX_STDERR_BYTES) errorOutput += chunk.toString().slice(0, MAX_STDERR_BYTES)
   })
   child.once('close', (code, killedBy) => {
     if (reason !== undefined) return reject(reason)
     if (code === 0) return resolve(decodeText(Buffer.concat(output)))
-    const said = firstLine(withoutSecrets(complaint, secretsOf({ command: template })))
+    const detail = firstLine(withoutSecrets(errorOutput, secretsOf({ command: template })))
     const ending = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`
-    const message = `${file} ${ending}${said ? `: ${said}` : '.'}`
+    const message = `${file} ${ending}${detail ? `: ${detail}` : '.'}`
     reject(new RollcallError('program_failed', message))
   })
   try {

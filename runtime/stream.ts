@@ -6,7 +6,7 @@ export interface Stream<T> {
   readonly read: () => AsyncGenerator<T>
 }
 
-/** Makes a stream. It takes its items with `next`, which returns undefined while there is none. Then it waits for `wake`. */
+/** Creates a stream that pulls its items from `next`. When `next` returns undefined, the stream waits for `wake`. */
 export function createStream<T>(next: () => T | undefined, signal: AbortSignal): Stream<T> {
   let woken = Promise.withResolvers<void>()
   const wake = () => woken.resolve()

@@ -1,9 +1,11 @@
+// Time limits for asynchronous work. `withTimeout` only aborts a signal, and trusts the work to stop. `withDeadline` also stops waiting, for work
+// that may ignore its signal, such as a plugin.
 import { RollcallError } from '../core/common/error.ts'
 import { type Clock, systemClock } from './clock.ts'
 
 /** How long some work may take. */
 export interface TimeLimit {
-  /** The longest time, in ms. Infinity: as long as it takes. */
+  /** The timeout in ms, or Infinity for none. */
   readonly ms: number
   /** Aborts the work earlier. */
   readonly signal?: AbortSignal | undefined
@@ -17,11 +19,11 @@ export interface DeadlineOptions extends TimeLimit {
   readonly expected: string
 }
 
-// Nobody reads it. Without a reason, each abort would make an error with a stack.
-const WORK_IS_OVER = new RollcallError('aborted', 'The operation has finished.')
+// A shared abort reason that nobody reads. Without one, each abort would create an error and capture a stack.
+const FINISHED = new RollcallError('aborted', 'The operation has finished.')
 
 /**
- * Runs `work` with a signal of its own. The signal is aborted after `ms` (see {@link isOverdue}), together with `signal`, and when the work
+ * Runs `work` with a child signal. The signal is aborted after `ms` (see {@link isOverdue}), together with `signal`, and when the work
  * ends. The work itself decides what it returns then. Use it instead of `AbortSignal.any`, which leaks memory with each call:
  * https://github.com/nodejs/node/issues/54614
  */
@@ -29,20 +31,20 @@ export async function withTimeout<T>(
   { ms, signal, clock = systemClock }: TimeLimit,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const own = new AbortController()
-  const follow = () => own.abort(signal?.reason)
+  const child = new AbortController()
+  const follow = () => child.abort(signal?.reason)
   if (signal?.aborted) follow()
   signal?.addEventListener('abort', follow)
   const expire = async () => {
-    await clock.sleep(ms, own.signal)
-    if (!own.signal.aborted) own.abort(new DOMException(`Timed out after ${ms} ms.`, 'TimeoutError'))
+    await clock.sleep(ms, child.signal)
+    if (!child.signal.aborted) child.abort(new DOMException(`Timed out after ${ms} ms.`, 'TimeoutError'))
   }
   void expire()
   try {
-    return await work(own.signal)
+    return await work(child.signal)
   } finally {
     signal?.removeEventListener('abort', follow)
-    own.abort(WORK_IS_OVER)
+    child.abort(FINISHED)
   }
 }
 
@@ -55,13 +57,13 @@ export function withDeadline<T>(
   { expected, ...limit }: DeadlineOptions,
 ): Promise<T> {
   return withTimeout(limit, (signal) => {
-    const { promise: over, reject } = Promise.withResolvers<never>()
+    const { promise: aborted, reject } = Promise.withResolvers<never>()
     const end = () => reject(errorOf(signal, { ...limit, expected }))
     if (signal.aborted) end()
     signal.addEventListener('abort', end)
-    // Start the work inside a promise: if it threw here, the rejection of `over` could stay unhandled.
+    // Start the work inside a promise: if it threw here, the rejection of `aborted` could stay unhandled.
     const done = (async () => await work(signal))()
-    return Promise.race([over, done])
+    return Promise.race([aborted, done])
   })
 }
 
@@ -71,7 +73,7 @@ export function isOverdue({ reason }: AbortSignal): boolean {
 }
 
 function errorOf(signal: AbortSignal, { ms, expected }: DeadlineOptions): unknown {
-  if (signal.reason === WORK_IS_OVER) return WORK_IS_OVER
+  if (signal.reason === FINISHED) return FINISHED
   if (isOverdue(signal)) return new RollcallError('timeout', `Timed out after ${ms} ms waiting for ${expected}.`)
   return new RollcallError('aborted', `Stopped waiting for ${expected}: the agent is stopping.`)
 }

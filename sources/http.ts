@@ -1,10 +1,12 @@
+// The `http` source, which reads nodes from any JSON API (docs/guides/json-api.md). This file handles access tokens and pagination, and
+// `core/sources/http.ts` maps entries to members.
 import { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
 import { isLike, pick } from '../core/sources/json-path.ts'
 import { type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
-import { namingProxy, proxyOf, through } from '../runtime/http/failure.ts'
+import { withProxyInErrors, proxyOf, viaProxy } from '../runtime/http/failure.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../runtime/http/request.ts'
 import { basenameFor } from './shared/basename.ts'
 import type { Source, SourceContext } from './source.ts'
@@ -13,9 +15,9 @@ import type { Source, SourceContext } from './source.ts'
 const MAX_BYTES = 32 * 1024 * 1024
 const MAX_PAGES = 100
 const MAX_ENTRIES = 50_000
-// A token is renewed this long before it expires, because a look takes some time.
-const EARLY_MS = 60_000
-// How many entries APIs put into a page if the request does not say it.
+// Renew a token this long before it expires, so that it outlasts the lookup.
+const TOKEN_MARGIN_MS = 60_000
+// Common default page sizes. A single page of exactly such a size may be truncated.
 const PAGE_SIZES = [20, 25, 50, 100, 200, 500]
 
 const ADVICE = { 401: 'Check headers.', 403: 'Check headers.', 429: 'Raise interval.' }
@@ -25,12 +27,12 @@ type Pairs = Readonly<Record<string, unknown>>
 type PageRequest = Pick<HttpSourceOptions, 'url' | 'query' | 'headers'> & { readonly form?: Pairs | undefined }
 
 /**
- * Lists the entries of a JSON API, by its options alone. Reads all pages. If a page after the first fails without asking for a wait, or if
- * there are too many, the answer is `partial`. Only the query of a link to the next page is used, so the headers go to no other address. Throws `http_<status>`,
+ * Lists the entries of a JSON API, from all pages. The result is `partial` if there are too many, or if a later page fails without a
+ * Retry-After. Only the query string of a next-page link is used, so the headers never go to another host. Throws `http_<status>`,
  * `unreachable`, `timeout` and `bad_answer`.
  */
 export function createHttpSource(): Source<HttpSourceOptions> {
-  let kept: { readonly token: string; readonly until: number } | undefined
+  let cached: { readonly token: string; readonly until: number } | undefined
   return {
     options: httpOptionsSchema,
     async look(options, context) {
@@ -39,17 +41,19 @@ export function createHttpSource(): Source<HttpSourceOptions> {
       const at = context.now()
       const end = at + options.timeout
       try {
-        if (request && !(kept && kept.until > at)) {
-          const body = jsonOf(await ask(request, end, context))
-          const token = namingProxy(through(proxyOf(context.fetch, request.url)), () => readToken(body, request.from))
-          kept = { token, until: at + Number(pick(body, 'expires_in')) * 1_000 - EARLY_MS }
+        if (request && !(cached && cached.until > at)) {
+          const body = jsonOf(await fetchPage(request, end, context))
+          const token = withProxyInErrors(viaProxy(proxyOf(context.fetch, request.url)), () =>
+            readToken(body, request.from),
+          )
+          cached = { token, until: at + Number(pick(body, 'expires_in')) * 1_000 - TOKEN_MARGIN_MS }
         }
-        const headers = { ...options.headers, ...(kept && { Authorization: `Bearer ${kept.token}` }) }
+        const headers = { ...options.headers, ...(cached && { Authorization: `Bearer ${cached.token}` }) }
         const { entries, warnings } = await readPages(options, context, (query) =>
-          ask({ url, headers, query }, end, context),
+          fetchPage({ url, headers, query }, end, context),
         )
         const family = ownFamily(context.self)
-        const found = namingProxy(through(proxyOf(context.fetch, url)), () =>
+        const found = withProxyInErrors(viaProxy(proxyOf(context.fetch, url)), () =>
           readNodes(entries, { node, family }, options),
         )
         const nobody = [{ reason: `an empty list from ${url}` }]
@@ -59,8 +63,8 @@ export function createHttpSource(): Source<HttpSourceOptions> {
           ...outcomeOf({ ...found, warnings: [...found.warnings, ...warnings], nobody }),
         }
       } catch (error) {
-        // The token may have been revoked, so the next look requests another one.
-        kept = undefined
+        // The token may have been revoked, so the next lookup requests another one.
+        cached = undefined
         throw error
       }
     },
@@ -76,13 +80,13 @@ function readToken(body: unknown, path: string): string {
   return token
 }
 
-/** Sends a request that must be answered before `end`. Throws if the answer is not 200. */
-async function ask(
+/** Sends a request that must complete before `end`. Throws if the status is not 200. */
+async function fetchPage(
   { url, query, headers, form }: PageRequest,
   end: number,
   context: SourceContext,
 ): Promise<HttpResponse> {
-  const answer = await send(
+  const response = await send(
     {
       target: `${url}?${encode(query)}`.replace(/\?$/, ''),
       shown: url,
@@ -94,8 +98,8 @@ async function ask(
     },
     context,
   )
-  if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
-  return answer
+  if (response.status !== 200) throw refusal(response, { advice: ADVICE })
+  return response
 }
 
 /** Reads all pages. If not all can be read, there is a warning. */
@@ -113,15 +117,15 @@ async function readPages(
     if (seen.has(search)) return end('The API links to a page that was already read. Check next.')
     seen.add(search)
     try {
-      const answer = await read(query)
-      const body = jsonOf(answer)
-      bytes += answer.text.length
-      query = namingProxy(through(proxyOf(fetch, options.url)), () => {
+      const response = await read(query)
+      const body = jsonOf(response)
+      bytes += response.text.length
+      query = withProxyInErrors(viaProxy(proxyOf(fetch, options.url)), () => {
         for (const entry of readItems(body, options.items)) entries.push(entry)
-        return nextQuery(answer.headers, body, options, seen.size)
+        return nextQuery(response.headers, body, options, seen.size)
       })
     } catch (error) {
-      // An API that asks for a wait must get it, and only a failed look is followed by one.
+      // Only a failed lookup is followed by a backoff, so fail if the API sent Retry-After.
       if (seen.size === 1 || !(error instanceof RollcallError) || error.retryAfterMs) throw error
       return end(error.message)
     }
@@ -136,7 +140,7 @@ async function readPages(
   )
 }
 
-/** Gives the query of the next page; undefined after the last one. A link may omit parameters, so the configured ones stay. */
+/** Returns the query of the next page; undefined after the last one. A link may omit parameters, so the configured ones stay. */
 function nextQuery(
   headers: Headers,
   body: unknown,

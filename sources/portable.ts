@@ -5,7 +5,7 @@ import type { Source } from './source.ts'
 import { staticSource } from './static.ts'
 
 /**
- * The sources that work on any runtime, by kind. Each call gives a new source with its own memory. The large parts, the DNS codec and
+ * The sources that work on any runtime, by kind. Each call gives a new source with its own state. The large parts, the DNS codec and
  * the AWS clients, are loaded on first use. A bundle for the edge has its own short list, because a bundler would inline all of these.
  */
 export const portableSources: Readonly<Record<PortableKind, () => Promise<Source<unknown>>>> = {

@@ -3,7 +3,7 @@ import { type StaticOptions, staticOptionsSchema } from '../core/config/function
 import { outcomeOf } from '../core/sources/outcome.ts'
 import type { Source } from './source.ts'
 
-/** Gives the nodes that the config lists, always `complete`. If a name occurs twice, the first entry counts, but `leaving` beats `up`. */
+/** Returns the nodes that the config lists, always `complete`. If a name occurs twice, the first entry counts, but `leaving` beats `up`. */
 export const staticSource: Source<StaticOptions> = {
   options: staticOptionsSchema,
   async look({ nodes }, { source, now }) {

@@ -35,8 +35,8 @@ async function openSource(
   { kind, options: given }: SourceConfig,
   where: NonNullable<SourceConfig['where']>,
 ): Promise<Source<unknown>> {
-  const wrong = (sentence: string) => configError(where.file, where.path, sentence)
-  const plugin = await importPlugin(kind, dirname(where.file), wrong)
+  const fail = (sentence: string) => configError(where.file, where.path, sentence)
+  const plugin = await importPlugin(kind, dirname(where.file), fail)
   const options = parseOptions(plugin, given, where)
   return {
     options: z.unknown(),
@@ -45,9 +45,9 @@ async function openSource(
         // The list may be as old as the start of the lookup.
         const at = context.now()
         try {
-          return checked(await plugin.look?.(options, context), { source: context.source, at, given })
+          return checkResult(await plugin.look?.(options, context), { source: context.source, at, given })
         } catch (error) {
-          throw explained(error, context, given)
+          throw explainPluginError(error, context, given)
         }
       },
     }),
@@ -55,11 +55,11 @@ async function openSource(
       async *watch(_given, context) {
         try {
           for await (const result of plugin.watch?.(options, context) ?? []) {
-            yield checked(result, { source: context.source, at: context.now(), given })
+            yield checkResult(result, { source: context.source, at: context.now(), given })
           }
         } catch (error) {
           // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
-          if (!context.signal.aborted) throw explained(error, context, given)
+          if (!context.signal.aborted) throw explainPluginError(error, context, given)
         }
       },
     }),
@@ -93,15 +93,18 @@ function isZod(schema: object): schema is z.ZodMiniType {
 }
 
 /** Checks the members of a result. An invalid entry is skipped, and makes the result `partial`. */
-function checked(result: unknown, { source, at, given }: { source: string; at: number; given: object }): Observation {
+function checkResult(
+  result: unknown,
+  { source, at, given }: { source: string; at: number; given: object },
+): Observation {
   const observation = requireObservation(asObservation(result, source, at), source, given)
   const { members, warning } = readEntries(observation.members ?? [])
   if (observation.outcome === 'failed') {
     return observation.members === undefined ? observation : { ...observation, members }
   }
   if (warning === undefined) {
-    const isNobody = observation.outcome === 'complete' && members.length === 0
-    return { ...(isNobody && { reason: 'the plugin lists no node' }), ...observation, members }
+    const isEmpty = observation.outcome === 'complete' && members.length === 0
+    return { ...(isEmpty && { reason: 'the plugin lists no node' }), ...observation, members }
   }
   if (members.length === 0) {
     throw new RollcallError('bad_observation', `Plugin ${source} returned no valid node: ${warning}`)
@@ -127,8 +130,8 @@ function asMember(entry: unknown): unknown {
   return { ...entry, status: (entry as { status?: unknown }).status ?? 'up' }
 }
 
-/** Makes a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
-function explained(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
+/** Creates a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
+function explainPluginError(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
   if (error instanceof RollcallError || signal.aborted) return error
   const { code } = (error ?? {}) as { code?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'

@@ -1,3 +1,4 @@
+// The `epmd` source, which replaces libcluster's LocalEpmd and ErlangHosts: it asks the epmd of each host for its registered names.
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
@@ -18,7 +19,7 @@ export interface EpmdSeams extends SocketSeam {
    */
   env?: Readonly<Record<string, string | undefined>>
   /**
-   * The first folder in which a relative hosts file is looked for.
+   * The first directory to search for a relative hosts file.
    * @default process.cwd()
    */
   directory?: string
@@ -28,8 +29,8 @@ type HostsFileSearch = Required<Pick<EpmdSeams, 'env' | 'directory'>>
 
 /**
  * Lists the nodes that are registered in the epmd of each host. A node that is not registered, such as an agent's hidden connection,
- * is not found. If a host does not answer, the answer of the others is `partial`. Throws the error of the first host, such as
- * `epmd_unreachable`, if no host answers; also `hosts_file_missing`, `hosts_file_empty` and `hosts_file_malformed`.
+ * is not found. If a host does not respond, the result is `partial`. Throws the error of the first host, such as
+ * `epmd_unreachable`, if no host responds; also `hosts_file_missing`, `hosts_file_empty` and `hosts_file_malformed`.
  */
 export function createEpmdSource({
   env = process.env,
@@ -42,13 +43,13 @@ export function createEpmdSource({
       const at = context.now()
       const hosts = await hostsOf(options, { env, directory })
       const port = options.port ?? epmdPortIn(env)
-      const parts = await Promise.all(hosts.map((host) => ask(host, { ...options, ...sockets, port }, context)))
+      const parts = await Promise.all(hosts.map((host) => queryHost(host, { ...options, ...sockets, port }, context)))
       return { source: context.source, at, ...outcomeOf(together(parts)) }
     },
   }
 }
 
-async function ask(
+async function queryHost(
   host: string,
   { port, match, timeout, openSocket }: EpmdSourceOptions & SocketSeam & { port: number },
   { self, source, signal }: SourceContext,
@@ -86,21 +87,21 @@ async function hostsOf({ hosts, hostsFile }: EpmdSourceOptions, seams: HostsFile
 
 /** Looks for a relative path in the same order as OTP. A file that exists but cannot be read is an error, and ends the search. */
 async function readHostsFile(file: string, { env, directory }: HostsFileSearch): Promise<string[]> {
-  const folders = [directory, env.HOME, env.ROOTDIR ?? env.ERL_ROOTDIR].filter((folder) => folder !== undefined)
-  const places = [...new Set(folders.map((folder) => resolve(folder, file)))]
-  for (const place of places) {
-    const content = await readIfThere(place)
-    if (content !== undefined) return readHosts(content, place)
+  const directories = [directory, env.HOME, env.ROOTDIR ?? env.ERL_ROOTDIR].filter((each) => each !== undefined)
+  const paths = [...new Set(directories.map((each) => resolve(each, file)))]
+  for (const path of paths) {
+    const content = await readIfExists(path)
+    if (content !== undefined) return readHosts(content, path)
   }
-  throw new RollcallError('hosts_file_missing', `Hosts file not found at ${places.join(' or ')}.`)
+  throw new RollcallError('hosts_file_missing', `Hosts file not found at ${paths.join(' or ')}.`)
 }
 
-async function readIfThere(place: string): Promise<string | undefined> {
+async function readIfExists(path: string): Promise<string | undefined> {
   try {
-    return decodeText(await readFile(place))
+    return decodeText(await readFile(path))
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
-    throw new RollcallError('hosts_file_missing', `Cannot read the hosts file ${place} (${code}).`, { cause })
+    throw new RollcallError('hosts_file_missing', `Cannot read the hosts file ${path} (${code}).`, { cause })
   }
 }

@@ -9,9 +9,9 @@ import type { Source } from '../../sources/source.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 
 /**
- * Runs a program and reads the nodes that it prints: one name a line, a list of Elixir or Erlang, or JSON. The JSON is a list of names or
+ * Runs a program and reads the nodes that it prints: one name per line, an Elixir or Erlang list, or JSON. The JSON is a list of names or
  * members, or an object with such a list under `members`. Exit code 0 without output means that there is no node. Any other exit code is a failure. An
- * entry without a node name is left out, and the answer is then `partial`.
+ * entry without a node name is left out, and the result is then `partial`.
  */
 export const execSource: Source<ExecOptions> = {
   options: execOptionsSchema,
@@ -59,7 +59,7 @@ function jsonEntries(text: string): unknown[] {
   return entries
 }
 
-/** Writes an entry as rollcall does, as far as it can be understood. Many programs print null for a field that is absent. */
+/** Normalizes an entry to a member, as far as possible. Many programs print null for a field that is absent. */
 function asMember(entry: unknown): unknown {
   const name = readName(entry)
   if (name !== undefined) return up(name)

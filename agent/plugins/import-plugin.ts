@@ -1,3 +1,4 @@
+// Imports a plugin's module and checks its shape. Each problem is a config error at the plugin's entry in `sources`.
 import { access } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -6,34 +7,35 @@ import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import { isSourcePath } from '../../core/sources/custom.ts'
 import type { SourcePlugin } from './plugin.ts'
 
-type Wrong = (sentence: string) => RollcallError
+type MakeConfigError = (sentence: string) => RollcallError
 type ModuleExports = Readonly<Record<string, unknown>>
 
 /**
- * Imports the file or npm package that `kind` names, resolved from `directory`, and returns its plugin. Throws the error that `wrong` makes if
+ * Imports the file or npm package that `kind` names, resolved from `directory`, and returns its plugin. Throws the error that `fail` makes if
  * there is none.
  */
-export async function importPlugin(kind: string, directory: string, wrong: Wrong): Promise<SourcePlugin<unknown>> {
+export async function importPlugin(
+  kind: string,
+  directory: string,
+  fail: MakeConfigError,
+): Promise<SourcePlugin<unknown>> {
   const loaded = isSourcePath(kind)
-    ? await importFile(resolve(directory, kind), wrong)
-    : await importPackage(kind, resolve(directory), wrong)
+    ? await importFile(resolve(directory, kind), fail)
+    : await importPackage(kind, resolve(directory), fail)
   const exported = exportOf(loaded)
   if (exported === undefined) {
-    throw wrong(
+    throw fail(
       `the plugin needs a default export or one named source (its exports: ${Object.keys(loaded).join(', ') || 'none'})`,
     )
   }
-  return requirePlugin(
-    typeof exported === 'function' ? await create(exported as () => unknown, wrong) : exported,
-    wrong,
-  )
+  return requirePlugin(typeof exported === 'function' ? await create(exported as () => unknown, fail) : exported, fail)
 }
 
-async function importFile(file: string, wrong: Wrong): Promise<ModuleExports> {
+async function importFile(file: string, fail: MakeConfigError): Promise<ModuleExports> {
   try {
     await access(file)
   } catch (cause) {
-    throw wrong(`cannot read the plugin file ${file} (${(cause as NodeJS.ErrnoException).code})`)
+    throw fail(`cannot read the plugin file ${file} (${(cause as NodeJS.ErrnoException).code})`)
   }
   try {
     return await import(pathToFileURL(file).href)
@@ -43,23 +45,23 @@ async function importFile(file: string, wrong: Wrong): Promise<ModuleExports> {
       !process.features.typescript
     ) {
       const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
-      throw wrong(`${need}. Update Node.js, or compile the plugin to JavaScript`)
+      throw fail(`${need}. Update Node.js, or compile the plugin to JavaScript`)
     }
-    throw wrong(`cannot load the plugin: ${reasonOf(cause)}`)
+    throw fail(`cannot load the plugin: ${reasonOf(cause)}`)
   }
 }
 
-async function importPackage(specifier: string, directory: string, wrong: Wrong): Promise<ModuleExports> {
+async function importPackage(specifier: string, directory: string, fail: MakeConfigError): Promise<ModuleExports> {
   const { resolvePackage } = await import('./resolve-package.ts')
   const entry = resolvePackage(specifier, directory)
-  if ('problem' in entry) throw wrong(entry.problem)
+  if ('problem' in entry) throw fail(entry.problem)
   try {
     return await import(pathToFileURL(entry.file).href)
   } catch (cause) {
     // No version of Node.js strips the types of a file under node_modules.
     const isTypeScript = /[/\\]node_modules[/\\].*\.[cm]?ts$/.test(entry.file)
     const reason = isTypeScript ? 'its entry point is TypeScript. Publish it compiled to JavaScript' : reasonOf(cause)
-    throw wrong(`the package is installed, but importing it failed: ${reason}`)
+    throw fail(`the package is installed, but importing it failed: ${reason}`)
   }
 }
 
@@ -70,28 +72,28 @@ function exportOf(loaded: ModuleExports): unknown {
   return exported?.['default'] ?? exported?.['source'] ?? exported
 }
 
-async function create(factory: () => unknown, wrong: Wrong): Promise<unknown> {
+async function create(factory: () => unknown, fail: MakeConfigError): Promise<unknown> {
   try {
     return await factory()
   } catch (cause) {
-    throw wrong(`the plugin's factory function failed: ${reasonOf(cause)}`)
+    throw fail(`the plugin's factory function failed: ${reasonOf(cause)}`)
   }
 }
 
-function requirePlugin(exported: unknown, wrong: Wrong): SourcePlugin<unknown> {
+function requirePlugin(exported: unknown, fail: MakeConfigError): SourcePlugin<unknown> {
   const source = exported as Partial<Record<keyof SourcePlugin, unknown>> | null
   if (typeof source !== 'object' || source === null || (source.look ?? source.watch) === undefined) {
-    throw wrong(`the plugin must be an object with look or watch, but is ${excerpt(exported)}`)
+    throw fail(`the plugin must be an object with look or watch, but is ${excerpt(exported)}`)
   }
   for (const key of ['look', 'watch'] as const) {
     const method = source[key]
     if (method !== undefined && typeof method !== 'function') {
-      throw wrong(`the plugin's ${key} must be a function, but is ${excerpt(method)}`)
+      throw fail(`the plugin's ${key} must be a function, but is ${excerpt(method)}`)
     }
   }
   const { parse } = (source.options ?? { parse: () => undefined }) as { parse?: unknown }
   if (typeof parse !== 'function')
-    throw wrong(`the plugin's options must have a parse function, but is ${excerpt(source.options)}`)
+    throw fail(`the plugin's options must have a parse function, but is ${excerpt(source.options)}`)
   return source as SourcePlugin<unknown>
 }
 

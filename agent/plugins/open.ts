@@ -1,3 +1,6 @@
+// Turns an entry of `sources` into something that the agent can query. `allSources` is the table of built-in sources: a new one is a file in this
+// directory and a line in that table. A path or a package name is loaded as a user's plugin by custom.ts. `openSource` gives every source the same
+// context, deadline and validation, and polls those that have no watch.
 import type { SourceConfig, SourceKind } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
@@ -11,9 +14,9 @@ import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { createPluginLog } from '../../runtime/emit-event.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { createLook, type Look, poll, requireObservation } from '../../sources/shared/poll.ts'
+import { createLookup, type Look, poll, requireObservation } from '../../sources/shared/poll.ts'
 
-/** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own memory. */
+/** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own state. */
 export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknown>>>> = {
   ...portableSources,
   function: async () => (await import('./function/source.ts')).createFunctionSource(),
@@ -30,7 +33,7 @@ export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknow
 export interface OpenSource {
   readonly id: string
   readonly topology: string
-  /** Queries the source once. A source that can only be listened to gives its last observation within `listenMs`. */
+  /** Queries the source once. A watch-only source gives its last observation within `listenMs`. */
   look: Look
   /** Gives observations until `signal`. With an interval of 0 it gives none. */
   watch(signal: AbortSignal): AsyncIterable<Observation>
@@ -38,28 +41,28 @@ export interface OpenSource {
   readonly hasListed: () => boolean
   /** A watch that is silent for longer counts as dead, in ms. */
   readonly silenceMs: number
-  /** Tells others that this node leaves the mesh; absent if the source cannot do so. */
+  /** Tells others that this node leaves the cluster; absent if the source cannot do so. */
   readonly leave?: (signal: AbortSignal) => Promise<void>
-  /** Loads the source anew, because the node that has left has started again: the source announces it as another start. */
+  /** Reloads the source after the node has left and restarted, so that the source announces it under a new id. */
   readonly restart: () => Promise<void>
 }
 
 /** For which node and topology a source is opened, and how it is queried. */
 export interface OpenSourceOptions {
   topology: string
-  /** The interval of polls, in ms; 0 means that the source is queried only by `look`. */
+  /** The polling interval, in ms; 0 means that the source is queried only by `look`. */
   intervalMs: number
   /** Whether DNS is also queried when a TTL ends. @default false */
   followsTtl?: boolean | undefined
   /** The name of this node; absent if there is none. */
   self?: NodeName | undefined
-  /** Gives the address at which others dial this node, if its name is not enough. */
+  /** Returns the address at which others dial this node, if its name is not enough. */
   address?: SourceContext['address']
   log: Log
   /** @default systemClock */
   clock?: Clock
   /**
-   * How long a look listens to a source that can only be listened to, in ms. If it is set, the source does not announce this node.
+   * How long a lookup listens to a watch-only source, in ms. If it is set, the source does not announce this node.
    * @default what the source sets
    */
   listenMs?: number | undefined
@@ -71,7 +74,7 @@ export interface OpenSourceOptions {
 }
 
 // A source has its own timeouts, and their messages say more. This one is for a source that hangs in spite of them.
-const LOOK_TIMEOUT_MS = 30_000
+const LOOKUP_TIMEOUT_MS = 30_000
 
 /** Loads a source and makes its context. Throws `config` if an agent cannot query this kind of source. */
 export async function openSource(config: SourceConfig, options: OpenSourceOptions): Promise<OpenSource> {
@@ -95,28 +98,28 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
   }
   const given = config.kind === 'function' ? { topology, ...config.options } : config.options
   const { timeout } = config.options
-  const timeoutMs = Math.max(LOOK_TIMEOUT_MS, 2 * (typeof timeout === 'number' ? timeout : 0), 2 * (listenMs ?? 0))
-  const lookOf = () => {
-    const asked = source.look ? source : { ...source, look: lookByListening(source, listenMs) }
-    return createLook(asked, { options: given, context, clock, timeoutMs })
+  const timeoutMs = Math.max(LOOKUP_TIMEOUT_MS, 2 * (typeof timeout === 'number' ? timeout : 0), 2 * (listenMs ?? 0))
+  const createCurrentLookup = () => {
+    const queryable = source.look ? source : { ...source, look: lookupFromWatch(source, listenMs) }
+    return createLookup(queryable, { options: given, context, clock, timeoutMs })
   }
-  let currentLook = lookOf()
+  let currentLookup = createCurrentLookup()
   let hasListed = false
-  function noted(observation: Observation): Observation {
+  function track(observation: Observation): Observation {
     hasListed ||= (observation.members?.length ?? 0) > 0
     return observation
   }
   const look: Look = async (signal) => {
     ttlMs = Infinity
-    return noted(await currentLook(signal))
+    return track(await currentLookup(signal))
   }
 
   async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
-    const { signal: over } = replaced
-    const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, over]) })
+    const { signal: restarted } = replaced
+    const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, restarted]) })
     for await (const observation of stream ?? [])
-      yield noted(requireObservation(observation, config.id, config.options))
-    if (over.aborted && !signal.aborted) yield* follow(signal)
+      yield track(requireObservation(observation, config.id, config.options))
+    if (restarted.aborted && !signal.aborted) yield* follow(signal)
   }
 
   return {
@@ -130,13 +133,13 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
       if (source.watch === undefined || isPolled) return poll(look, { intervalMs, ttlMs: () => ttlMs, signal, clock })
       return follow(signal)
     },
-    // A watch gives an observation in every period, and three may be missing. A poll waits up to 30 s and looks for `timeoutMs`.
+    // A watch gives an observation in every period, and three may be missing. A poll backs off up to 30 s, and its lookup may take `timeoutMs`.
     silenceMs:
-      intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOK_TIMEOUT_MS + timeoutMs,
+      intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
     ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
     async restart() {
       source = await load(config)
-      currentLook = lookOf()
+      currentLookup = createCurrentLookup()
       replaced.abort()
       replaced = new AbortController()
     },
@@ -149,22 +152,22 @@ async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
   const load = ownEntry(allSources, kind)
   if (load !== undefined) return await load()
   const kinds = Object.keys(allSources).join(', ')
-  // Leases are held by a function, so a config with `registry` here means the source `function`.
+  // Leases are held by a function, so a config with `registry` here means the `function` source.
   const hint = kind === 'registry' ? '. To register, use the function source with register: true' : ''
   throw new RollcallError('config', `source ${id}: an agent cannot query a ${kind} source (supported: ${kinds})${hint}`)
 }
 
-/** Makes a `look` for a source that can only be listened to. */
-function lookByListening(source: Source<unknown>, givenMs: number | undefined): NonNullable<Source<unknown>['look']> {
+/** Builds a `look` for a watch-only source. */
+function lookupFromWatch(source: Source<unknown>, givenMs: number | undefined): NonNullable<Source<unknown>['look']> {
   return async (options, context) => {
     const listenMs = givenMs ?? source.listenMs?.(options)
     return await withTimeout({ ms: listenMs ?? Infinity, signal: context.signal }, async (signal) => {
-      let heard: Observation | undefined
+      let last: Observation | undefined
       for await (const observation of source.watch?.(options, { ...context, signal }) ?? []) {
-        heard = observation
+        last = observation
         if (listenMs === undefined) break
       }
-      if (heard !== undefined) return heard
+      if (last !== undefined) return last
       const name = `Source ${context.source}`
       if (signal.aborted) throw new RollcallError('nothing_heard', `${name} heard from no node within ${listenMs} ms.`)
       throw new RollcallError('watch_ended', `${name} ended its watch without a result.`)

@@ -25,7 +25,16 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
   watch?(options: Options, context: SourceContext): AsyncIterable<PluginResult>
 }
 
-/** A {@link SourcePlugin} that returns only observations, so that its caller need not check for an array. */
+/**
+ * A {@link SourcePlugin} that returns only observations, so that its caller need not check for an array.
+ *
+ * @example
+ * export default {
+ *   async look(_options, { source, now }) {
+ *     return { source, at: now(), outcome: 'complete', members: [{ node: 'app@10.0.0.5', status: 'up' }] }
+ *   },
+ * } satisfies CustomSource
+ */
 export interface CustomSource<Options = Record<string, unknown>> extends SourcePlugin<Options> {
   look?(options: Options, context: SourceContext): Promise<Observation>
   watch?(options: Options, context: SourceContext): AsyncIterable<Observation>

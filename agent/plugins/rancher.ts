@@ -1,7 +1,7 @@
 import { type RancherOptions, rancherOptionsSchema, readService, servicePath } from '../../core/sources/rancher.ts'
 import { outcomeOf } from '../../core/sources/outcome.ts'
 import { basenameFor } from '../../sources/shared/basename.ts'
-import { namingProxy, proxyOf, through } from '../../runtime/http/failure.ts'
+import { withProxyInErrors, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import { jsonOf, refusal, send } from '../../runtime/http/request.ts'
 import type { Source } from '../../sources/source.ts'
 
@@ -12,7 +12,7 @@ const ADVICE: Readonly<Record<number, string>> = {
   404: 'Check stack and service. A new container is listed after a moment, and one outside a service is never listed.',
 }
 
-const NOBODY = [{ reason: 'the service has no running container' }]
+const EMPTY_REASONS = [{ reason: 'the service has no running container' }]
 
 /**
  * Lists the containers of a Rancher 1.x service, through Rancher's metadata service. Throws `http_<status>`, `unreachable`,
@@ -24,10 +24,10 @@ export const rancherSource: Source<RancherOptions> = {
     const basename = basenameFor(options.basename, context)
     const target = `${options.url}${servicePath(options)}`
     const request = { target, timeoutMs: options.timeout, maxBytes: MAX_BYTES }
-    const answer = await send(request, context)
-    if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
-    const body = jsonOf(answer)
-    const found = namingProxy(through(proxyOf(context.fetch, target)), () => readService(body, basename))
-    return { source: context.source, at: answer.sentAt, ...outcomeOf({ ...found, nobody: NOBODY }) }
+    const response = await send(request, context)
+    if (response.status !== 200) throw refusal(response, { advice: ADVICE })
+    const body = jsonOf(response)
+    const found = withProxyInErrors(viaProxy(proxyOf(context.fetch, target)), () => readService(body, basename))
+    return { source: context.source, at: response.sentAt, ...outcomeOf({ ...found, nobody: EMPTY_REASONS }) }
   },
 }

@@ -1,4 +1,5 @@
-// The modules of Node.js are not imported, because `rollcall/functions` must also bundle for hosts that lack them.
+// The socket transport of the `dns` source: one packet out, one packet back, over UDP or TCP. Encoding, retries and failover are in `sources/dns/`.
+// Node.js modules are loaded with `getBuiltinModule`, not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { visible } from '../../core/model/parse-name.ts'
@@ -8,7 +9,7 @@ import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-c
 const HEADER_BYTES = 12
 
 /**
- * Sends one DNS packet to `udp://host:port` or `tcp://host:port`, and gives the bytes of the answer. The default port is 53, and an IPv6
+ * Sends one DNS packet to `udp://host:port` or `tcp://host:port`, and gives the bytes of the response. The default port is 53, and an IPv6
  * address is in brackets. Over UDP it ignores datagrams with another id or question: a forger must guess both, and the port. Throws
  * `dns_unreachable`, or the reason of `signal`.
  */
@@ -56,7 +57,7 @@ function overUdp({ host, port }: HostPort, { packet, signal, server }: DnsQuery)
   signal.addEventListener('abort', abort)
   socket.on('error', (error) => reject(unreachable(server, error)))
   socket.on('message', (datagram) => {
-    if (isAnswerTo(packet, datagram)) resolve(datagram)
+    if (isResponseTo(packet, datagram)) resolve(datagram)
   })
   socket.once('connect', () => socket.send(packet))
   socket.connect(port, host)
@@ -71,7 +72,7 @@ function overTcp(target: HostPort, { packet, signal, server }: DnsQuery): Promis
   const socket = process.getBuiltinModule('node:net').createConnection(target)
   const abort = () => reject(signal.reason)
   signal.addEventListener('abort', abort)
-  // The first two bytes are the length of the message, so an answer has at most 64 KiB (RFC 1035, section 4.2.2).
+  // The first two bytes are the length of the message, so a response has at most 64 KiB (RFC 1035, section 4.2.2).
   let received = Buffer.alloc(0)
   socket.on('data', (chunk) => {
     received = Buffer.concat([received, chunk])
@@ -99,7 +100,7 @@ function unreachable(server: string, cause: Error): RollcallError {
 }
 
 /** Whether a datagram is a response with the id and the question of this query. A server may change the letter case of the question. */
-function isAnswerTo(query: Uint8Array, datagram: Uint8Array): boolean {
+function isResponseTo(query: Uint8Array, datagram: Uint8Array): boolean {
   const [questionEnd, isResponse] = [endOfQuestion(query), (datagram[2] ?? 0) >= 0x80]
   if (!isResponse || datagram.length < questionEnd) return false
   const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -1)

@@ -70,12 +70,12 @@ export function parseResolvConf(text: string): ResolvConf {
   }
 }
 
-/** Makes the resolver that the settings describe. */
+/** Creates the resolver that the settings describe. */
 export function systemResolver(conf: ResolvConf): SystemResolver {
   const protocol = conf.overTcp ? 'tcp' : 'udp'
   return {
     servers: conf.nameservers.map((address) => `${protocol}://${address.includes(':') ? `[${address}]` : address}:53`),
-    // The second one is without EDNS.
+    // At least two, because the second attempt is the fallback without EDNS.
     attempts: Math.max(2, conf.attempts),
     timeoutMs: conf.timeoutMs,
     namesFor: (query) => searchNames(query, conf),
@@ -83,8 +83,8 @@ export function systemResolver(conf: ResolvConf): SystemResolver {
 }
 
 /**
- * Gives the full names to try for `query`, in the order of resolv.conf(5). A query that ends in a search domain is tried only as it is,
- * whatever `ndots` is: it is a full name already, as `app.default.svc.cluster.local` in a pod. So is one with a final dot.
+ * Returns the full names to try for `query`, in the order of resolv.conf(5). A query that ends in a search domain is tried only as it is,
+ * whatever `ndots` is: it is already fully qualified, like `app.default.svc.cluster.local` in a pod. So is one with a trailing dot.
  */
 export function searchNames(query: string, { search, ndots }: Pick<ResolvConf, 'search' | 'ndots'>): string[] {
   const domains = search.map((domain) => domain.replace(/^\.|\.$/g, ''))

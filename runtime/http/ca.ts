@@ -1,6 +1,6 @@
 import { RollcallError } from '../../core/common/error.ts'
 import { decodePem } from '../decode.ts'
-import { flawOfPem } from '../pem-file.ts'
+import { findPemProblem } from '../pem-file.ts'
 
 /** Reads the certificates of a CA. Throws `ca_unreadable` if the file cannot be read or has none that is valid. */
 export async function readCa(file: string): Promise<string> {
@@ -16,7 +16,7 @@ export async function readCa(file: string): Promise<string> {
   }
   // With an empty CA, TLS would trust the public CAs instead.
   if (!ca.includes('CERTIFICATE-----')) throw fail(`${file} contains no certificate in PEM format`)
-  const flaw = flawOfPem(ca, 'certificate')
-  if (flaw === undefined) return ca
-  throw new RollcallError('ca_unreadable', `${file} ${flaw}`)
+  const problem = findPemProblem(ca, 'certificate')
+  if (problem === undefined) return ca
+  throw new RollcallError('ca_unreadable', `${file} ${problem}`)
 }

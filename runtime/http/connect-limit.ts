@@ -1,7 +1,6 @@
 import { isIP, type Socket } from 'node:net'
 
-// A server that does not answer in this time cannot be reached now. Without it, the system would send the next packet after 1, 2, 4 and
-// 8 s, and the end of an outage would be noticed late.
+// The connect timeout. Without it the kernel would retransmit the SYN after 1, 2, 4 and 8 s, and the end of an outage would be noticed late.
 const CONNECT_MS = 2_000
 
 /** Destroys a socket that is not connected within `CONNECT_MS` after its name was resolved. */

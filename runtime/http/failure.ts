@@ -1,3 +1,4 @@
+// Turns network and TLS failures into errors with stable codes, and names the proxy in them, because the proxy may be what failed.
 import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
@@ -22,14 +23,14 @@ interface TlsFailure {
 
 const ADVICE = 'Check url, and that the server is reachable.'
 
-// The codes of Node for the server's certificate: https://nodejs.org/api/tls.html#x509-certificate-error-codes
+// Node.js error codes for the server's certificate: https://nodejs.org/api/tls.html#x509-certificate-error-codes
 const EXPIRED = 'CERT_HAS_EXPIRED'
 const TOO_EARLY = 'CERT_NOT_YET_VALID'
 const WRONG_HOST = /^(ERR_TLS_CERT_ALTNAME_INVALID|HOSTNAME_MISMATCH)$/
 const UNTRUSTED = /^(UNABLE_TO_|CERT_|DEPTH_ZERO_|SELF_SIGNED_|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_)/
 // The connection was accepted and then closed.
 const CLOSED = /^(ECONNRESET|UND_ERR_SOCKET)$/
-// The server answered the beginning of TLS with plain text.
+// The server responded to the TLS handshake in plain text.
 const PLAIN = /^(ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
 
 /** The proxy that `fetch` uses for a URL. Undefined if it uses none, or does not say. Throws `config` if the proxy's URL is invalid. */
@@ -37,13 +38,13 @@ export function proxyOf(fetch: ProxyFetch, target: string): Proxy | undefined {
   return fetch.proxyFor?.(target)
 }
 
-/** The words that follow a server in a message about a request through this proxy. Empty without one. */
-export function through(proxy: Proxy | undefined): string {
+/** Returns " through the proxy …", to follow the server in a message. Empty without a proxy. */
+export function viaProxy(proxy: Proxy | undefined): string {
   return proxy ? ` through ${proxy.name}` : ''
 }
 
-/** Runs `read`, which interprets a response. Its error also names the proxy, which may have sent that response itself. `via` is from {@link through}. */
-export function namingProxy<Result>(via: string, read: () => Result): Result {
+/** Runs `read`, which parses a response. Its error also names the proxy (`via`, from {@link viaProxy}), which may have sent that response. */
+export function withProxyInErrors<Result>(via: string, read: () => Result): Result {
   try {
     return read()
   } catch (error) {
@@ -54,7 +55,7 @@ export function namingProxy<Result>(via: string, read: () => Result): Result {
 }
 
 /**
- * Makes the error for a request that `fetch` could not complete: `tls_untrusted`, `tls_expired` or `tls_wrong_host` if the server's
+ * Creates the error for a request that `fetch` could not complete: `tls_untrusted`, `tls_expired` or `tls_wrong_host` if the server's
  * certificate is the reason, else `unreachable`.
  */
 export function networkError(

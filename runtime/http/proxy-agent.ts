@@ -10,25 +10,25 @@ import { firstLine } from '../../core/common/excerpt.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import { withTimeout } from '../with-timeout.ts'
 import { limitConnect } from './connect-limit.ts'
-import { bare, type Proxy } from './proxy.ts'
+import { withoutBrackets, type Proxy } from './proxy.ts'
 
-/** An option of a request for its agent, which does not get the request's `signal`. */
-export interface Opening {
+/** Passes a signal to the HTTP agent, which does not get the request's own `signal`. */
+export interface ConnectSignal {
   /** Ends the attempt to open a connection. */
   readonly opening?: AbortSignal
 }
 
-// How long a proxy may take to open a tunnel. It waits for the other server meanwhile.
+// How long a proxy may take to open a tunnel. That includes its own connection to the target.
 const TUNNEL_MS = 10_000
 
 /**
- * Makes an agent whose connections go to the proxy. For `https:` servers each is a tunnel (RFC 9110, section 9.3.6), and `options` apply to the
+ * Creates an agent whose connections go to the proxy. For `https:` servers each is a tunnel (RFC 9110, section 9.3.6), and `options` apply to the
  * server's certificate, not to the proxy's. A request fails with `proxy_failed` if it gets no connection.
  */
 export function createProxyAgent(proxy: Proxy, protocol: string, options: AgentOptions): HttpAgent {
   const isTunnel = protocol === 'https:'
   const agent = isTunnel ? new HttpsAgent(options) : new HttpAgent(options)
-  agent.createConnection = ({ opening, ...given }: ConnectionOptions & Opening, report) => {
+  agent.createConnection = ({ opening, ...given }: ConnectionOptions & ConnectSignal, report) => {
     const { host = '', port } = given
     const target = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
     open(proxy, { target, isTunnel, signal: opening })
@@ -47,9 +47,9 @@ async function open(
   { target, isTunnel, signal }: { target: string; isTunnel: boolean; signal: AbortSignal | undefined },
 ): Promise<Socket> {
   const isTls = proxy.url.protocol === 'https:'
-  const host = bare(proxy.url.hostname)
+  const host = withoutBrackets(proxy.url.hostname)
   const address = { host, port: Number(proxy.url.port || (isTls ? 443 : 80)), noDelay: true }
-  // RFC 6066, section 3: a server name is not an IP address, and has no final dot.
+  // RFC 6066, section 3: a server name is not an IP address, and has no trailing dot.
   const name = isIP(host) === 0 && { servername: host.replace(/\.$/, '') }
   const socket = isTls ? connectTls({ ...address, ...name }) : connectTcp(address)
   limitConnect(socket, proxy.url)
@@ -81,10 +81,12 @@ async function openTunnel(
   { proxy, target, signal }: { proxy: Proxy; target: string; signal: AbortSignal },
 ): Promise<void> {
   const headers = { Host: target, ...proxy.headers }
-  const asked = request({ method: 'CONNECT', path: target, headers, createConnection: () => socket })
+  const connecting = request({ method: 'CONNECT', path: target, headers, createConnection: () => socket })
   // After an abort the request still reports that its socket closed, which would end the process without a listener.
-  asked.on('error', () => undefined)
-  const [{ statusCode = 0, statusMessage = '' }] = (await once(asked.end(), 'connect', { signal })) as [IncomingMessage]
+  connecting.on('error', () => undefined)
+  const [{ statusCode = 0, statusMessage = '' }] = (await once(connecting.end(), 'connect', { signal })) as [
+    IncomingMessage,
+  ]
   if (statusCode >= 200 && statusCode < 300) return
   throw new Error(firstLine(`${statusCode} ${withoutSecrets(statusMessage, proxy.secrets)}`))
 }

@@ -1,4 +1,4 @@
-// Chooses the proxy for a request from the environment, by the rules of curl where docs/reference/sources.md names no difference.
+// Chooses the proxy for a request from the environment, by curl's rules. docs/reference/sources.md lists the differences.
 import { RollcallError } from '../../core/common/error.ts'
 import { basicCredentials } from './credentials.ts'
 
@@ -21,14 +21,14 @@ export type ProxyFetch = typeof fetch & { readonly proxyFor?: (target: string) =
 /** The variables of the environment that say which proxy to use. */
 export type ProxyEnvironment = Readonly<Record<string, string | undefined>>
 
-// This machine and its link, where metadata services are. The last two are those of EC2 and EKS.
-const OWN = ['127.0.0.0/8', '::1/128', '169.254.0.0/16', 'fe80::/10', 'fd00:ec2::/32']
-// A name without a dot, and the names of services and of the metadata of Google. No proxy elsewhere can find them.
-const OWN_NAME = /^[^.]+$|\.localhost$|\.svc(\.|$)|^metadata\.google\.internal$/
+// Loopback and link-local ranges, where metadata services listen. The last one is the IPv6 range of the EC2 and EKS metadata services.
+const LOCAL_RANGES = ['127.0.0.0/8', '::1/128', '169.254.0.0/16', 'fe80::/10', 'fd00:ec2::/32']
+// Single-label names, Kubernetes services and Google's metadata server. A proxy elsewhere cannot resolve them.
+const LOCAL_NAME = /^[^.]+$|\.localhost$|\.svc(\.|$)|^metadata\.google\.internal$/
 
 /**
- * Chooses the proxy for a URL, as HTTP_PROXY, HTTPS_PROXY and NO_PROXY say, in lower case first. Undefined: the server is asked directly. This
- * machine, its link and the API server of its own cluster are always asked directly. Throws `config` for an address that is no HTTP proxy.
+ * Chooses the proxy for a URL, from HTTP_PROXY, HTTPS_PROXY and NO_PROXY (the lower-case names win). Returns undefined for a direct connection.
+ * Loopback, link-local addresses and the pod's own API server are always direct. Throws `config` if the variable is not the URL of an HTTP proxy.
  */
 export function proxyFor(target: URL, env: ProxyEnvironment): Proxy | undefined {
   const variable = proxyVariable(target.protocol === 'https:', env)
@@ -40,10 +40,10 @@ export function proxyVariable(isTls: boolean, env: ProxyEnvironment): string | u
   return (isTls ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy', 'HTTP_PROXY']).find((name) => env[name])
 }
 
-/** Reads the proxy in a variable. Throws `config` if it is no HTTP proxy. */
+/** Reads the proxy in a variable. Throws `config` if it is not an HTTP proxy. */
 export function proxyIn(variable: string, env: ProxyEnvironment): Proxy {
-  const written = env[variable] ?? ''
-  const address = /^\w+:\/\//.test(written) ? written : `http://${written}`
+  const raw = env[variable] ?? ''
+  const address = /^\w+:\/\//.test(raw) ? raw : `http://${raw}`
   const url = URL.canParse(address) && /^https?:/i.test(address) ? new URL(address) : undefined
   if (url === undefined) {
     const message = `${variable} is not the URL of an HTTP proxy. Use the form http://proxy:3128.`
@@ -60,25 +60,25 @@ export function proxyIn(variable: string, env: ProxyEnvironment): Proxy {
 function credentialsOf(url: URL): Pick<Proxy, 'headers' | 'secrets'> {
   const encoded = basicCredentials(url)
   if (encoded === undefined) return { headers: {}, secrets: [] }
-  // A token may stand alone, in the place of the user.
+  // A token may be given as the user, without a password.
   const [user = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
   return { headers: { 'Proxy-Authorization': `Basic ${encoded}` }, secrets: [encoded, password.join(':') || user] }
 }
 
 function isDirect({ hostname, port, protocol }: URL, env: ProxyEnvironment): boolean {
-  const host = comparable(hostname)
-  if (host === comparable(env['KUBERNETES_SERVICE_HOST'] ?? '')) return true
-  if (isIP(host) === 0 ? OWN_NAME.test(host) : contains(OWN, host)) return true
+  const host = normalizeHost(hostname)
+  if (host === normalizeHost(env['KUBERNETES_SERVICE_HOST'] ?? '')) return true
+  if (isIP(host) === 0 ? LOCAL_NAME.test(host) : contains(LOCAL_RANGES, host)) return true
   const ports = port || (protocol === 'https:' ? '443' : '80')
-  return (env['no_proxy'] || env['NO_PROXY'] || '').split(/[\s,]+/).some((entry) => isNamed(host, ports, entry))
+  return (env['no_proxy'] || env['NO_PROXY'] || '').split(/[\s,]+/).some((entry) => matchesNoProxy(host, ports, entry))
 }
 
-/** Whether an entry of NO_PROXY names the host: a name with all names below it, an address, a block like 10.0.0.0/8, or `*`. */
-function isNamed(host: string, port: string, entry: string): boolean {
+/** Whether an entry of NO_PROXY matches the host: a domain with its subdomains, an IP address, a CIDR range like 10.0.0.0/8, or `*`. */
+function matchesNoProxy(host: string, port: string, entry: string): boolean {
   if (entry === '' || entry === '*') return entry === '*'
-  const [, written = entry, only = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? []
+  const [, raw = entry, only = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? []
   if (only !== port) return false
-  const wanted = comparable(written)
+  const wanted = normalizeHost(raw)
   if (isIP(host) === 0) return `.${host}`.endsWith(`.${wanted.replace(/^\*?\./, '')}`)
   return isIP(wanted.replace(/\/\d+$/, '')) !== 0 && contains([wanted], host)
 }
@@ -99,12 +99,12 @@ function isIP(text: string): number {
   return process.getBuiltinModule('node:net').isIP(text)
 }
 
-/** A host without what does not matter in a comparison: brackets, capitals and a final dot. */
-function comparable(host: string): string {
-  return bare(host).toLowerCase().replace(/\.$/, '')
+/** Prepares a host for comparison: lower case, without brackets or a trailing dot. */
+function normalizeHost(host: string): string {
+  return withoutBrackets(host).toLowerCase().replace(/\.$/, '')
 }
 
 /** Removes the brackets around an IPv6 address. */
-export function bare(host: string): string {
+export function withoutBrackets(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')
 }

@@ -1,17 +1,19 @@
+// The HTTP client of the sources and of `rollcall/client`. Every request has a timeout and a size limit, follows no redirect, and has its secrets
+// redacted from any error. `send` returns a response of any status; the caller then uses `jsonOf` or `refusal`.
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt, firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import { readBody } from './body.ts'
 import type { Clock } from '../clock.ts'
-import { networkError, proxyOf, through } from './failure.ts'
+import { networkError, proxyOf, viaProxy } from './failure.ts'
 import { withDeadline } from '../with-timeout.ts'
 
-// No refusal of an API is longer. To look for secrets in 32 MiB would take seconds.
-const MAX_QUOTED = 65_536
+// No API sends a longer error body, and redacting secrets in 32 MiB would take seconds.
+const MAX_ERROR_BODY = 65_536
 const DAY_MS = 86_400_000
 
-/** One HTTP request whose answer is JSON. */
+/** One HTTP request whose response is JSON. */
 export interface HttpRequest {
   /** @deprecated Unused: messages name the URL. */
   readonly part?: string
@@ -24,9 +26,9 @@ export interface HttpRequest {
   readonly headers?: Readonly<Record<string, string>>
   /** The body, as JSON text if `headers` have no other Content-Type. */
   readonly body?: string
-  /** Texts in the request that messages must not quote, beside the tokens in `headers`. */
+  /** Strings in the request that messages must not quote, besides the tokens in `headers`. */
   readonly secrets?: readonly string[]
-  /** How long the answer may take, with its body, in ms. */
+  /** How long the response may take, with its body, in ms. */
   readonly timeoutMs: number
   /** The largest body, in bytes after decompression. */
   readonly maxBytes: number
@@ -41,7 +43,7 @@ export interface HttpContext {
   readonly now: () => number
 }
 
-/** An answer of any status, with its whole body. */
+/** A response of any status, with its whole body. */
 export interface HttpResponse {
   /** The URL for messages, with the proxy that the request went through. */
   readonly target: string
@@ -50,19 +52,19 @@ export interface HttpResponse {
   readonly text: string
   /** When the request was sent, in ms since the Unix epoch. */
   readonly sentAt: number
-  /** When the headers of the answer arrived, in ms since the Unix epoch. */
+  /** When the headers of the response arrived, in ms since the Unix epoch. */
   readonly receivedAt: number
 }
 
 /**
- * Sends one request for JSON and returns the answer, whatever its status. Does not follow redirects: they could take a token to a host that
+ * Sends one request for JSON and returns the response, whatever its status. Does not follow redirects: they could take a token to a host that
  * nobody configured. Throws `timeout`, `bad_answer` (too large) or an error of {@link networkError}, or the reason of the signal if it was
  * aborted.
  */
 export async function send(given: HttpRequest, context: HttpContext): Promise<HttpResponse> {
   const { target, timeoutMs, clock } = given
   const proxy = proxyOf(context.fetch, target)
-  const shown = `${given.shown ?? target}${through(proxy)}`
+  const shown = `${given.shown ?? target}${viaProxy(proxy)}`
   const request = { ...given, shown, secrets: [...secretsIn(given), ...(proxy?.secrets ?? [])] }
   try {
     const deadline = { ms: timeoutMs, signal: context.signal, clock, expected: `a response from ${shown}` }
@@ -82,20 +84,20 @@ export function jsonOf({ target, text }: HttpResponse): unknown {
   throw new RollcallError('bad_answer', `${target} returned ${got} instead of JSON. Check url.`)
 }
 
-/** What the caller adds to a refusal. */
-export interface HttpRefusal {
+/** What the caller adds to the error for an HTTP status. */
+export interface StatusErrorOptions {
   /** What the user should check, by status, as whole sentences. */
   readonly advice: Readonly<Record<number, string>>
   /** The code of the error. @default `http_<status>` */
   readonly code?: string | undefined
-  /** What the other side says. @default the first line of the body */
+  /** The server's own message. @default the first line of the body */
   readonly detail?: string | undefined
 }
 
-/** Makes the error for an answer whose status is not 200. It says what to check, and how long the other side asked to wait. */
+/** Creates the error for a response whose status is not 200. It says what to check, and carries the server's Retry-After. */
 export function refusal(
   { target, status, headers, text, receivedAt }: HttpResponse,
-  { advice, code = `http_${status}`, detail = firstLine(text) }: HttpRefusal,
+  { advice, code = `http_${status}`, detail = firstLine(text) }: StatusErrorOptions,
 ): RollcallError {
   const location = headers.get('location')
   const got = [status, detail, status < 400 && location !== null && `to ${location.split('?', 1)[0]}`]
@@ -128,23 +130,23 @@ async function exchange(
   if (bytes === undefined) {
     throw new RollcallError('bad_answer', `The response from ${shown} exceeds ${maxBytes} bytes.`)
   }
-  const answered = new TextDecoder().decode(bytes)
-  // Messages quote the beginning of an answer that is an error, or no JSON. Some servers and proxies send the request back in it.
-  const isJson = response.status === 200 && /^\s*[{[]/.test(answered)
-  const text = isJson ? answered : withoutSecrets(answered.slice(0, MAX_QUOTED), secrets, '(token)')
+  const decoded = new TextDecoder().decode(bytes)
+  // Messages quote the start of a body that is an error or is not JSON. Some servers and proxies echo the request there.
+  const isJson = response.status === 200 && /^\s*[{[]/.test(decoded)
+  const text = isJson ? decoded : withoutSecrets(decoded.slice(0, MAX_ERROR_BODY), secrets, '(token)')
   return { target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
 }
 
-/** The texts in a request that messages must not quote. */
+/** The strings in a request that messages must not quote. */
 function secretsIn({ headers = {}, secrets = [] }: HttpRequest): string[] {
   const tokens = Object.entries(headers).flatMap(([name, value]) =>
     /authorization|token/i.test(name) ? value.slice(value.lastIndexOf(' ') + 1) : [],
   )
-  // A shorter text is a word like `true`, and no secret.
+  // A shorter string is a word like `true`, not a secret.
   return [...tokens, ...secrets.filter(({ length }) => length > 7)]
 }
 
-/** Parses the header Retry-After into ms (RFC 9110, section 10.2.3): seconds or a date. A day is the most, since timers have a limit. */
+/** Parses a Retry-After header (RFC 9110, section 10.2.3), in seconds or as a date, into ms. Capped at a day, since timers have a limit. */
 export function retryAfter(value: string | null, now: number): number | undefined {
   if (value === null) return undefined
   const ms = /^\d+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - now

@@ -9,12 +9,12 @@ export interface Html {
 
 type Content = string | number | false | undefined | Html | readonly Content[]
 
-/** Makes HTML from a template. Escapes every text in it, so that a name or an error cannot contain markup. Leaves out `undefined` and `false`. */
+/** Renders a template. Escapes every interpolated string, so that a name or an error cannot contain markup. Omits `undefined` and `false`. */
 export function html({ raw }: TemplateStringsArray, ...parts: Content[]): Html {
   return { [SOURCE]: String.raw({ raw }, ...parts.map(sourceOf)) }
 }
 
-/** Gives HTML as text, for a response. */
+/** Returns HTML as text, for a response. */
 export function sourceOf(part: Content): string {
   if (part === undefined || part === false) return ''
   if (typeof part === 'string') return escaped(part)

@@ -1,3 +1,5 @@
+// The frame that the status pages of the agent and of the discovery function share. Pages are rendered on the server with `html`, which escapes all
+// outside text. The script in script.ts refetches the page and patches the DOM.
 import { type Html, html, sourceOf } from './html.ts'
 
 /** What a status page shows. */
@@ -8,7 +10,7 @@ export interface PageContent {
   readonly links: Readonly<Record<string, string>>
 }
 
-// The page loads its style, its script, its icon and its own new versions from its own origin, and nothing else.
+// The page loads its style, its script, its icon and its updates from its own origin, and nothing else.
 const POLICY =
   "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
@@ -21,7 +23,7 @@ export const PAGE_HEADERS = {
   'Cache-Control': 'no-store',
 }
 
-/** Makes a status page. The files that it loads are in assets.ts. */
+/** Creates a status page. The files that it loads are in assets.ts. */
 export function renderPage({ title, content, links }: PageContent): string {
   const anchors = Object.entries(links).map(([text, path]) => html`<a href="${path}">${text}</a>`)
   return sourceOf(html`<!doctype html>

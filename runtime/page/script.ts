@@ -1,4 +1,4 @@
-/** The script of a status page. It gets the page again every 5 s while somebody looks at it, and changes only what is new. */
+/** The script of a status page. It refetches the page every 5 s while the tab is visible, and patches only what has changed. */
 export const SCRIPT = `const EVERY_MS = 5000
 const TYPING_MS = 150
 const TIMEOUT_MS = 15000
@@ -9,13 +9,13 @@ let tokenHeader = 'Authorization'
 let timer
 let seenAt = new Date()
 let search = new URLSearchParams(location.search).get('q') ?? ''
-// The last page as it came. An agent sends the next one as parts of it and new text.
+// The last page as received. An agent sends the next one as a diff: ranges of this one, and new text.
 let last = { version: '', source: '' }
 let requests = 0
 // What the reader has opened or closed, also while a search hides it.
 const chosen = new Map()
 
-async function renew() {
+async function refresh() {
   clearTimeout(timer)
   const request = ++requests
   let mayRepeat = true
@@ -28,7 +28,7 @@ async function renew() {
     // A proxy has replaced the header.
     if (headers.Authorization && response.headers.has('Rollcall-Token')) {
       tokenHeader = 'Rollcall-Token'
-      return void renew()
+      return void refresh()
     }
     // A wrong token must not be sent again and again.
     mayRepeat = response.status !== 401 && response.status !== 403
@@ -47,16 +47,16 @@ async function renew() {
     show('No response since ' + seenAt.toLocaleTimeString(), 'bad')
   }
   pause.hidden = !mayRepeat
-  if (mayRepeat && !isPaused() && !document.hidden) timer = setTimeout(renew, EVERY_MS)
+  if (mayRepeat && !isPaused() && !document.hidden) timer = setTimeout(refresh, EVERY_MS)
 }
 
-/** Renews the page no more, also not by an answer that is under way. */
+/** Stops refreshing, and discards any response in flight. */
 function stop() {
   clearTimeout(timer)
   requests++
 }
 
-/** Puts into a page what only the browser knows. */
+/** Fills in what only the browser knows: the origin and the open lists. */
 function adapt(page) {
   for (const part of page.querySelectorAll('.origin')) part.textContent = new URL('.', location).href.slice(0, -1)
   for (const part of page.querySelectorAll('details')) part.open = chosen.get(nameOf(part)) ?? part.open
@@ -75,7 +75,7 @@ function show(text, kind = '') {
   live.className = kind
 }
 
-/** Makes \`old\` equal to \`next\`. What is equal stays: the focus, the scroll position and the open lists. */
+/** Creates \`old\` equal to \`next\`. What is equal stays: the focus, the scroll position and the open lists. */
 function update(old, next) {
   if (old.isEqualNode(next)) return
   if (old.nodeType !== Node.ELEMENT_NODE) {
@@ -106,12 +106,12 @@ pause.addEventListener('click', () => {
   const wasPaused = isPaused()
   pause.textContent = wasPaused ? 'Pause' : 'Continue'
   stop()
-  if (wasPaused) void renew()
+  if (wasPaused) void refresh()
   else show('Paused at ' + seenAt.toLocaleTimeString())
 })
 document.addEventListener('visibilitychange', () => {
   clearTimeout(timer)
-  if (!document.hidden && !pause.hidden && !isPaused()) void renew()
+  if (!document.hidden && !pause.hidden && !isPaused()) void refresh()
 })
 document.addEventListener('click', ({ target }) => {
   const details = target.closest('summary')?.parentNode
@@ -122,17 +122,17 @@ document.addEventListener('input', ({ target }) => {
   search = target.value
   history.replaceState(null, '', search === '' ? location.pathname : '?' + new URLSearchParams({ q: search }))
   stop()
-  timer = setTimeout(renew, TYPING_MS)
+  timer = setTimeout(refresh, TYPING_MS)
 })
 document.addEventListener('submit', (event) => {
   event.preventDefault()
   token = document.getElementById('secret').value
-  void renew()
+  void refresh()
 })
 adapt(document)
 if (document.getElementById('token') === null) {
   pause.hidden = false
   show('Live')
-  timer = setTimeout(renew, EVERY_MS)
+  timer = setTimeout(refresh, EVERY_MS)
 }
 `

@@ -5,7 +5,7 @@ export function searchField(label: string, search: string): Html {
   return html`<input id="search" type="search" aria-label="${label}" placeholder="${label}" value="${search}">`
 }
 
-/** Makes a test of whether each word of `search` is in one of some texts, in any case. */
+/** Returns a case-insensitive predicate: whether each word of `search` occurs in one of the strings. */
 export function matcherOf(search: string): (texts: readonly (string | undefined)[]) => boolean {
   const words = [...new Set(search.toLowerCase().split(' '))]
   return (texts) => {

@@ -1,4 +1,4 @@
-/** The style of a status page. Colour has one meaning: green is well, amber waits, red needs a person. Each has a sign of its own too. */
+/** The style of a status page. Colour has one meaning: green is healthy, amber is pending, red needs attention. Each also has its own symbol. */
 export const STYLE = `:root {
   color-scheme: light dark;
   --page: #f6f7f8;

@@ -1,3 +1,4 @@
+// The `cloudmap` source. It polls the cheap revision of the service, and lists the instances only when the revision changes or the list is 30 s old.
 import {
   type CloudmapResponse,
   type CloudmapOptions,
@@ -9,7 +10,7 @@ import {
 import { ownFamily } from '../../core/sources/family.ts'
 import { outcomeOf } from '../../core/sources/outcome.ts'
 import { createAwsService } from './service.ts'
-import { namingProxy } from '../../runtime/http/failure.ts'
+import { withProxyInErrors } from '../../runtime/http/failure.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { basenameFor } from '../shared/basename.ts'
 import { loadCloudmap } from '../optional/cloudmap.ts'
@@ -25,10 +26,10 @@ export interface CloudmapSeams {
 }
 
 // A change of health does not change the revision. It is seen within this time.
-const FULL_MS = 30_000
+const FULL_LIST_MS = 30_000
 
 /** The last list, and its time. */
-interface Listed extends CloudmapResponse {
+interface CachedList extends CloudmapResponse {
   readonly at: number
 }
 
@@ -48,7 +49,7 @@ export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}):
       return {
         config: client.config,
         discover: (options: CloudmapOptions, abort: { abortSignal: AbortSignal }) =>
-          client.send(new sdk.DiscoverInstancesCommand(questionOf(options)), abort),
+          client.send(new sdk.DiscoverInstancesCommand(discoverInput(options)), abort),
         revision: ({ namespace, service }: CloudmapOptions, abort: { abortSignal: AbortSignal }) =>
           client.send(
             new sdk.DiscoverInstancesRevisionCommand({ NamespaceName: namespace, ServiceName: service }),
@@ -57,61 +58,61 @@ export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}):
       }
     },
   })
-  let listed: Listed | undefined
+  let cached: CachedList | undefined
 
   return {
     options: cloudmapOptionsSchema,
     async look(options, context) {
       const at = context.now()
       const basename = basenameFor(options.basename, context)
-      const answer = await withTimeout({ ms: options.timeout, signal: context.signal }, async (signal) => {
-        const asking = { ...context, signal }
-        if (listed !== undefined && (await isCurrent(listed, options, asking))) return listed
+      const result = await withTimeout({ ms: options.timeout, signal: context.signal }, async (signal) => {
+        const limited = { ...context, signal }
+        if (cached !== undefined && (await isCurrent(cached, options, limited))) return cached
         const naming = { basename, family: ownFamily(context.self) }
         const found = await service(
           {
             operation: 'DiscoverInstances',
             async send(client, abort, via) {
               const response = await client.discover(options, abort)
-              return namingProxy(via(), () => readInstances(response, naming))
+              return withProxyInErrors(via(), () => readInstances(response, naming))
             },
           },
           options,
-          asking,
+          limited,
         )
         return { ...found, at }
       })
-      listed = answer
+      cached = result
       context.signal.throwIfAborted()
       const { namespace, service: wanted, health } = options
       const reason = `no ${health === 'healthy' ? 'healthy ' : ''}instance of ${wanted} in namespace ${namespace}`
       // The revision has just shown that all registered instances are still these. It does not show the health.
-      const holds = health === 'healthy' && { holdsMs: Math.max(0, answer.at + FULL_MS - at) }
-      return { source: context.source, at, ...holds, ...outcomeOf({ ...answer, nobody: [{ reason }] }) }
+      const holds = health === 'healthy' && { holdsMs: Math.max(0, result.at + FULL_LIST_MS - at) }
+      return { source: context.source, at, ...holds, ...outcomeOf({ ...result, nobody: [{ reason }] }) }
     },
   }
 
   /** Whether the last list is still valid. It does not notice a change of health. */
   async function isCurrent(
-    { revision, at }: Listed,
+    { revision, at }: CachedList,
     options: CloudmapOptions,
     context: SourceContext,
   ): Promise<boolean> {
     const age = context.now() - at
     // If the clock was set back, the age of the list is unknown.
-    if (revision === undefined || age < 0 || age >= FULL_MS) return false
+    if (revision === undefined || age < 0 || age >= FULL_LIST_MS) return false
     const operation = 'DiscoverInstancesRevision'
-    const answer = await service(
+    const result = await service(
       { operation, send: (client, abort) => client.revision(options, abort) },
       options,
       context,
     )
-    return readRevision(answer) === revision
+    return readRevision(result) === revision
   }
 }
 
 /** https://docs.aws.amazon.com/cloud-map/latest/api/API_DiscoverInstances.html */
-function questionOf({ namespace, service, health, attributes }: CloudmapOptions) {
+function discoverInput({ namespace, service, health, attributes }: CloudmapOptions) {
   return {
     NamespaceName: namespace,
     ServiceName: service,

@@ -1,3 +1,4 @@
+// The `ec2` source. This file makes the API calls and pages through the results, and `core/sources/ec2.ts` turns them into members.
 import { RollcallError } from '../../core/common/error.ts'
 import {
   type Ec2Filter,
@@ -37,7 +38,7 @@ export interface Ec2Seams {
 const PAGE_SIZE = 500
 // With full pages this is twice the default of `maxMembers`.
 const MAX_PAGES = 40
-// How long a tag's value from the API is kept. Without this each look would make two calls, and AWS throttles them.
+// How long a tag's value from the API is kept. Without this each lookup would make two calls, and AWS throttles them.
 const TAG_TTL_MS = 60_000
 
 /** The part of a DescribeInstances request that is used. */
@@ -50,7 +51,7 @@ interface DescribeInput {
 
 /**
  * Lists the EC2 instances of a region that have all of the tags, with DescribeInstances. If a page fails and AWS asks for no wait, the pages
- * before it make a `partial` answer. Needs the permission ec2:DescribeInstances. Throws `throttled`, `no_credentials`,
+ * before it make a `partial` result. Needs the permission ec2:DescribeInstances. Throws `throttled`, `no_credentials`,
  * `credentials_refused`, `forbidden`, `http_<status>`, `unreachable`, `timeout`, `bad_answer`, `no_region`, `no_metadata`, `no_tag`.
  */
 export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2Seams = {}): Source<Ec2Options> {
@@ -112,11 +113,11 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     for (let page = 0; page < MAX_PAGES; page++) {
       try {
         const input = { Filters, MaxResults: pageSize, ...(token !== undefined && { NextToken: token }) }
-        const answer = await describe(input, request)
-        entries.push(...readReservations(answer, naming))
-        token = nextToken(answer)
+        const response = await describe(input, request)
+        entries.push(...readReservations(response, naming))
+        token = nextToken(response)
       } catch (error) {
-        // AWS must get a wait that it asks for, and only a failed look is followed by one.
+        // Only a failed lookup is followed by a backoff, so fail if AWS asks for one.
         if (page === 0 || !(error instanceof RollcallError) || error.retryAfterMs) throw error
         return { entries, warning: error.message }
       }
@@ -128,7 +129,7 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     }
   }
 
-  /** Gives each tag a value: the configured one, else that of this instance. */
+  /** Resolves each tag to its configured value, or else to this instance's value. */
   async function tagsOf(request: Ec2Request): Promise<Record<string, string>> {
     const tags: Record<string, string> = {}
     for (const [tag, value] of Object.entries(request.options.tags)) {
@@ -163,6 +164,6 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
 
 interface Ec2Request {
   readonly options: Ec2Options
-  /** Its signal also ends with the timeout of the whole look. */
+  /** Its signal also ends with the timeout of the whole lookup. */
   readonly context: SourceContext
 }

@@ -1,6 +1,6 @@
 import { RollcallError } from '../../core/common/error.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { proxyOf, through } from '../../runtime/http/failure.ts'
+import { proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 
@@ -10,11 +10,11 @@ export type MetadataEnvironment = Readonly<Record<string, string | undefined>>
 /** Reads one path below /latest/meta-data/; undefined if it does not exist. */
 export type Metadata = (path: string) => Promise<string | undefined>
 
-// The service is local, and the AWS clients wait as long.
+// The service is local, and the AWS clients use the same timeout.
 const TIMEOUT_MS = 1_000
 // Instance tags have at most 256 characters.
 const MAX_BYTES = 4_096
-// One look reads only a few paths. Later, a stolen token must be useless.
+// A lookup reads only a few paths, and a short TTL makes a stolen token useless.
 const TOKEN_TTL_S = '60'
 const IPV4 = 'http://169.254.169.254'
 const IPV6 = 'http://[fd00:ec2::254]'
@@ -23,7 +23,7 @@ const HOP_LIMIT =
 
 /**
  * Opens the metadata service of the instance that this process runs on. It uses only IMDSv2, because version 1 answers any GET that
- * an attacker can make this machine send. Throws `no_metadata` if the service does not answer or is disabled.
+ * an attacker can make this machine send. Throws `no_metadata` if the service does not respond or is disabled.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html
  */
 export async function openMetadata(env: MetadataEnvironment, context: SourceContext): Promise<Metadata> {
@@ -31,9 +31,9 @@ export async function openMetadata(env: MetadataEnvironment, context: SourceCont
     throw noMetadata('AWS_EC2_METADATA_DISABLED is true')
   }
   const base = env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] || (isIpv6(env) ? IPV6 : IPV4)
-  const via = through(proxyOf(context.fetch, base))
+  const via = viaProxy(proxyOf(context.fetch, base))
   const fail = (reason: string, options?: { cause: unknown }) => noMetadata(`${reason}${via}`, options)
-  const token = await ask('/latest/api/token', {
+  const token = await fetchText('/latest/api/token', {
     method: 'PUT',
     headers: { 'x-aws-ec2-metadata-token-ttl-seconds': TOKEN_TTL_S },
   })
@@ -41,13 +41,13 @@ export async function openMetadata(env: MetadataEnvironment, context: SourceCont
 
   return async (path) => {
     const headers = { 'x-aws-ec2-metadata-token': token.text }
-    const { status, text } = await ask(`/latest/meta-data/${path}`, { headers })
+    const { status, text } = await fetchText(`/latest/meta-data/${path}`, { headers })
     if (status === 404) return undefined
     if (status === 200) return text
     throw fail(`HTTP ${status} for GET ${path}`)
   }
 
-  async function ask(path: string, request: RequestInit): Promise<{ status: number; text: string }> {
+  async function fetchText(path: string, request: RequestInit): Promise<{ status: number; text: string }> {
     return await withTimeout({ ms: TIMEOUT_MS, signal: context.signal }, async (signal) => {
       try {
         const response = await context.fetch(new URL(path, base), { ...request, redirect: 'manual', signal })

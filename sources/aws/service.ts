@@ -1,12 +1,14 @@
+// What the AWS sources and the DynamoDB store share. The AWS SDK finds the credentials and signs the requests, but rollcall sends them with its own
+// `fetch`, so that they get the same proxy rules, timeouts and size limits as all other requests.
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, factOf } from '../../core/common/excerpt.ts'
 import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { networkError, proxyOf, through } from '../../runtime/http/failure.ts'
+import { networkError, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
 import { type MetadataEnvironment, openMetadata } from './metadata.ts'
-import { explain } from './refusal.ts'
+import { explainAwsError } from './errors.ts'
 
 /** The settings of an SDK client. */
 export interface AwsConfig {
@@ -71,7 +73,7 @@ const REACHABLE = 'Check that AWS is reachable from here.'
 /**
  * Makes calls to one AWS service with the AWS SDK, which looks for credentials in the usual places: environment, web identity,
  * container, instance, files. The client is loaded at the first call. It is made again after AWS refuses its credentials, because
- * they may have been rotated. Rejects with the codes of `explain`, `no_package` and `no_region`.
+ * they may have been rotated. Rejects with the codes of `explainAwsError`, `no_package` and `no_region`.
  */
 export function createAwsService<Client extends AwsClient>(given: AwsServiceOptions<Client>): AwsService<Client> {
   const { env, open } = given
@@ -86,7 +88,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     try {
       signal.throwIfAborted()
       region ??= await regionOf(options, env, context)
-      client ??= await opened(region, options, context)
+      client ??= await createClient(region, options, context)
       return await untilAborted(
         send(client, { abortSignal: signal }, () => via),
         signal,
@@ -94,9 +96,9 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
       if (signal.aborted) throw abortError(signal, `${describeCall(operation)} timed out after ${options.timeout} ms.`)
-      const error = explain(cause, { call: describeCall(operation), now: context.now() })
+      const error = explainAwsError(cause, { call: describeCall(operation), now: context.now() })
       if (error.code === 'credentials_refused') {
-        // The client learned from the refusal how wrong the local clock is.
+        // Keep the clock skew that the client learned from the error response.
         clockOffset = client?.config.systemClockOffset ?? 0
         client = undefined
       }
@@ -108,16 +110,20 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     return `${operation}${region === undefined ? '' : ` in ${region}`}${via}`
   }
 
-  async function opened(region: string, { endpoint, timeout }: AwsOptions, { fetch }: SourceContext): Promise<Client> {
+  async function createClient(
+    region: string,
+    { endpoint, timeout }: AwsOptions,
+    { fetch }: SourceContext,
+  ): Promise<Client> {
     const customEndpoint = endpoint || env[`AWS_ENDPOINT_URL_${given.variable}`] || env['AWS_ENDPOINT_URL']
     return await open({
       region,
       ...(endpoint !== undefined && { endpoint }),
       disableHostPrefix: Boolean(customEndpoint),
-      // The next look is the next attempt. Retries would triple the calls while AWS throttles them.
+      // The next lookup is the retry. Retries would triple the calls while AWS throttles them.
       maxAttempts: 1,
       systemClockOffset: clockOffset,
-      requestHandler: createRequestHandler({ fetch, timeoutMs: timeout, onRequest: (words) => void (via = words) }),
+      requestHandler: createRequestHandler({ fetch, timeoutMs: timeout, onRequest: (proxy) => void (via = proxy) }),
     })
   }
 }
@@ -145,31 +151,31 @@ function noRegion(problem: string, options: { cause?: unknown } = {}): RollcallE
 
 interface HandlerOptions {
   readonly fetch: SourceContext['fetch']
-  /** How long one answer may take, in ms. The SDK gives no signal to its requests for credentials. */
+  /** How long one response may take, in ms. The SDK gives no signal to its requests for credentials. */
   readonly timeoutMs: number
-  /** Gets the words that name the proxy of each request; empty if it has none. */
+  /** Called for each request with the result of {@link viaProxy}. */
   readonly onRequest: (via: string) => void
 }
 
-/** Sends the signed requests of the SDK with `fetch`, and limits the size of the answers. The SDK's own handlers have no limit. */
+/** Sends the signed requests of the SDK with `fetch`, and limits the size of the responses. The SDK's own handlers have no limit. */
 function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
-  async function answerTo(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
+  async function sendRequest(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
     const { method, protocol, hostname, port, path, headers, body } = request
     const target = `${protocol}//${hostname}${port === undefined ? '' : `:${port}`}`
-    const via = through(proxyOf(fetch, target))
+    const via = viaProxy(proxyOf(fetch, target))
     onRequest(via)
     // fetch sets these two headers itself, and on some hosts it refuses them.
-    const { host: _host, 'content-length': _length, ...own } = headers
+    const { host: _host, 'content-length': _length, ...rest } = headers
     try {
-      const init: RequestInit = { method, headers: own, body: body ?? null, redirect: 'manual', signal }
+      const init: RequestInit = { method, headers: rest, body: body ?? null, redirect: 'manual', signal }
       const response = await fetch(`${target}${path}`, init).catch((cause: unknown) => {
-        if (signal.aborted || !isDead(cause)) throw cause
+        if (signal.aborted || !isConnectionClosed(cause)) throw cause
         return fetch(`${target}${path}`, init)
       })
       const bytes = await readBody(response.body, MAX_BYTES)
       if (bytes !== undefined) {
-        const answer = { statusCode: response.status, headers: Object.fromEntries(response.headers), body: bytes }
-        return { response: answer }
+        const result = { statusCode: response.status, headers: Object.fromEntries(response.headers), body: bytes }
+        return { response: result }
       }
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
@@ -184,16 +190,16 @@ function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): 
   return {
     handle: (request, { abortSignal } = {}) => {
       const limit = { ms: timeoutMs, signal: abortSignal as AbortSignal | undefined }
-      return withTimeout(limit, (signal) => answerTo(request, signal))
+      return withTimeout(limit, (signal) => sendRequest(request, signal))
     },
   }
 }
 
 /**
- * Whether the server had closed the connection. Lambda stops the process between two calls, and its idle connections end meanwhile. Each request
- * may be sent again: rollcall writes only on a condition.
+ * Whether the server had closed the connection. Lambda freezes the process between invocations, and its idle connections end meanwhile.
+ * Every request is safe to resend, because all of rollcall's writes are conditional.
  */
-function isDead(error: unknown): boolean {
+function isConnectionClosed(error: unknown): boolean {
   const { code = '' } = ((error as Error).cause ?? error) as { code?: string }
   return /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/.test(code)
 }

@@ -1,5 +1,5 @@
 // These are named, so that a bundle contains only the parts of the package that they need.
-// ../optional/tsconfig.json puts this module in the place of the package.
+// ../optional/tsconfig.json puts this module in place of the package.
 export {
   DiscoverInstancesCommand,
   DiscoverInstancesRevisionCommand,

@@ -1,7 +1,7 @@
 import { RollcallError } from '../../core/common/error.ts'
 import { type DnsOptions, dnsOptionsSchema } from '../../core/sources/dns.ts'
 import { lookUp, type Nameservers } from './lookup.ts'
-import { askOverHttps } from './over-https.ts'
+import { queryOverHttps } from './over-https.ts'
 import type { Source, SourceContext } from '../source.ts'
 
 // A host without sockets has no resolv.conf. For a Worker, this is the nearest resolver.
@@ -13,7 +13,7 @@ export const edgeDnsSource: Source<DnsOptions> = {
   look: (options, context) => lookUp(options, context, httpsNameserver),
 }
 
-/** Makes the only nameserver of a host without sockets. Throws `config` if `server` has no https:// address. */
+/** Creates the only nameserver of a host without sockets. Throws `config` if `server` has no https:// address. */
 export async function httpsNameserver(
   { server = CLOUDFLARE }: DnsOptions,
   { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
@@ -21,5 +21,5 @@ export async function httpsNameserver(
   if (!server.startsWith('http')) {
     throw new RollcallError('config', `Cannot query ${server} without sockets. Use an https:// server.`)
   }
-  return { ask: (question) => askOverHttps(server, question, { fetch, signal, now }) }
+  return { ask: (question) => queryOverHttps(server, question, { fetch, signal, now }) }
 }

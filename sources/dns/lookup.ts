@@ -1,3 +1,4 @@
+// One lookup of the `dns` source: from the configured names to an observation, with any transport.
 import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import {
@@ -18,17 +19,17 @@ import { basenameFor } from '../shared/basename.ts'
 import type { SourceContext } from '../source.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 
-/** Finds the members of a full name. Each of its questions may take `ms`. Throws if no question gets an answer. */
+/** Finds the members of a full name. Each DNS query may take `ms`. Throws if all of them fail. */
 export type FindName = (name: string, ms: number) => Promise<ParsedResponse>
 
-/** Sends questions to the nameservers. */
+/** Sends queries to the nameservers. */
 export interface Nameservers {
   readonly ask: DnsClient
   /** Finds the full name of a query. Absent: each query is a full name. */
   readonly search?: (query: string, find: FindName) => Promise<ParsedResponse>
 }
 
-/** The values that all parts of one look share. */
+/** The values that all parts of one lookup share. */
 interface Lookup {
   readonly options: DnsOptions
   readonly basename: string
@@ -36,79 +37,78 @@ interface Lookup {
   /** The IP families of an SRV target, the preferred one first. */
   readonly families: readonly ('A' | 'AAAA')[]
   readonly resolve: (question: DnsQuestion) => Promise<DnsResult>
-  /** Notes for how long an answer holds on which this look depends. */
-  readonly noted: <Answer extends Pick<DnsResult, 'holdsMs'>>(answer: Answer) => Answer
+  /** Records the TTL of a response that this lookup depends on. */
+  readonly recordTtl: <Result extends Pick<DnsResult, 'holdsMs'>>(result: Result) => Result
 }
 
 /**
- * Looks up all queries within `timeout`. NXDOMAIN and an answer without records are `complete` without members, with the reason. If
- * one query fails, the answer is `partial`. Throws if all fail.
+ * Looks up all queries within `timeout`. NXDOMAIN and a response without records are `complete` without members, with the reason. If
+ * one query fails, the result is `partial`. Throws if all fail.
  */
 export async function lookUp(
   options: DnsOptions,
   context: SourceContext,
   nameserversFor: (options: DnsOptions, context: SourceContext) => Promise<Nameservers>,
 ): Promise<Observation> {
-  const { source, self, signal: ending, now } = context
+  const { source, self, signal: outer, now } = context
   const at = now()
   const basename = basenameFor(options.basename, context)
   const own = ownFamily(self)
   const families = own === 6 ? (['AAAA', 'A'] as const) : (['A', 'AAAA'] as const)
   // Nodes of the other family cannot connect to this one.
   const types = options.types ?? (own === undefined ? families : families.slice(0, 1))
-  // While one of these answers is repeated, the list may be wrong for the same reason. So the longest time counts, also of an answer that a
-  // name does not exist.
-  const holds: (number | undefined)[] = []
-  const noted: Lookup['noted'] = (answer) => {
-    holds.push(answer.holdsMs)
-    context.onTtl?.(answer.holdsMs)
-    return answer
+  // A cache may repeat a wrong response until its TTL ends, so the longest TTL counts, including that of an NXDOMAIN.
+  const ttls: (number | undefined)[] = []
+  const recordTtl: Lookup['recordTtl'] = (result) => {
+    ttls.push(result.holdsMs)
+    context.onTtl?.(result.holdsMs)
+    return result
   }
-  const finding = withTimeout({ ms: options.timeout, signal: ending }, async (signal) => {
+  const finding = withTimeout({ ms: options.timeout, signal: outer }, async (signal) => {
     const { ask, search } = await nameserversFor(options, { ...context, signal })
-    const client = createDnsClient(async (question, ms) => noted(await ask(question, ms)))
+    const client = createDnsClient(async (question, ms) => recordTtl(await ask(question, ms)))
     const find: FindName = (name, ms) =>
-      findName(name, { options, basename, types, families, noted, resolve: (question) => client(question, ms) })
+      findName(name, { options, basename, types, families, recordTtl, resolve: (question) => client(question, ms) })
     return await all([options.query].flat().map((query) => search?.(query, find) ?? find(query, options.timeout)))
   })
-  // If the caller ended the look, the error is the caller's reason and not a timeout.
-  const found = await finding.finally(() => ending.throwIfAborted())
+  // If the caller ended the lookup, the error is the caller's reason and not a timeout.
+  const found = await finding.finally(() => outer.throwIfAborted())
   const outcome = outcomeOf(found)
-  const [holdsMs, { members }] = [longest(holds), outcome]
-  // If one answer is full, there may be more members than all answers list together. The decision compares `most` with the
-  // number of members, so they are counted last, each once.
+  const [holdsMs, { members }] = [longest(ttls), outcome]
+  // If one response may be truncated, there may be more members than all responses list together. `plan()` compares `most` with the
+  // number of members, so count them last, after duplicates are removed.
   const most = found.isFull ? members.length : MAX_DNS_HOSTS
-  const isOpen = members.length > 0 && (found.isFull || members.length !== most)
-  return { source, at, ...outcome, ...(holdsMs !== undefined && { holdsMs }), ...(isOpen && { most }) }
+  const mayBeTruncated = members.length > 0 && (found.isFull || members.length !== most)
+  return { source, at, ...outcome, ...(holdsMs !== undefined && { holdsMs }), ...(mayBeTruncated && { most }) }
 }
 
 /** Looks up one type after the other, until the rest cannot add a node. */
-async function findName(name: string, look: Lookup): Promise<ParsedResponse> {
+async function findName(name: string, lookup: Lookup): Promise<ParsedResponse> {
   const parts: (ParsedResponse | RollcallError)[] = []
-  for (const type of look.types) {
-    const part = await findMembers({ name, type }, look).catch(failure)
+  for (const type of lookup.types) {
+    const part = await findMembers({ name, type }, lookup).catch(failure)
     parts.push(part)
-    if (part instanceof RollcallError ? part.code === 'dns_timeout' : isLastPart(part, look)) break
+    if (part instanceof RollcallError ? part.code === 'dns_timeout' : isLastPart(part, lookup)) break
   }
   return together(parts)
 }
 
-/** Whether the name does not exist, which is so for all types (RFC 8020), or has addresses and each node must have only one. */
+/** Whether the name does not exist, which then holds for all types (RFC 8020), or has addresses already and needs no second family. */
 function isLastPart({ members, nobody = [] }: ParsedResponse, { options }: Lookup): boolean {
   return nobody.some(({ code }) => code === 'dns_nxdomain') || (options.types === undefined && members.length > 0)
 }
 
-async function findMembers(question: DnsQuestion, look: Lookup): Promise<ParsedResponse> {
-  const answer = await look.resolve(question)
+async function findMembers(question: DnsQuestion, lookup: Lookup): Promise<ParsedResponse> {
+  const result = await lookup.resolve(question)
   const natural = question.type === 'SRV' ? 'hostname' : 'ip'
-  if ((look.options.host ?? natural) === natural) return membersOf(look.basename, answer)
-  const addresses = createAddressBook(answer.additionals)
-  // An SRV answer lists a target once for each of its ports.
-  const resolved = [...new Set(answer.hosts)].map((host) =>
-    question.type === 'SRV' ? findByAddress(host, addresses, look) : findByName(host, question.name, look),
+  if ((lookup.options.host ?? natural) === natural) return membersOf(lookup.basename, result)
+  const addresses = createAddressBook(result.additionals)
+  // An SRV response lists a target once for each of its ports.
+  const resolved = [...new Set(result.hosts)].map((host) =>
+    question.type === 'SRV' ? findByAddress(host, addresses, lookup) : findByName(host, question.name, lookup),
   )
   return together([
-    { ...membersOf(look.basename, answer), members: [], warnings: answer.warnings },
+    { ...membersOf(lookup.basename, result), members: [], warnings: result.warnings },
     await all(resolved),
   ])
 }
@@ -117,13 +117,13 @@ async function findMembers(question: DnsQuestion, look: Lookup): Promise<ParsedR
 async function findByAddress(
   name: string,
   addresses: ReturnType<typeof createAddressBook>,
-  { basename, families, resolve, noted }: Lookup,
+  { basename, families, resolve, recordTtl }: Lookup,
 ): Promise<ParsedResponse> {
   for (const type of families) {
     const known = addresses(name, type)
     // A server may omit addresses from the additional section to save space. Query those that are not there.
-    const answer = known.hosts.length > 0 ? noted(known) : await resolve({ name, type })
-    if (answer.hosts.length > 0 || answer.warnings.length > 0) return membersOf(basename, answer)
+    const result = known.hosts.length > 0 ? recordTtl(known) : await resolve({ name, type })
+    if (result.hosts.length > 0 || result.warnings.length > 0) return membersOf(basename, result)
   }
   return skipped(`${name} has no address`)
 }
@@ -140,7 +140,7 @@ function skipped(problem: string): ParsedResponse {
   return { members: [], warnings: [`${problem}, so its node is skipped.`] }
 }
 
-/** Joins the answers of all parts. A part that fails becomes a warning. Throws the first failure if all fail. */
+/** Joins the responses of all parts. A part that fails becomes a warning. Throws the first failure if all fail. */
 async function all(parts: readonly Promise<ParsedResponse>[]): Promise<ParsedResponse> {
   return together(await Promise.all(parts.map((part) => part.catch(failure))))
 }

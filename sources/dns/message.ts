@@ -7,7 +7,7 @@ export function encodeQuestion({ name, type }: DnsQuestion, id: number, addition
   return encode({ type: 'query', id, flags: RECURSION_DESIRED, questions: [{ name, type, class: 'IN' }], additionals })
 }
 
-/** Decodes the answer to the question with this id. Throws `dns_malformed` if the bytes are no DNS message, or have another id. */
+/** Decodes the response to the question with this id. Throws `dns_malformed` if the bytes are not a DNS message, or have another id. */
 export function decodeMessage(bytes: Buffer, id: number, server: string): DnsMessage {
   let message: DnsMessage
   try {
@@ -15,13 +15,13 @@ export function decodeMessage(bytes: Buffer, id: number, server: string): DnsMes
   } catch (cause) {
     throw malformed(server, `${bytes.length} malformed bytes`, cause)
   }
-  // dns-packet ignores the length of a record with an address, and reads one beyond the end without complaint.
+  // dns-packet ignores the length of a record with an address, and reads one beyond the end without an error.
   if (decode.bytes !== bytes.length) throw malformed(server, `${bytes.length} of ${decode.bytes} bytes`)
   if (message.id !== id) throw malformed(server, 'wrong query id')
   return message
 }
 
-/** Makes the error for a question that no server answered in time. */
+/** Creates the error for a question that timed out on all servers. */
 export function timeout({ type, name }: DnsQuestion, ...servers: string[]): RollcallError {
   return new RollcallError(
     'dns_timeout',
@@ -29,7 +29,7 @@ export function timeout({ type, name }: DnsQuestion, ...servers: string[]): Roll
   )
 }
 
-/** Makes the error for an answer that is no DNS message. */
+/** Creates the error for a response that is not a DNS message. */
 export function malformed(server: string, reason: string, cause?: unknown): RollcallError {
   return new RollcallError('dns_malformed', `Invalid DNS response from ${server} (${reason}).`, { cause })
 }

@@ -3,8 +3,8 @@ import { type DnsResult, type DnsOptions, type DnsQuestion } from '../../core/so
 import type { DnsClient } from './client.ts'
 import type { Nameservers } from './lookup.ts'
 import { timeout } from './message.ts'
-import { askOverHttps } from './over-https.ts'
-import { askOverSockets, type SocketContext } from './over-sockets.ts'
+import { queryOverHttps } from './over-https.ts'
+import { queryOverSockets, type SocketContext } from './over-sockets.ts'
 import type { SystemResolver } from '../../runtime/dns/resolv-conf.ts'
 import { search } from './search.ts'
 import type { SourceContext } from '../source.ts'
@@ -13,9 +13,9 @@ import { withTimeout } from '../../runtime/with-timeout.ts'
 type Context = Pick<SourceContext, 'fetch' | 'now'> & Omit<SocketContext, 'withEdns'>
 
 // A timeout may be a lost packet, or a firewall that drops EDNS. The others are how a server refuses EDNS: FORMERR, NOTIMP, BADVERS.
-const WORTH_A_RETRY = new Set(['dns_timeout', 'dns_formerr', 'dns_notimp', 'dns_rcode_16'])
+const RETRYABLE = new Set(['dns_timeout', 'dns_formerr', 'dns_notimp', 'dns_rcode_16'])
 
-/** Makes the nameservers of a host with sockets: only `server`, or those of resolv.conf with its search list. */
+/** Creates the nameservers of a host with sockets: only `server`, or those of resolv.conf with its search list. */
 export async function nameserversOf(
   { server, timeout: timeoutMs }: DnsOptions,
   context: Context & Pick<SourceContext, 'resolvConf'>,
@@ -28,7 +28,7 @@ export async function nameserversOf(
   }
 }
 
-/** Makes a resolver with one server and no search list. Only `timeout` limits its tries. */
+/** Creates a resolver with one server and no search list. Only `timeout` limits its tries. */
 function resolverOf(server: string): SystemResolver {
   return {
     servers: [server],
@@ -39,8 +39,8 @@ function resolverOf(server: string): SystemResolver {
 }
 
 /**
- * Makes a client that asks one server after the other until one has a whole answer. Servers that do not answer, or refuse EDNS, are then
- * asked again without it. Later questions begin with what worked.
+ * Creates a client that tries the servers in turn until one sends a complete response. Servers that time out or reject EDNS are then
+ * retried without EDNS. Later queries start with the server and the mode that worked.
  */
 function createFailover({ servers, attempts, timeoutMs }: SystemResolver, context: Context): DnsClient {
   const { signal } = context
@@ -58,15 +58,15 @@ function createFailover({ servers, attempts, timeoutMs }: SystemResolver, contex
         if (signal.aborted) break
         try {
           const isFirst = withEdns && round === 0
-          const answer = await askOnce(server, question, { ...context, ms: tryMs, withEdns: isFirst })
-          part ??= answer
-          if (answer.warnings.length > 0) continue
+          const result = await queryOnce(server, question, { ...context, ms: tryMs, withEdns: isFirst })
+          part ??= result
+          if (result.warnings.length > 0) continue
           order = [server, ...order.filter((other) => other !== server)]
           withEdns = isFirst
-          return answer
+          return result
         } catch (error) {
           failure = error
-          if (error instanceof RollcallError && WORTH_A_RETRY.has(error.code)) again.push(server)
+          if (error instanceof RollcallError && RETRYABLE.has(error.code)) again.push(server)
         }
       }
       candidates = again
@@ -76,14 +76,14 @@ function createFailover({ servers, attempts, timeoutMs }: SystemResolver, contex
   }
 }
 
-async function askOnce(
+async function queryOnce(
   server: string,
   question: DnsQuestion,
   { ms, ...context }: Context & SocketContext & { ms: number },
 ): Promise<DnsResult> {
   return await withTimeout({ ms, signal: context.signal }, async (signal) => {
     try {
-      const ask = server.startsWith('http') ? askOverHttps : askOverSockets
+      const ask = server.startsWith('http') ? queryOverHttps : queryOverSockets
       return await ask(server, question, { ...context, signal })
     } catch (error) {
       throw signal.aborted && !(error instanceof RollcallError) ? timeout(question, server) : error

@@ -16,7 +16,7 @@ const EDNS: Answer = {
   options: [],
 }
 
-/** How to send a question. */
+/** How to send a query. */
 export interface SocketContext {
   readonly exchange: NonNullable<SourceContext['exchange']>
   readonly signal: AbortSignal
@@ -25,10 +25,10 @@ export interface SocketContext {
 }
 
 /**
- * Sends one question to `udp://host:port` or `tcp://host:port`. If the answer over UDP is truncated, it asks again over TCP. If TCP does not
- * work, the records of the datagram are the answer, with a warning. Throws `dns_truncated` if there are none.
+ * Sends one query to `udp://host:port` or `tcp://host:port`. If the response over UDP is truncated, it retries over TCP. If TCP does not
+ * work, it returns the records of the datagram, with a warning. Throws `dns_truncated` if there are none.
  */
-export async function askOverSockets(
+export async function queryOverSockets(
   server: string,
   question: DnsQuestion,
   context: SocketContext,
@@ -42,7 +42,7 @@ export async function askOverSockets(
     whole = await exchangeMessage(overTcp, question, context)
   } catch (error) {
     if (!(error instanceof RollcallError || context.signal.aborted)) throw error
-    return withoutTcp(question, { answer: readResponse(question, message, server), server: overTcp, cause: error })
+    return withoutTcp(question, { result: readResponse(question, message, server), server: overTcp, cause: error })
   }
   return readResponse(question, whole, overTcp)
 }
@@ -78,15 +78,15 @@ function lengthOf(bytes: Uint8Array): number {
 
 function withoutTcp(
   { type, name }: DnsQuestion,
-  { answer, server, cause }: { answer: DnsResult; server: string; cause: unknown },
+  { result, server, cause }: { result: DnsResult; server: string; cause: unknown },
 ): DnsResult {
-  if (answer.alias !== undefined) return answer
+  if (result.alias !== undefined) return result
   const [, port = '53'] = /:(\d+)\/?$/.exec(server) ?? []
   const failure = new RollcallError(
     'dns_truncated',
-    `The ${type} records of ${name} do not fit into UDP (${answer.hosts.length} received), and ${server} failed. Open TCP port ${port}.`,
+    `The ${type} records of ${name} do not fit into UDP (${result.hosts.length} received), and ${server} failed. Open TCP port ${port}.`,
     { cause },
   )
-  if (answer.hosts.length === 0) throw failure
-  return { ...answer, warnings: [failure.message] }
+  if (result.hosts.length === 0) throw failure
+  return { ...result, warnings: [failure.message] }
 }

@@ -14,22 +14,22 @@ interface SearchOptions {
  * and no other exists.
  */
 export async function search(query: string, { names, timeoutMs, find }: SearchOptions): Promise<ParsedResponse> {
-  const nobody: EmptyReason[] = []
+  const allEmptyReasons: EmptyReason[] = []
   const warnings: string[] = []
   let failure: RollcallError | undefined
   let leftMs = timeoutMs
   for (const [index, name] of names.entries()) {
-    // A silent server may cost each name but the last one half of the time that is left.
+    // Each name but the last gets half of the remaining time, so that a silent server cannot use it all.
     const ms = index === names.length - 1 ? leftMs : leftMs / 2
     try {
       const found = await find(name, ms)
-      const silences = found.nobody ?? []
-      const hasRecords = found.members.length > 0 || (found.warnings.length > 0 && silences.length === 0)
+      const emptyReasons = found.nobody ?? []
+      const hasRecords = found.members.length > 0 || (found.warnings.length > 0 && emptyReasons.length === 0)
       if (hasRecords) return name === query ? found : { ...found, note: `${query} was found as ${name}` }
-      nobody.push(...silences)
+      allEmptyReasons.push(...emptyReasons)
       warnings.push(...found.warnings)
-      // The query exists as it stands, so it is no short form of another name.
-      if (name === query && silences.some(({ code }) => code !== 'dns_nxdomain')) break
+      // The name exists as written, so it is not an abbreviation of another name.
+      if (name === query && emptyReasons.some(({ code }) => code !== 'dns_nxdomain')) break
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error
       failure ??= error
@@ -38,7 +38,7 @@ export async function search(query: string, { names, timeoutMs, find }: SearchOp
     }
   }
   // The name that failed may be the right one, unless another one exists.
-  if (failure !== undefined && nobody.every(({ code }) => code === 'dns_nxdomain')) throw failure
-  const reasons = warnings.length === 0 ? [] : nobody.map(({ reason }) => reason)
-  return { members: [], nobody, warnings: [...warnings, ...reasons] }
+  if (failure !== undefined && allEmptyReasons.every(({ code }) => code === 'dns_nxdomain')) throw failure
+  const reasons = warnings.length === 0 ? [] : allEmptyReasons.map(({ reason }) => reason)
+  return { members: [], nobody: allEmptyReasons, warnings: [...warnings, ...reasons] }
 }

@@ -1,7 +1,8 @@
+// `pg` and the AWS clients are optional packages. Each has a loader in this directory, which imports it on first use.
 import { RollcallError } from '../../core/common/error.ts'
 
 /**
- * Makes the `catch` for the import of a package that a user may not have installed. It throws `no_package`, or the error of the package.
+ * Creates the `catch` for the import of a package that a user may not have installed. It throws `no_package`, or the error of the package.
  * Write the `catch` directly after the import, or esbuild stops at a missing package. Give each import its own file, or a bundle has them all.
  */
 export function explainMissing(name: string): (cause: NodeJS.ErrnoException) => never {

@@ -1,3 +1,5 @@
+// Opens PostgreSQL connections for the `postgres` source and for the registry's store. It adds what libpq does and the `pg` client lacks: several
+// hosts, skipping standbys, and the TLS fallback of `sslmode=prefer` and `allow`.
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type { Client, DatabaseError } from 'pg'
@@ -62,7 +64,7 @@ export async function connectPostgres(
   given: ConnectOptions,
 ): Promise<PostgresConnection> {
   const mistake = findUrlMistake(options.url)
-  // A registry does not check its address before, because that would make each Worker larger.
+  // A registry's URL is not validated with the config, because that would make each Worker larger.
   if (mistake !== undefined) throw new RollcallError('config', `url: ${mistake}`)
   const load = await loadPostgres()
   if (options.caFile !== undefined) await readCa(options.caFile)
@@ -72,7 +74,7 @@ export async function connectPostgres(
   for (const server of servers) {
     given.signal.throwIfAborted()
     try {
-      return await connectEitherWay(server, load, { ...given, connectMs })
+      return await connectWithFallback(server, load, { ...given, connectMs })
     } catch (cause) {
       failures.push(explain(cause, { host: server.host, url: options.url }))
     }
@@ -83,7 +85,7 @@ export async function connectPostgres(
 }
 
 /** Connects with `url`, and with `fallbackUrl` if the server may accept the other transport. */
-async function connectEitherWay(
+async function connectWithFallback(
   server: PostgresServer,
   ...given: [typeof Client, ConnectOptions & { connectMs: number }]
 ): Promise<PostgresConnection> {
@@ -95,7 +97,7 @@ async function connectEitherWay(
     const mayHelp = transport === 'plain' ? isRefusal : transport === 'declined' || MAY_WORK_WITHOUT_TLS.test(code)
     if (server.fallbackUrl === undefined || !mayHelp) throw first
     return await connectTo({ ...server, url: server.fallbackUrl }, ...given).catch((second: PostgresFailure) => {
-      // That the other transport is closed would hide the real cause, such as a wrong password.
+      // If the server rejects the other transport altogether, report the first error: it has the real cause, such as a wrong password.
       throw isRefusal && (second.transport === 'declined' || isNotAdmitted(second)) ? first : second
     })
   }
@@ -125,7 +127,7 @@ async function connectTo(
     isOpen = false
     signal.removeEventListener('abort', destroy)
     void client.end()
-    // `end` would wait for the answer of a server that may be dead.
+    // `end` would wait for the response of a server that may be dead.
     socket().destroySoon()
   }
   client.on('error', close)
@@ -139,7 +141,7 @@ async function connectTo(
       const message = `PostgreSQL at ${host} is a read-only standby. Add the primary to the hosts in url.`
       throw new RollcallError('postgres_read_only', message)
     }
-    // A pooler answers with a number of its own.
+    // A pooler reports its own process id at startup, not the backend's.
     const { processID } = client as unknown as { processID: number }
     return { client, host, isPooled: processID !== pid, isOpen: () => isOpen, close }
   } catch (error) {
@@ -152,7 +154,7 @@ async function connectTo(
   }
 }
 
-/** Replaces the files in the client's TLS options. The client reads them byte for byte, and takes no options beside an address. */
+/** Puts the decoded PEM files into the client's TLS options. The client reads them byte for byte, and ignores options beside a URL. */
 async function loadPems(options: ConnectionOptions, { files, trustsSystem }: PostgresServer): Promise<void> {
   if (files.cert) options.cert = await readPem(files.cert, 'certificate')
   if (files.key) options.key = await readPem(files.key, 'key')
@@ -170,7 +172,7 @@ function isNotAdmitted({ code, routine }: PostgresFailure): boolean {
 }
 
 /**
- * Makes the error for a failed connection or query to the database at `url`, without its password. An error of rollcall stays as it is.
+ * Creates the error for a failed connection or query to the database at `url`, without its password. An error of rollcall stays as it is.
  */
 export function explain(cause: unknown, { host, url }: { part?: string; host: string; url: string }): RollcallError {
   if (cause instanceof RollcallError) return cause

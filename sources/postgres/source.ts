@@ -1,3 +1,4 @@
+// The `postgres` source: heartbeats over LISTEN and NOTIFY. `../shared/heartbeats.ts` explains how heartbeats become observations.
 import { randomUUID } from 'node:crypto'
 import type { Notification } from 'pg'
 import { RollcallError } from '../../core/common/error.ts'
@@ -9,22 +10,22 @@ import { type PostgresOptions, postgresOptionsSchema } from '../../core/sources/
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
-import { followHeartbeats, heardMsOf, type HeartbeatListener } from '../shared/heartbeats.ts'
+import { followHeartbeats, expiryMsOf, type HeartbeatListener } from '../shared/heartbeats.ts'
 import type { Source, SourceContext } from '../source.ts'
 import { connectPostgres, explain, type PostgresConnection } from './connection.ts'
 
-// How long a server may take to connect and to answer.
+// How long a server may take to connect and to respond.
 const TIMEOUT_MS = 5_000
-// How many heartbeats may be lost. The next one is late by then.
-const MAX_UNHEARD = 2
-// The longest wait between two attempts to connect.
+// After this many of its own heartbeats did not come back, the connection counts as not receiving notifications.
+const MAX_UNECHOED = 2
+// The maximum backoff between reconnects.
 const MAX_WAIT_MS = 30_000
 // A notification takes some milliseconds. `rollcall look` listens for 6 s, and has to see the error.
 const CHECK_MS = 3_000
 // All nodes use one name. A pooler in transaction mode would keep every name for as long as it runs.
 const CHECK_CHANNEL = 'rollcall_check'
 
-const NOTES = {
+const WARNINGS = {
   malformed: 'ignoring a notification that is not a node name: another program may be using the channel',
   undistributed:
     'ignoring a node that announces itself as nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
@@ -32,8 +33,8 @@ const NOTES = {
 }
 
 /** What a source keeps from one watch to the next. */
-interface ChannelMemory {
-  /** This node leaves. From then on it sends no heartbeat. */
+interface ChannelState {
+  /** Set when this node leaves. It then sends no more heartbeats. */
   isLeaving: boolean
   /** How many notifications were ignored. */
   ignored: number
@@ -44,7 +45,7 @@ interface ChannelMemory {
 interface Session {
   options: PostgresOptions
   context: SourceContext
-  memory: ChannelMemory
+  state: ChannelState
 }
 
 /**
@@ -56,64 +57,64 @@ interface Session {
  * and sends to the unquoted name, which PostgreSQL converts to lower case.
  */
 export function createPostgresSource({ clock = systemClock }: { clock?: Clock } = {}): Source<PostgresOptions> {
-  const memory: ChannelMemory = { isLeaving: false, ignored: 0, logged: new Set() }
+  const state: ChannelState = { isLeaving: false, ignored: 0, logged: new Set() }
   return {
     options: postgresOptionsSchema,
     // In this time every node sends at least one heartbeat, and it arrives.
     listenMs: ({ heartbeat }) => 1.2 * heartbeat,
-    watch: (options, context) => follow({ options, context, memory }, clock),
+    watch: (options, context) => follow({ options, context, state }, clock),
     // These notifications cannot say that a node leaves.
     async leave() {
-      memory.isLeaving = true
+      state.isLeaving = true
     },
   }
 }
 
 function follow(session: Session, clock: Clock): AsyncGenerator<Observation> {
-  const { options, context, memory } = session
+  const { options, context, state } = session
   return followHeartbeats({
     context,
     clock,
     heartbeatMs: options.heartbeat,
-    open: (onNews) => createListener(session, onNews),
+    open: (onChange) => createListener(session, onChange),
     reason() {
       const reason = 'postgres lists only nodes that send heartbeats, and a silent node may still be running'
-      return memory.ignored === 0 ? reason : `${reason}; ${memory.ignored} other notifications were ignored`
+      return state.ignored === 0 ? reason : `${reason}; ${state.ignored} other notifications were ignored`
     },
   })
 }
 
 /** Collects the notifications of other nodes, and sends those of this node. */
-function createListener({ options, context, memory }: Session, onNews: () => void): HeartbeatListener {
+function createListener({ options, context, state }: Session, onChange: () => void): HeartbeatListener {
   const { channel, heartbeat } = options
   const { source, self, now } = context
   const isSender = self !== undefined && !context.listenOnly
-  const nodes = createHeartbeatTable({ heardMs: heardMsOf(heartbeat) })
+  const nodes = createHeartbeatTable({ heardMs: expiryMsOf(heartbeat) })
   const closing = new AbortController()
   const given = { timeoutMs: TIMEOUT_MS, signal: closing.signal }
   let connection: PostgresConnection | undefined
-  let unheard = 0
-  let wasHearing = true
+  let unechoed = 0
+  let wasReceiving = true
   let [failures, pauses] = [0, 0]
   let failure: RollcallError | undefined
 
   function receive({ payload = '' }: Notification): void {
-    if (payload === self) unheard = 0
+    if (payload === self) unechoed = 0
     else if (payload === 'nonode@nohost') ignore('undistributed', payload)
     else if (!isNodeName(payload)) ignore('malformed', payload)
     else {
       const what = nodes.note({ node: payload, status: 'up' }, now())
-      if (what === 'news') onNews()
+      if (what === 'news') onChange()
       if (what === 'full') ignore('full', payload)
     }
   }
 
   /** Counts what is ignored, and logs each kind once, because it comes again with every heartbeat. */
-  function ignore(what: keyof typeof NOTES, payload: string): void {
-    memory.ignored++
-    if (memory.logged.has(what)) return
-    memory.logged.add(what)
-    emitEvent(context.log, { type: 'postgres_ignored', source, code: what, got: excerpt(payload) }, NOTES[what])
+  function ignore(what: keyof typeof WARNINGS, payload: string): void {
+    state.ignored++
+    if (state.logged.has(what)) return
+    state.logged.add(what)
+    emitEvent(context.log, { type: 'postgres_ignored', source, code: what, got: excerpt(payload) }, WARNINGS[what])
   }
 
   async function listen(): Promise<PostgresConnection> {
@@ -131,7 +132,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
    * connection sends itself, so another one has to send it.
    */
   async function requireNotifications({ client, host }: PostgresConnection): Promise<void> {
-    const { promise: heard, resolve } = Promise.withResolvers<void>()
+    const { promise: delivered, resolve } = Promise.withResolvers<void>()
     const payload = randomUUID()
     const check = (notification: Notification) => void (notification.payload === payload && resolve())
     client.on('notification', check)
@@ -139,11 +140,11 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
     const other = await connectPostgres(options, given)
     try {
       await other.client.query('SELECT pg_notify($1, $2)', [CHECK_CHANNEL, payload])
-      const isHeard = await withTimeout({ ms: CHECK_MS, signal: closing.signal }, (signal) => {
-        const overdue = new Promise<false>((end) => signal.addEventListener('abort', () => end(false)))
-        return Promise.race([heard.then(() => true), overdue])
+      const isDelivered = await withTimeout({ ms: CHECK_MS, signal: closing.signal }, (signal) => {
+        const timedOut = new Promise<false>((end) => signal.addEventListener('abort', () => end(false)))
+        return Promise.race([delivered.then(() => true), timedOut])
       })
-      if (!isHeard) throw poolerError(host)
+      if (!isDelivered) throw poolerError(host)
     } finally {
       other.close()
       client.off('notification', check)
@@ -152,22 +153,22 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
   }
 
   async function announce(): Promise<void> {
-    if (connection?.isOpen() && unheard >= MAX_UNHEARD) throw poolerError(connection.host)
+    if (connection?.isOpen() && unechoed >= MAX_UNECHOED) throw poolerError(connection.host)
     if (!connection?.isOpen()) {
-      unheard = 0
+      unechoed = 0
       connection = await listen()
     }
     // Without a heartbeat, the query still finds out whether the server answers.
-    if (!isSender || memory.isLeaving) return void (await connection.client.query('SELECT 1'))
-    // Count it before sending it, because it comes back before the answer.
-    unheard++
+    if (!isSender || state.isLeaving) return void (await connection.client.query('SELECT 1'))
+    // Count it before sending it, because it comes back before the response.
+    unechoed++
     await connection.client.query('SELECT pg_notify($1, $2)', [channel, self])
   }
 
   return {
     async sendHeartbeat() {
       nodes.sweep(now())
-      wasHearing = unheard === 0
+      wasReceiving = unechoed === 0
       if (pauses-- > 0) return failure
       try {
         await announce()
@@ -181,7 +182,7 @@ function createListener({ options, context, memory }: Session, onNews: () => voi
         return failure
       }
     },
-    isHearing: () => wasHearing && (isSender || nodes.members(now()).length > 0),
+    isReceiving: () => wasReceiving && (isSender || nodes.members(now()).length > 0),
     members: () => nodes.members(now()),
     close: () => closing.abort(),
   }

@@ -3,7 +3,7 @@ import { basenameOf } from '../../core/model/node-name.ts'
 import type { SourceContext } from '../source.ts'
 
 /**
- * Gives the part before the `@` for the node names that a source builds: the configured one, else that of this node. Throws
+ * Returns the part before the `@` for the node names that a source builds: the configured one, else that of this node. Throws
  * `config` if there is neither.
  */
 export function basenameFor(

@@ -1,14 +1,17 @@
+// The loop of the passive sources, `gossip` and `postgres`. Each node sends its name at a fixed interval, and lists the nodes whose heartbeats it has
+// received recently. A node also receives its own heartbeats, and that echo shows that the transport works. Invariant: an observation is never
+// `complete`, because a silent node may still be running, so lost heartbeats alone disconnect nobody.
 import { describeError, type RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import { type Clock, jitter } from '../../runtime/clock.ts'
 import type { SourceContext } from '../source.ts'
 
 // The heartbeats that arrive within this time make one observation.
-const GATHER_MS = 20
-// A node that was silent for so long is no longer listed. This alone disconnects no node. libcluster sends a heartbeat at least every
+const DEBOUNCE_MS = 20
+// A node that has been silent this long is no longer listed. This alone disconnects no node. libcluster sends a heartbeat at least every
 // 5 s, so a node drops out only after twelve lost heartbeats.
-const HEARD_MS = 60_000
-const HEARD_HEARTBEATS = 12
+const EXPIRY_MS = 60_000
+const EXPIRY_HEARTBEATS = 12
 
 /** Collects the heartbeats of other nodes, and sends those of this node. */
 export interface HeartbeatListener {
@@ -18,7 +21,7 @@ export interface HeartbeatListener {
    * Whether the last heartbeat came back. Only then does an empty list mean that no other node sends. A node that only listens cannot know
    * this.
    */
-  isHearing(): boolean
+  isReceiving(): boolean
   members(): Member[]
   close(): void
 }
@@ -29,15 +32,15 @@ export interface HeartbeatOptions {
   clock: Clock
   /** How often this node sends a heartbeat, in ms. */
   heartbeatMs: number
-  /** Opens the listener. It calls `onNews` when its members have changed. */
-  open: (onNews: () => void) => HeartbeatListener
-  /** Why the members may not be all. */
+  /** Opens the listener. It calls `onChange` when its members have changed. */
+  open: (onChange: () => void) => HeartbeatListener
+  /** Why the list may be incomplete. */
   reason: () => string
 }
 
 /** Returns how long a node stays listed after its last heartbeat, in ms. */
-export function heardMsOf(heartbeatMs: number): number {
-  return Math.max(HEARD_MS, HEARD_HEARTBEATS * heartbeatMs)
+export function expiryMsOf(heartbeatMs: number): number {
+  return Math.max(EXPIRY_MS, EXPIRY_HEARTBEATS * heartbeatMs)
 }
 
 /**
@@ -49,10 +52,10 @@ export async function* followHeartbeats(options: HeartbeatOptions): AsyncGenerat
   const done = new AbortController()
   const signal = AbortSignal.any([context.signal, done.signal])
   if (signal.aborted) return
-  let [at, hasNews] = [-Infinity, false]
+  let [at, hasChanged] = [-Infinity, false]
   let woken = new AbortController()
   const listener = options.open(() => {
-    hasNews = true
+    hasChanged = true
     woken.abort()
   })
   function end(): void {
@@ -65,19 +68,19 @@ export async function* followHeartbeats(options: HeartbeatOptions): AsyncGenerat
       const error = await listener.sendHeartbeat()
       if (signal.aborted) return
       // Until the first heartbeat is over, an empty list means nothing.
-      if (error !== undefined || (!isFirst && listener.isHearing())) yield observe(error)
+      if (error !== undefined || (!isFirst && listener.isReceiving())) yield observe(error)
       const waitMs = jitter(heartbeatMs, clock)
       const dueAt = clock.now() + waitMs
       for (;;) {
-        // A clock that is set back must not put off the next heartbeat.
-        if (!hasNews) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)
-        if (!hasNews || signal.aborted) break
-        await clock.sleep(GATHER_MS, signal)
+        // A clock that is set back must not delay the next heartbeat.
+        if (!hasChanged) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)
+        if (!hasChanged || signal.aborted) break
+        await clock.sleep(DEBOUNCE_MS, signal)
         if (signal.aborted) return
         woken = new AbortController()
-        hasNews = false
+        hasChanged = false
         yield observe()
-        // News must not delay the next heartbeat.
+        // Changes must not delay the next heartbeat.
         if (clock.now() >= dueAt) break
       }
       if (signal.aborted) return
@@ -89,7 +92,7 @@ export async function* followHeartbeats(options: HeartbeatOptions): AsyncGenerat
   function observe(error?: RollcallError): Observation {
     const now = context.now()
     // The core needs a later time for each observation. If the clock was set back, the new time counts.
-    at = now > at || now < at - GATHER_MS ? now : at + 1
+    at = now > at || now < at - DEBOUNCE_MS ? now : at + 1
     const head = { source: context.source, at }
     if (error !== undefined) return { ...head, outcome: 'failed', error: describeError(error) }
     return { ...head, outcome: 'partial', members: listener.members(), reason: options.reason(), listens: true }

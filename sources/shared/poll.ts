@@ -1,3 +1,5 @@
+// Polling for sources without a watch. `createLookup` wraps `Source.look` in a deadline, validation and redaction, and `poll` repeats that with
+// jitter and backoff.
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt, hideCredentials } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
@@ -10,30 +12,30 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 /** Queries a source once. It never throws: an error becomes a `failed` observation. */
 export type Look = (signal: AbortSignal) => Promise<Observation>
 
-/** What each look of a source gets, and its deadline. */
-export interface LookOptions {
+/** What each lookup of a source gets, and its deadline. */
+export interface LookupOptions {
   options: unknown
   context: Omit<SourceContext, 'signal'>
   clock: Clock
-  /** The deadline of a look, in ms. It holds even if the source ignores its signal. */
+  /** The deadline of a lookup, in ms. It holds even if the source ignores its signal. */
   timeoutMs: number
 }
 
-// A source that ignores its signal is queried again, but its hung looks must not pile up.
+// A source that ignores its signal is queried again, but its hung lookups must not pile up.
 const MAX_HUNG = 4
 // A TTL of 0 means two lookups a second. Ten nodes with libcluster make as many.
 const SHORTEST_TTL_MS = 500
 
-/** Gives a source's look a deadline. A source that ignores its signal fails with `timeout`. */
-export function createLook(source: Source<unknown>, { options, context, clock, timeoutMs }: LookOptions): Look {
+/** Wraps a source's `look` in a deadline. A source that ignores its signal fails with `timeout`. */
+export function createLookup(source: Source<unknown>, { options, context, clock, timeoutMs }: LookupOptions): Look {
   const name = context.source
   let hung = 0
   return async (signal) => {
     let pending = true
     let abandoned = false
-    async function ask(own: AbortSignal): Promise<Observation> {
+    async function run(child: AbortSignal): Promise<Observation> {
       try {
-        return requireObservation(await observe(source, options, { ...context, signal: own }), name, options)
+        return requireObservation(await observe(source, options, { ...context, signal: child }), name, options)
       } finally {
         pending = false
         if (abandoned) hung--
@@ -42,7 +44,7 @@ export function createLook(source: Source<unknown>, { options, context, clock, t
     try {
       if (hung >= MAX_HUNG)
         throw new RollcallError('timeout', `Source ${name} was not queried: ${hung} earlier lookups are still hanging.`)
-      return await withDeadline(ask, { ms: timeoutMs, signal, clock, expected: `a response from source ${name}` })
+      return await withDeadline(run, { ms: timeoutMs, signal, clock, expected: `a response from source ${name}` })
     } catch (error) {
       abandoned = pending && hung < MAX_HUNG
       if (abandoned) hung++
@@ -53,20 +55,20 @@ export function createLook(source: Source<unknown>, { options, context, clock, t
 
 /**
  * Checks what a source returned, because users write sources too, and removes the secrets of its options from the texts. Throws
- * `bad_observation` if it is no observation.
+ * `bad_observation` if it is not an observation.
  */
 export function requireObservation(given: unknown, source: string, options?: unknown): Observation {
-  const { outcome, at, members, error, reason = '', code: how = '' } = (given ?? {}) as Record<string, unknown>
+  const { outcome, at, members, error, reason = '', code: reasonCode = '' } = (given ?? {}) as Record<string, unknown>
   const { code, message } = (error ?? {}) as Record<string, unknown>
   const isFailure = outcome === 'failed' && typeof code === 'string' && typeof message === 'string'
   const isList = Array.isArray(members)
-  const isSound = isFailure
+  const isValid = isFailure
     ? isList || members === undefined
     : isList &&
       (outcome === 'complete' || outcome === 'partial') &&
       typeof reason === 'string' &&
-      typeof how === 'string'
-  if (isSound && Number.isFinite(at)) return redact(given as Observation, secretsOf(options))
+      typeof reasonCode === 'string'
+  if (isValid && Number.isFinite(at)) return redact(given as Observation, secretsOf(options))
   const isMap = typeof given === 'object' && given !== null && !Array.isArray(given)
   const got = isMap ? `at: ${excerpt(at)}, outcome: ${excerpt(outcome)}` : excerpt(given)
   const advice = "Return { source, at, outcome: 'complete', members }. See docs/guides/plugins.md."
@@ -85,9 +87,9 @@ function redact(given: Observation, secrets: readonly string[]): Observation {
   }
 }
 
-/** How often to poll, and until when. */
+/** The polling interval, and the signal that ends polling. */
 export interface PollOptions {
-  /** From the start of one look to the start of the next, in ms; 0 means never. */
+  /** From the start of one lookup to the start of the next, in ms; 0 means never. */
   intervalMs: number
   /** The shortest TTL in the last lookup, in ms. If it ends before the interval, the next lookup is made then. @default none */
   ttlMs?: () => number
@@ -96,8 +98,7 @@ export interface PollOptions {
 }
 
 /**
- * Queries a source again and again: first at once, then every 0.8 to 1.0 of the interval. While the source fails, the pause between two
- * looks is that of {@link failureWaitMs}.
+ * Polls a source: at once, and then every 0.8 to 1.0 of the interval. While the source fails, it backs off by {@link failureWaitMs}.
  */
 export async function* poll(look: Look, options: PollOptions): AsyncGenerator<Observation> {
   const { intervalMs, ttlMs = () => Infinity, signal, clock } = options
@@ -107,14 +108,14 @@ export async function* poll(look: Look, options: PollOptions): AsyncGenerator<Ob
     const startedAt = clock.now()
     const observation = await look(signal)
     if (signal.aborted) return
-    // A failure with members comes from a healthy function whose own source fails. The function is queried at the usual pace.
+    // A failure with members comes from a healthy function whose own source fails. The function is queried at the normal interval.
     failures = observation.outcome === 'failed' && observation.members === undefined ? failures + 1 : 0
     const waitMs =
       observation.outcome === 'failed' && failures > 0
         ? failureWaitMs(observation.error, { failures: failures - 1, intervalMs, clock })
         : Math.min(jitter(intervalMs, clock), Math.max(SHORTEST_TTL_MS, ttlMs()))
     yield observation
-    // The wait must not grow when the clock is set back, nor vanish after a slow look.
+    // The wait must not grow when the clock is set back, nor vanish after a slow lookup.
     const elapsedMs = failures > 0 ? 0 : Math.max(0, clock.now() - startedAt)
     await clock.sleep(Math.max(waitMs - elapsedMs, waitMs / 10), signal)
   }

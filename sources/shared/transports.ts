@@ -3,34 +3,34 @@ import { dnsTransports } from './dns-transports.ts'
 import type { SourceContext } from '../source.ts'
 
 const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
-// Their own `fetch` uses the proxies of the environment.
+// The `fetch` of Bun and Deno already uses the proxy variables.
 const isNode = !('bun' in process.versions || 'deno' in process.versions)
 
 const proxied = trusting()
 
 async function fetchAny(...[input, init]: Parameters<typeof fetch>): Promise<Response> {
-  // A source of the user may need redirects, which only the global `fetch` follows.
+  // A plugin may need redirects, which only the global `fetch` follows.
   const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
   return isPlain ? await fetch(input, init) : await proxied(input, init)
 }
 
 /** What a host with sockets and files gives its sources. Only some configs need these modules, so they are loaded on first use. */
 export const transports: Required<Pick<SourceContext, 'fetch' | 'exchange' | 'resolvConf' | 'fetchTrusting'>> = {
-  fetch: isNode ? namingProxy(fetchAny) : fetchAny,
+  fetch: isNode ? withProxyLookup(fetchAny) : fetchAny,
   ...dnsTransports,
   fetchTrusting: trusting,
 }
 
 function trusting(caFile?: string): typeof fetch {
   let made: Promise<typeof fetch> | undefined
-  return namingProxy(async (...given) => {
+  return withProxyLookup(async (...given) => {
     made ??= import('../../runtime/http/node-fetch.ts').then(({ fetchTrusting }) => fetchTrusting(caFile))
     return await (await made)(...given)
   })
 }
 
-function namingProxy(own: typeof fetch): ProxyFetch {
+function withProxyLookup(wrapped: typeof fetch): ProxyFetch {
   // The request itself reports a URL that is invalid.
   const choose = (target: string) => (URL.canParse(target) ? proxyFor(new URL(target), process.env) : undefined)
-  return Object.assign(own, { proxyFor: choose })
+  return Object.assign(wrapped, { proxyFor: choose })
 }

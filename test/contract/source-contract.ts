@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { openSource } from '../../agent/plugins/open.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { factOf } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { exchange, resolvConf } from '../../runtime/dns/exchange.ts'
@@ -13,7 +14,7 @@ import type { Source, SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { soon } from '../support/until.ts'
 
-/** What a source reads in a test: a server on the loopback, a folder or a program. It ends with its test (`t.after`). */
+/** What a source reads in a test: a server on the loopback, a directory or a program. It ends with its test (`t.after`). */
 export interface Fixture {
   /** The options with which the source finds it, as in a config. */
   readonly options: Record<string, unknown>
@@ -55,9 +56,9 @@ export interface SourceContractOptions {
    * @default `parseConfig`
    */
   readonly parse?: (options: Record<string, unknown>) => Promise<unknown>
-  /** Gives a valid answer with this node and at least one other. Lists one of them twice if the format allows it. */
+  /** Gives a valid response with this node and at least one other. Lists one of them twice if the format allows it. */
   readonly lists: OpenFixture
-  /** Explicitly reports that there are no nodes; absent if the source has no such answer. */
+  /** Explicitly reports that there are no nodes; absent if the source has no such response. */
   readonly nobody?: OpenFixture
   /** One invalid entry among valid ones, by what is wrong with it; `nodes` are the valid ones. Empty if no entry can be invalid. */
   readonly flawed: Record<string, OpenFixture>
@@ -83,8 +84,8 @@ const LATER_MS = 24 * 3_600_000
 const MAX_GROWTH_BYTES = 192 * 1024 * 1024
 
 /**
- * The behaviour that every source must have. An invalid entry makes an answer `partial`, with a reason: the entry could be a known node,
- * and a `complete` answer without it would count as its absence.
+ * The behaviour that every source must have. An invalid entry makes a response `partial`, with a reason: the entry could be a known node,
+ * and a `complete` response without it would count as its absence.
  */
 export function sourceContract(options: SourceContractOptions): void {
   const { name, kind, load, good, bad, self = SELF, listens = false, ways = ['look'] } = options
@@ -133,7 +134,7 @@ export function sourceContract(options: SourceContractOptions): void {
     return observation
   }
 
-  describe(`the source ${name} keeps the contract`, () => {
+  describe(`the ${name} source keeps the contract`, () => {
     it('accepts its options, and refuses others with key and path', async () => {
       await parse(good)
       for (const [key, value] of [...Object.entries(bad), ['graze', true]] as [string, unknown][]) {
@@ -142,7 +143,7 @@ export function sourceContract(options: SourceContractOptions): void {
           assert.equal(error.code, 'config')
           const { sentence = '' } = /topologies\.web\.sources\[0\](?<sentence>.*)$/.exec(error.message)?.groups ?? {}
           assert.ok(sentence.includes(key), `expected ${key} in: ${error.message}`)
-          assert.match(sentence, key in bad ? /: expected / : /: unknown key /)
+          assert.equal(/unknown (key|option)/i.test(sentence), !(key in bad), error.message)
           return true
         })
       }
@@ -172,12 +173,18 @@ export function sourceContract(options: SourceContractOptions): void {
 
       const { nobody } = options
       if (nobody !== undefined) {
-        it(`is complete without members only if the answer says so, by ${way}`, { timeout: TIMEOUT_MS }, async (t) => {
+        it(`is complete without members only if the response says so, by ${way}`, {
+          timeout: TIMEOUT_MS,
+        }, async (t) => {
           const { ask } = await enter(t, nobody)
           const observation = await ask(way)
           const { outcome, members } = observation
           assert.deepEqual([outcome, members], ['complete', []])
-          assert.match((observation.outcome === 'complete' && observation.reason) || '', /\w \w/, 'how it says so')
+          assert.match(
+            (observation.outcome === 'complete' && observation.reason) || '',
+            /\w \w/,
+            'no reason for the empty list',
+          )
         })
       }
 
@@ -227,7 +234,7 @@ export function sourceContract(options: SourceContractOptions): void {
       }
 
       if (floods !== undefined) {
-        it(`stops reading an endless answer before it fills the memory, by ${way}`, {
+        it(`stops reading an endless response before it fills the memory, by ${way}`, {
           timeout: TIMEOUT_MS,
         }, async (t) => {
           const { ask, code } = await enter(t, floods)
@@ -283,7 +290,7 @@ export function sourceContract(options: SourceContractOptions): void {
 
     it('uses only the clock that it is given', { timeout: TIMEOUT_MS }, async (t) => {
       t.mock.method(Date, 'now', () => {
-        // fetch reads the real clock, even after the answer of an earlier test.
+        // fetch reads the real clock, even after the response of an earlier test.
         const frames = new Error('a source read Date.now').stack?.split('\n').slice(1) ?? []
         const caller = frames.find((frame) => !/source-contract|node:internal\/test_runner/.test(frame))
         assert.doesNotMatch(caller ?? '', /^(?!.*node_modules).*\/(agent|functions|core)\//, 'a source read Date.now')
@@ -315,14 +322,16 @@ async function outcomeOf(asked: Promise<Observation>): Promise<Outcome> {
   }
 }
 
-/** A failure is never an empty answer: the source either throws or reports `failed`. */
+/** A failure is never an empty response: the source either throws or reports `failed`. */
 function assertFailure({ observation, thrown }: Outcome, expected: string | undefined): void {
   if (observation !== undefined) assert.equal(observation.outcome, 'failed', JSON.stringify(observation).slice(0, 500))
   else assert.ok(thrown instanceof RollcallError, `expected a RollcallError, got ${String(thrown)}`)
   const error = observation?.outcome === 'failed' ? observation.error : (thrown as RollcallError)
   assert.match(error.code, /^[a-z][a-z0-9_]*$/)
   assert.notEqual(error.code, 'internal', error.message)
-  assert.match(error.message, /^\[[\w.-]+\] \S[^\n]*$/)
+  assert.match(error.message, /^[^\s[][^\n]*$/, `not one line without a prefix: ${error.message}`)
+  assert.match(factOf(error.message), /\S \S/, `no first sentence that says what failed: ${error.message}`)
+  assert.doesNotMatch(error.message, /\bundefined\b|\[object /, `a value is missing: ${error.message}`)
   if (expected !== undefined) assert.equal(error.code, expected, error.message)
 }
 

@@ -43,7 +43,7 @@ describe('work with a time limit', () => {
       assert.equal(isOverdue(limit), true)
       return limit.reason
     })
-    assert.match(String(reason), /no end within 1 ms/)
+    assert.match(String(reason), /^TimeoutError: .* 1 ms/)
   })
 
   it('aborts it with the reason of the outer signal, also if that was aborted before', async () => {
@@ -64,8 +64,8 @@ describe('work with a time limit', () => {
 })
 
 describe('a deadline', () => {
-  const expected = '[test] expected an answer'
-  const deaf = () => new Promise<never>(() => undefined)
+  const expected = 'a response'
+  const ignoresSignal = () => new Promise<never>(() => undefined)
 
   it('gives the result of the work, or its error', async () => {
     assert.equal(await withDeadline(async () => 'given', { ms: LONG_MS, expected }), 'given')
@@ -76,23 +76,23 @@ describe('a deadline', () => {
   })
 
   it('ends work that ignores its signal', async () => {
-    const message = '[test] expected an answer within 1 ms, got none'
-    await assert.rejects(withDeadline(deaf, { ms: 1, expected }), { code: 'timeout', message })
+    const message = / 1 ms waiting for a response/
+    await assert.rejects(withDeadline(ignoresSignal, { ms: 1, expected }), { code: 'timeout', message })
   })
 
   it('ends it with the outer signal, also if that was aborted before', async () => {
     const ending = new AbortController()
-    const ended = { code: 'aborted', message: '[test] expected an answer, got none: the agent is stopping' }
-    const waiting = assert.rejects(withDeadline(deaf, { ms: LONG_MS, expected, signal: ending.signal }), ended)
+    const ended = { code: 'aborted', message: /a response.*agent is stopping/ }
+    const waiting = assert.rejects(withDeadline(ignoresSignal, { ms: LONG_MS, expected, signal: ending.signal }), ended)
     ending.abort()
     await waiting
-    await assert.rejects(withDeadline(deaf, { ms: LONG_MS, expected, signal: ending.signal }), ended)
+    await assert.rejects(withDeadline(ignoresSignal, { ms: LONG_MS, expected, signal: ending.signal }), ended)
   })
 
   it('measures the time with the clock that it is given', async () => {
     const asked: number[] = []
     const clock = { now: () => 0, random: () => 0, sleep: async (ms: number) => void asked.push(ms) }
-    await assert.rejects(withDeadline(deaf, { ms: LONG_MS, expected, clock }), { code: 'timeout' })
+    await assert.rejects(withDeadline(ignoresSignal, { ms: LONG_MS, expected, clock }), { code: 'timeout' })
     assert.deepEqual(asked, [LONG_MS])
   })
 })

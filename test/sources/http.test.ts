@@ -88,11 +88,11 @@ async function look(t: TestContext, handle: RequestListener, options: object = {
 }
 
 const nodesOf = ({ members = [] }: Observation) => members.map(({ node, status }) => `${node} ${status}`)
-const wordsOf = (observation: Observation) =>
+const messageOf = (observation: Observation) =>
   observation.outcome === 'failed' ? `${observation.error.code} ${observation.error.message}` : observation.reason
 
 describe('the recipes of docs/guides/json-api.md', () => {
-  it('list the nodes in the answers that each vendor documents', async (t) => {
+  it('list the nodes in the responses that each vendor documents', async (t) => {
     const { recipes, env } = await serveRecipes(t)
     assert.deepEqual(
       recipes.map(({ name }) => name),
@@ -103,7 +103,7 @@ describe('the recipes of docs/guides/json-api.md', () => {
       const { signal } = new AbortController()
       const context = { source: name, signal, now: Date.now, log: createFakeLog(), fetch }
       const observation = await observe(createHttpSource(), web?.sources[0]?.options as never, context)
-      assert.equal(observation.outcome, 'complete', `${name}: ${wordsOf(observation)}`)
+      assert.equal(observation.outcome, 'complete', `${name}: ${messageOf(observation)}`)
       const found = observation.members?.map(({ node, status, id }) => `${node} ${status} ${id}`)
       assert.deepEqual(found, nodes, name)
     }
@@ -126,15 +126,13 @@ describe('the http source', () => {
     const servers = [A, { name: 'web-2', id: 7, net: {} }, { id: 8, ip: null }]
     const observation = await look(t, says(servers), { host: '{ip}' })
     assert.deepEqual([observation.outcome, nodesOf(observation)], ['partial', ['app@10.0.0.1 up']])
-    const expected =
-      '[http] expected ip of "web-2", got nothing: check host or node; expected ip of 8, got nothing: check host or node'
-    assert.equal(wordsOf(observation), expected)
+    for (const fact of [/\bip\b/, /"web-2"/, /\b8\b/, /host or node/]) assert.match(messageOf(observation) ?? '', fact)
   })
 
   it('fails if there are entries but none is a node, since the options may be wrong', async (t) => {
-    assert.match(wordsOf(await look(t, says([A, B]), { up: { state: 'running' } })) ?? '', /^bad_answer .*: check up/)
+    assert.match(messageOf(await look(t, says([A, B]), { up: { state: 'running' } })) ?? '', /^bad_answer .*check up/i)
     const none = await look(t, says({ all: [A] }), { items: 'all[state=off]' })
-    assert.match(wordsOf(none) ?? '', /^bad_answer .*a list in all\[state=off\], got a mapping with all: check items/)
+    assert.match(messageOf(none) ?? '', /^bad_answer (?=.*all\[state=off\])(?=.*a map with all).*items/)
   })
 
   it('takes null under `items` as an empty list, as servers in Go write it', async (t) => {
@@ -145,7 +143,7 @@ describe('the http source', () => {
   it('takes no IPv6 network for a host', async (t) => {
     const found = await look(t, says([{ ip: '2001:db8:1::/64' }, { ip: 'fd00::1/64' }, { ip: 'fd00::/128' }]))
     assert.deepEqual(nodesOf(found), ['app@fd00:: up', 'app@fd00::1 up'])
-    assert.match(wordsOf(found) ?? '', /expected app@\{ip\}, got "app@2001:db8:1::\/64": check host or node/)
+    assert.match(messageOf(found) ?? '', /"app@2001:db8:1::\/64".*host or node/)
   })
 
   it('leaves out an entry that is leaving and has no host any more', async (t) => {
@@ -166,7 +164,7 @@ describe('the http source', () => {
     })
     const observation = await look(t, answer, { items: 'all', next: { from: 'next' } })
     assert.deepEqual([observation.outcome, nodesOf(observation)], ['partial', ['app@10.0.0.1 up']])
-    assert.match(wordsOf(observation) ?? '', /expected a list in all, got a mapping with error, status: check items/)
+    assert.match(messageOf(observation) ?? '', /a map with error, status.*items/)
   })
 
   it('fails if a later page asks for a wait, so that the API gets it', async (t) => {
@@ -181,15 +179,15 @@ describe('the http source', () => {
   it('ends at a page that it has read, and after 100 pages', async (t) => {
     const same = await look(t, says({ all: [A], next: 'x' }), { items: 'all', next: { from: 'next', query: 'cursor' } })
     assert.deepEqual([same.outcome, nodesOf(same)], ['partial', ['app@10.0.0.1 up']])
-    assert.match(wordsOf(same) ?? '', /got the same: check next/)
+    assert.match(messageOf(same) ?? '', /already read.*Check next/)
     let asked = 0
     const endless = says(() => ({ all: [A], next: ++asked }))
     const observation = await look(t, endless, { items: 'all', next: { from: 'next', query: 'page' } })
     assert.deepEqual([observation.outcome, asked], ['partial', 100])
-    assert.match(wordsOf(observation) ?? '', /got over 100: choose by query/)
+    assert.match(messageOf(observation) ?? '', / 100 entries.*query/)
   })
 
-  it('gives all pages together the time of one look', async (t) => {
+  it('gives all pages together the time of one lookup', async (t) => {
     let now = 0
     const answer: RequestListener = (request, response) => {
       // The second page never comes.
@@ -200,13 +198,13 @@ describe('the http source', () => {
     const options = { items: 'all', next: { from: 'next', query: 'page' }, timeout: '1h' }
     const observation = await (await open(t, answer, options, () => now))()
     assert.deepEqual([observation.outcome, nodesOf(observation)], ['partial', ['app@10.0.0.1 up']])
-    assert.match(wordsOf(observation) ?? '', /within 1 ms, got none/)
+    assert.match(messageOf(observation) ?? '', /Timed out after 1 ms/)
   })
 
   it('fails if the place of the next page is neither text nor a number', async (t) => {
     const next = { from: 'next', query: 'page' }
     const observation = await look(t, says({ all: [A], next: { toString: '' } }), { items: 'all', next })
-    assert.match(wordsOf(observation) ?? '', /expected text in next, got a mapping with toString: check next/)
+    assert.match(messageOf(observation) ?? '', /^bad_answer next is a map with toString.*Check next/)
   })
 
   it('lists an address with a port', async (t) => {
@@ -221,7 +219,7 @@ describe('the http source', () => {
     const many = Array.from({ length: 50_001 }, (_, index) => ({ ip: `h${index}` }))
     const observation = await look(t, says(many))
     assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 50_000])
-    assert.match(wordsOf(observation) ?? '', /fewer entries, got over 50001: choose by query/)
+    assert.match(messageOf(observation) ?? '', / 50001 entries.*query/)
   })
 
   it('sends nothing to another host, wherever a link to the next page leads', async (t) => {
@@ -238,14 +236,14 @@ describe('the http source', () => {
     assert.equal(strayed, 0)
   })
 
-  it('removes no node because of an answer that looks like a first page', async (t) => {
+  it('removes no node because of a response that looks like a first page', async (t) => {
     const pageOf = (length: number) =>
       Array.from({ length }, (_, index) => ({ ip: `10.0.${index >> 8}.${(index & 255) + 1}` }))
     for (const size of [20, 50, 100, 200, 500]) assert.equal((await look(t, says(pageOf(size)))).outcome, 'partial')
     const page = pageOf(25)
     const doubted = await look(t, says(page))
     assert.deepEqual([doubted.outcome, doubted.members?.length], ['partial', 25])
-    assert.match(wordsOf(doubted) ?? '', /a page after 25 entries: check next, or set it to none/)
+    assert.match(messageOf(doubted) ?? '', /25 entries.*Check next, or set it to none/)
     assert.equal((await look(t, says(page), { next: 'none' })).outcome, 'complete')
     assert.equal((await look(t, says(page.slice(1)))).outcome, 'complete')
     assert.equal((await look(t, says(page.slice(1)), { query: { limit: 24 } })).outcome, 'partial')
@@ -280,12 +278,12 @@ describe('the http source', () => {
     }
     const headers = { 'X-Api-Key': 'canary-1234' }
     const observation = await look(t, echo, { headers, query: { key: 'canary+/5678' } })
-    assert.match(wordsOf(observation) ?? '', /^http_400 .*bad request: /)
-    assert.doesNotMatch(wordsOf(observation) ?? '', /canary/)
+    assert.match(messageOf(observation) ?? '', /^http_400 .*bad request: /)
+    assert.doesNotMatch(messageOf(observation) ?? '', /canary/)
     const secret = { Authorization: 'canary\ncanary' }
     assert.throws(
       () => parseOptions('http', { url: 'http://test', host: '{ip}', headers: secret }),
-      ({ message }: Error) => /headers\.Authorization: expected one line/.test(message) && !message.includes('canary'),
+      ({ message }: Error) => /headers\.Authorization: .*line/.test(message) && !message.includes('canary'),
     )
   })
 })

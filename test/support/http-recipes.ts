@@ -6,13 +6,13 @@ import { parse } from 'yaml'
 import { serveLoopback } from './loopback.ts'
 import { blocks } from './documents.ts'
 
-/** One answer of an API, and the request for it. */
+/** One response of an API, and the request for it. */
 interface Exchange {
   /** The method, the address without `https://`, and the body of a POST. */
   readonly request: string
   /** A header that the request must have. */
   readonly header: string
-  /** The header Link of the answer. */
+  /** The header Link of the response. */
   readonly link?: string
   readonly answer: unknown
 }

@@ -1,3 +1,5 @@
+// `register: true` for Consul: the node is a service instance with a TTL check, renewed by the lease keeper of `../function/lease.ts`. To leave, it
+// enters maintenance mode, which others read as `leaving`, and deregisters a second later.
 import type { ConsulOptions } from '../../../core/sources/consul.ts'
 import { CONSUL_TTL_MS, instanceId, registrationBody } from '../../../core/sources/consul-registration.ts'
 import type { Clock } from '../../../runtime/clock.ts'
@@ -5,18 +7,18 @@ import { refusal, send } from '../../../runtime/http/request.ts'
 import { createLeaseKeeper, type LeaseClient, type LeaseKeeper } from '../function/lease.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 
-// The answers are empty.
+// The responses are empty.
 const MAX_BYTES = 64 * 1024
 // How long others can see that the node leaves, before it is gone. Blocking queries answer at once, and a source has 2 s to leave.
-const FAREWELL_MS = 1_000
-// The id for single looks, for instance by cron. With a random id each look would count as a new start of the node.
+const LEAVE_NOTICE_MS = 1_000
+// The id for single lookups, as under cron. With a random id each would count as a restart of the node.
 const ONCE = 'once'
 
 const ADVICE: Readonly<Record<number, string>> = {
   403: 'Check token, and that it has service:write for the service.',
 }
 
-/** Gives the keeper of this node's registration; undefined if the node must not be registered. `isStart`: this is a new start of the node. */
+/** Returns the keeper of this node's registration; undefined if the node must not be registered. `isStart`: this is a new start of the node. */
 export type ConsulLease = (
   options: ConsulOptions,
   context: SourceContext,
@@ -55,7 +57,7 @@ function createLeaseClient(
 
   /** Returns false if Consul does not know the instance. */
   async function put(path: string, signal: AbortSignal, body?: object): Promise<boolean> {
-    const answer = await send(
+    const response = await send(
       {
         target: `${url}/v1/agent${path}`,
         method: 'PUT',
@@ -67,8 +69,8 @@ function createLeaseClient(
       },
       { ...context, signal },
     )
-    if (answer.status === 404 && body === undefined) return false
-    if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
+    if (response.status === 404 && body === undefined) return false
+    if (response.status !== 200) throw refusal(response, { advice: ADVICE })
     return true
   }
 
@@ -83,7 +85,7 @@ function createLeaseClient(
       const body = registrationBody({ service, tags, node, id, address })
       // A Consul agent that has restarted may have forgotten the instance, so each renewal registers it again.
       await put('/service/register', signal, body)
-      // The last start may have been killed while it left. Consul keeps its maintenance mode, also for a new registration.
+      // The previous process may have been killed while leaving. Consul keeps its maintenance mode, also for a new registration.
       if (registered?.id !== id && id !== ONCE) await setLeaving(instance, false, signal)
       registered = { id, body }
       await put(`/check/pass/${instance}`, signal)
@@ -92,21 +94,21 @@ function createLeaseClient(
 
     async leave({ node }, { signal }) {
       const instance = encodeURIComponent(instanceId({ service, node }))
-      // Others must not take the node for one that is only missing, and dial it again.
+      // Others must see that the node is leaving. If it were only missing, they would dial it again.
       if (!(await setLeaving(instance, true, signal))) {
         if (registered === undefined) return
         // Behind a load balancer, other Consul agents still have the instance. All of them see what this one says.
         await put('/service/register', signal, registered.body)
         await setLeaving(instance, true, signal)
       }
-      await clock.sleep(FAREWELL_MS, signal)
+      await clock.sleep(LEAVE_NOTICE_MS, signal)
       await put(`/service/deregister/${instance}`, signal)
     },
   }
 }
 
 /**
- * Begins a transaction that would register an instance of the service. Its index is that of no instance, so it changes nothing. Rejects with
+ * Checks the write permission with a check-and-set transaction whose index matches no instance, so it changes nothing. Rejects with
  * `http_403` if the token may not write the service. https://developer.hashicorp.com/consul/api-docs/txn
  */
 export async function tryRegistration(
@@ -115,7 +117,7 @@ export async function tryRegistration(
   clock: Clock,
 ): Promise<void> {
   const Service = { Verb: 'cas', Node: 'rollcall', Service: { ID: 'rollcall', Service: service, ModifyIndex: 1 } }
-  const answer = await send(
+  const response = await send(
     {
       target: `${url}/v1/txn`,
       method: 'PUT',
@@ -127,6 +129,6 @@ export async function tryRegistration(
     },
     context,
   )
-  const isDenied = answer.status === 403 || answer.text.includes('Permission denied')
-  if (isDenied) throw refusal({ ...answer, status: 403 }, { advice: ADVICE, detail: 'Permission denied' })
+  const isDenied = response.status === 403 || response.text.includes('Permission denied')
+  if (isDenied) throw refusal({ ...response, status: 403 }, { advice: ADVICE, detail: 'Permission denied' })
 }

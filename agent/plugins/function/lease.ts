@@ -1,3 +1,6 @@
+// Keeps this node registered with a discovery function or with Consul. A registration is a lease with a TTL, under an id that identifies this run of
+// the node, and is renewed after about a third of the TTL. Invariants: one request is in flight at a time; nothing is renewed after `leave`; and
+// nothing is renewed while another process holds the lease for the same node name, so that the two do not keep replacing each other.
 import { describeError } from '../../../core/common/error.ts'
 import type { Member, Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -10,9 +13,9 @@ import { emitEvent } from '../../../runtime/emit-event.ts'
 export interface LeaseKeeper {
   /** Registers or renews. Gives the members if they are wanted and the function sends them. A failure is logged and gives undefined. */
   announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Listing | undefined>
-  /** Renews until `signal`. Resolves when no call is under way. */
+  /** Renews until `signal`. Resolves when no request is in flight. */
   keep(signal: AbortSignal): Promise<void>
-  /** Checks in a listing whether another start of the node holds the lease now. */
+  /** Checks in a listing whether another instance of the node holds the lease now. */
   checkHolder(listing: Listing): void
   /** Ends the lease, and does not renew it again. Rejects with the function's error. */
   leave(signal: AbortSignal): Promise<void>
@@ -33,27 +36,27 @@ export interface LeaseKeeperOptions {
   source: string
   self: NodeName
   address: () => Member['address']
-  /** The wanted length of the lease. The function may grant less. */
+  /** The requested TTL. The function may grant less. */
   ttlMs: number | undefined
   meta: Readonly<Record<string, string>> | undefined
   clock: Clock
   log: Log
-  /** Gives the id of this start, the same at each call. */
+  /** Returns the id of this run of the node, the same at each call. */
   id: () => string
 }
 
 // The default of a registry. It is used until the registry has granted a lease.
 const TTL_MS = 30_000
-// If an answer grants less, renewals would follow each other without a pause.
+// If a response grants less, renewals would follow each other without a pause.
 const MIN_TTL_MS = 1_000
-// When to renew, in parts of the lease since the start of the last call. An earlier renewal has no effect on an older registry, which writes
+// When to renew, as fractions of the TTL since the start of the last call. An earlier renewal has no effect on an older registry, which writes
 // nothing while more than two thirds are left. Nodes often start together, so their first renewals are spread over a longer time.
 const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
 // The first retry after a failure comes within half of the usual time: within 5 s with a lease of 30 s. After an outage all nodes retry.
 const RETRY_PART = 2
 
-/** Adds to the observation of a person who looks whether the node could register. `attempt` tries that, and leaves nothing behind. */
-export async function withTrial(observation: Observation, attempt: () => Promise<void>): Promise<Observation> {
+/** For `rollcall look`: turns the observation into a failure if the node could not register. `attempt` checks that without side effects. */
+export async function withPreflight(observation: Observation, attempt: () => Promise<void>): Promise<Observation> {
   try {
     await attempt()
     return observation
@@ -63,7 +66,7 @@ export async function withTrial(observation: Observation, attempt: () => Promise
   }
 }
 
-/** Makes the keeper of a node's lease. It sends nothing before the first call. */
+/** Creates the keeper of a node's lease. It sends nothing before the first call. */
 export function createLeaseKeeper({
   client,
   source,
@@ -79,11 +82,11 @@ export function createLeaseKeeper({
   let [failures, nextAt] = [0, 0]
   let latest = LATEST_AT_FIRST
   let registeredAt: number | undefined
-  // Two reasons not to renew: this node has left, or another start of it holds the lease.
+  // Two reasons not to renew: this node has left, or another instance of it holds the lease.
   let [hasLeft, isReplaced] = [false, false]
   let failing: string | undefined
   let hasWarned = false
-  let underWay: Promise<unknown> = Promise.resolve()
+  let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft
 
   async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
@@ -110,7 +113,7 @@ export function createLeaseKeeper({
   function noteGrant(granted: number): void {
     grantedMs = Math.max(MIN_TTL_MS, granted)
     registeredAt ??= clock.now()
-    // An answer from before another start took the lease is out of date.
+    // A response from before another instance took the lease is out of date.
     if (failing !== undefined && !isReplaced) {
       emitEvent(log, { type: 'registration_recovered', source }, 'node registered again')
       failing = undefined
@@ -140,8 +143,8 @@ export function createLeaseKeeper({
 
   /** Makes one call at a time, so that `leave` can wait for the last one. */
   async function announce(signal: AbortSignal, { members = false } = {}): Promise<Listing | undefined> {
-    const renewing = underWay.then(() => renew(signal, members))
-    underWay = renewing
+    const renewing = inFlight.then(() => renew(signal, members))
+    inFlight = renewing
     return await renewing
   }
 
@@ -151,15 +154,15 @@ export function createLeaseKeeper({
     async keep(signal) {
       while (!isOver(signal)) {
         const latestMs = latest * grantedMs
-        // A clock that was set back must not delay the renewal. While another start holds the lease, nothing is sent.
+        // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
         await clock.sleep(isReplaced ? latestMs : Math.min(nextAt - clock.now(), latestMs), signal)
         if (!signal.aborted) await announce(signal)
       }
-      await underWay
+      await inFlight
     },
 
     checkHolder({ members, asked }) {
-      // A listing from before the registration may show an earlier start of this node.
+      // A listing from before the registration may show an earlier instance of this node.
       if (registeredAt === undefined || asked.earliest < registeredAt) return
       const listed = members.find(({ node }) => node === self)
       const isOther = listed?.id !== undefined && listed.id !== id()
@@ -177,8 +180,8 @@ export function createLeaseKeeper({
 
     async leave(signal) {
       hasLeft = true
-      // Wait for a registration that is under way. If it arrived after the leave as the first one, it would bring the node back.
-      await underWay
+      // Wait for a registration in flight. If it were the first one and arrived after the deregistration, it would bring the node back.
+      await inFlight
       await client.leave({ node: self, id: id() }, { signal })
     },
   }

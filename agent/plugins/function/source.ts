@@ -1,3 +1,6 @@
+// The `function` source, which reads the members from a discovery function by long polling. The function caches its own sources, so a response may
+// repeat an earlier lookup. Each observation is therefore dated by when the function queried its sources, not by when the response arrived, and a
+// repeat does not count as new evidence that a node is missing.
 import { type FunctionOptions, functionOptionsSchema } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
@@ -7,18 +10,18 @@ import { type Asked, type Client, createClient, type Listing } from '../../../cl
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter, spread, systemClock } from '../../../runtime/clock.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
-import { createLeaseKeeper, type LeaseKeeper, withTrial } from './lease.ts'
-import { createLimit, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
+import { createLeaseKeeper, type LeaseKeeper, withPreflight } from './lease.ts'
+import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 
 // The default interval of a topology, for a context without one.
 const INTERVAL_MS = 5_000
 // Load balancers close a connection that is idle for a minute, and a function waits at most 30 s.
 const WAIT_MS = 25_000
-// If an answer without news comes before this part of the wait, the function did not wait for a change.
-const WAITED = 0.9
-// Twice the default of `confirm`, the longest time for which the answers must omit a node.
-const HURRY_MS = 600_000
-// The id for single looks, for instance by cron. With a random id each look would count as a new start of the node.
+// If an unchanged response comes before this fraction of the wait, the function did not hold the long poll.
+const MIN_WAITED_FRACTION = 0.9
+// Twice the default of `confirm`, the longest time that a node must be missing before it is removed.
+const FAST_POLL_MS = 600_000
+// The id for single lookups, as under cron. With a random id each would count as a restart of the node.
 const ONCE = 'once'
 
 /** What a test may replace: the clock, and the random id of each start. */
@@ -28,8 +31,8 @@ export interface FunctionSeams {
 }
 
 /**
- * Reads the members of a topology from a deployed rollcall function. A stale answer of the function is `failed` here, with its
- * members. With `watch` the function waits for a change before it answers. With `register` this node is registered there: `watch`
+ * Reads the members of a topology from a deployed rollcall function. A stale response of the function is `failed` here, with its
+ * members. `watch` uses long polling. With `register` this node is registered there: `watch`
  * renews the lease as long as it runs, `look` takes one lease. Throws the code of the function's problem, `http_<status>`,
  * `unreachable`, `timeout` or `bad_answer`.
  */
@@ -54,7 +57,7 @@ export function createFunctionSource({
     return client
   }
 
-  /** Gives the keeper of this node's lease; undefined if the node must not be registered. */
+  /** Returns the keeper of this node's lease; undefined if the node must not be registered. */
   function leaseOf(options: FunctionOptions, context: SourceContext): LeaseKeeper | undefined {
     const { self, source, log, address = () => undefined } = context
     const { register } = options
@@ -80,9 +83,9 @@ export function createFunctionSource({
       const registered = await leaseOf(options, context)?.announce(signal, { members: true })
       const client = clientOf(options, context)
       const observation = read(registered ?? (await client.members({ signal })), source)
-      // A person who looks wants to know what an agent will meet.
+      // `rollcall look` should show the registration error that an agent would get.
       if (!listenOnly || self === undefined || !options.register) return observation
-      return await withTrial(observation, () => tryRegistration(client, self, signal))
+      return await withPreflight(observation, () => tryRegistration(client, self, signal))
     },
 
     watch(options, context) {
@@ -97,8 +100,8 @@ export function createFunctionSource({
 }
 
 /**
- * Sends a registration without an id. The function refuses it last of all, after it has checked the token and the topology, so nothing is
- * registered. Rejects with any other refusal.
+ * Sends a registration without an id. The function checks the token and the topology first, and then rejects the body, so
+ * nothing is registered. Rejects with any other error.
  */
 async function tryRegistration(client: Client, node: NodeName, signal: AbortSignal): Promise<void> {
   try {
@@ -121,18 +124,18 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
   const done = new AbortController()
   const signal = AbortSignal.any([context.signal, done.signal])
   if (signal.aborted) return
-  const limit = createLimit(intervalMs, clock)
-  const isHurried = createHurry(clock)
-  // The longest wait that the network allows. It shrinks when a proxy cuts a request.
+  const limit = createRateLimiter(intervalMs, clock)
+  const needsFastPoll = createFastPollCheck(clock)
+  // The longest wait that the network allows. It shrinks when a proxy closes a long poll.
   let longestMs = WAIT_MS
-  let wasCut = false
-  let [answers, failures, revision] = [0, 0, '']
+  let wasInterrupted = false
+  let [responses, failures, revision] = [0, 0, '']
   let first = await lease?.announce(signal, { members: true })
   const renewing = lease?.keep(signal)
 
-  async function ask(waitMs: number): Promise<Listing> {
+  async function longPoll(waitMs: number): Promise<Listing> {
     const startedAt = clock.now()
-    wasCut = false
+    wasInterrupted = false
     try {
       const listing = first ?? (await client.members({ waitMs, signal }))
       first = undefined
@@ -140,10 +143,10 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
     } catch (error) {
       const tookMs = clock.now() - startedAt
       if (signal.aborted || tookMs < intervalMs || describeError(error).retryAfterMs) throw error
-      // A proxy may have cut the request, because it waits for less. A call without a wait shows whether the function works.
+      // A proxy with a shorter timeout may have closed the request. A call without a wait shows whether the function works.
       longestMs = Math.max(Math.min(intervalMs, WAIT_MS), tookMs / 2)
-      wasCut = true
-      // Or the function has stopped, and cut the requests of all its callers at the same moment.
+      wasInterrupted = true
+      // Or the function has stopped, and closed the requests of all its callers at the same moment.
       await clock.sleep(spread(intervalMs, clock), signal)
       return await client.members({ signal })
     }
@@ -152,12 +155,12 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
   try {
     while (!signal.aborted) {
       const startedAt = clock.now()
-      // All agents may have started together. Their first wait brings them apart.
-      const vary = answers < 2 ? spread : jitter
-      const waitMs = Math.floor(vary(isHurried() ? Math.min(intervalMs, longestMs) : longestMs, clock))
+      // All agents may have started together. A wide jitter on the first waits spreads them out.
+      const vary = responses < 2 ? spread : jitter
+      const waitMs = Math.floor(vary(needsFastPoll() ? Math.min(intervalMs, longestMs) : longestMs, clock))
       let listing: Listing
       try {
-        listing = await ask(waitMs)
+        listing = await longPoll(waitMs)
       } catch (thrown) {
         if (signal.aborted) return
         const error = describeError(thrown)
@@ -167,17 +170,17 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
       }
       if (signal.aborted) return
       failures = 0
-      answers++
+      responses++
       lease?.checkHolder(listing)
       const observation = read(listing, source)
-      const isNews = listing.revision !== revision
+      const hasChanged = listing.revision !== revision
       revision = listing.revision
-      if (isNews) isHurried(observation)
+      if (hasChanged) needsFastPoll(observation)
       yield observation
       const tookMs = Math.max(0, clock.now() - startedAt)
-      if (isNews) await limit(signal)
-      else if (wasCut) continue
-      else if (listing.waits && tookMs >= WAITED * waitMs) longestMs = Math.min(WAIT_MS, 2 * longestMs)
+      if (hasChanged) await limit(signal)
+      else if (wasInterrupted) continue
+      else if (listing.waits && tookMs >= MIN_WAITED_FRACTION * waitMs) longestMs = Math.min(WAIT_MS, 2 * longestMs)
       else {
         const restMs = vary(intervalMs, clock) - tookMs
         // A function that stops ends the waits of all its callers at the same moment.
@@ -191,28 +194,27 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
 }
 
 /**
- * Whether an answer is needed at each interval. This is so after a start, and after each answer that leaves out a known node. Each
- * answer counts for at most one interval of the node's grace. With 25 s between answers and an interval of 5 s, a grace of one
- * minute would take five.
+ * Whether long polls must be as short as the interval: after startup, and after each response in which a known node is missing. A response
+ * counts for at most one interval of the node's grace period, so with 25 s between responses and a 5 s interval, one minute would take five.
  */
-function createHurry(clock: Clock): (observation?: Observation) => boolean {
+function createFastPollCheck(clock: Clock): (observation?: Observation) => boolean {
   let names = new Set<NodeName>()
-  let until = clock.now() + HURRY_MS
+  let until = clock.now() + FAST_POLL_MS
   return (observation) => {
     if (observation !== undefined && observation.outcome !== 'failed') {
       const { members, outcome } = observation
       const listed = new Set(members.map(({ node }) => node))
-      const leftOut = [...names].filter((node) => !listed.has(node))
-      if (outcome === 'complete' && leftOut.length > 0) until = clock.now() + HURRY_MS
-      // Nodes that are leaving are skipped: nothing depends on how long they are left out.
+      const missing = [...names].filter((node) => !listed.has(node))
+      if (outcome === 'complete' && missing.length > 0) until = clock.now() + FAST_POLL_MS
+      // Nodes that are leaving are skipped: nothing depends on how long they are missing.
       const stay = members.flatMap(({ node, status }) => (status === 'up' ? [node] : []))
-      names = new Set(outcome === 'complete' ? stay : [...stay, ...leftOut])
+      names = new Set(outcome === 'complete' ? stay : [...stay, ...missing])
     }
     return clock.now() < until
   }
 }
 
-/** Makes an observation of each listing, with the time at which its sources were queried. Without a new query it is the same observation. */
+/** Creates an observation of each listing, with the time at which its sources were queried. Without a new query it is the same observation. */
 function createReader(): (listing: Listing, source: string) => Observation {
   let last: Listing | undefined
   // The members of the query before the last one. An older listing may still have one whose lease has ended since.
@@ -221,7 +223,7 @@ function createReader(): (listing: Listing, source: string) => Observation {
   return (listing, source) => {
     const { asked, revision } = listing
     if (listing.stale || listing.outcome === 'failed') {
-      // The failure is from now, even if the last answer is old.
+      // Date the failure now, even if the last list is old.
       observation = { source, at: asked.latest + listing.ageMs, ...staleOutcome(listing) }
     } else if (last !== undefined && observation !== undefined && isOlder(listing, last, observation)) {
       // Another instance queried its sources earlier, but a node may have registered there since.
@@ -258,13 +260,13 @@ function overlap(a: Asked, b: Asked): boolean {
 function outcomeOf(listing: Listing) {
   const { members, warning, outcome } = listing
   if (outcome === 'complete' && warning === undefined)
-    return { outcome, members, ...holdOf(listing), ...nobodyOf(listing) }
+    return { outcome, members, ...limitsOf(listing), ...emptyReasonOf(listing) }
   const reason = warning ?? (failuresOf(listing) || 'the discovery function returned a partial list')
-  return { outcome: 'partial' as const, members, reason, ...holdOf(listing) }
+  return { outcome: 'partial' as const, members, reason, ...limitsOf(listing) }
 }
 
-/** Gives for how long the function's sources may repeat their answers, and the most members that its only source can list. */
-function holdOf({ sources }: Listing): { holdsMs?: number; most?: number } {
+/** Returns the longest cache time of the function's sources and, if it has only one source, that source's maximum number of members. */
+function limitsOf({ sources }: Listing): { holdsMs?: number; most?: number } {
   const holdsMs = Math.max(0, ...sources.map((source) => source.holdsMs ?? 0))
   const [only, ...others] = sources
   return {
@@ -273,8 +275,8 @@ function holdOf({ sources }: Listing): { holdsMs?: number; most?: number } {
   }
 }
 
-/** Gives the reasons of the function's sources, if they list no node. */
-function nobodyOf({ members, sources }: Listing): { reason?: string; code?: string } {
+/** Returns the reasons of the function's sources, if they list no node. */
+function emptyReasonOf({ members, sources }: Listing): { reason?: string; code?: string } {
   if (members.length > 0) return {}
   // An older function sends no notices.
   const empty = sources.flatMap(

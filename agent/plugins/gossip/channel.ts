@@ -12,7 +12,7 @@ export interface GossipChannel {
   /** Sends on every interface. Throws `gossip_unsent` if no interface could send. */
   readonly send: (datagram: Uint8Array) => Promise<void>
   /** Notes that a datagram of this node came back from this address, so the interface receives. */
-  readonly heard: (address: string) => void
+  readonly noteEcho: (address: string) => void
   /** Closes the socket. The next `refresh` opens another. */
   readonly close: () => void
 }
@@ -36,16 +36,16 @@ export interface Interface {
 interface Joined extends Interface {
   readonly to: string
   /** How many datagrams were sent since the last one came back. */
-  unheard: number
+  unechoed: number
 }
 
 /**
- * After so many datagrams that did not come back, the channel joins the group again. One may be lost in a full queue; three in a row
+ * After this many of its own datagrams were not echoed, the channel rejoins the multicast group. One may be lost in a full queue; three in a row
  * mean that the membership is lost.
  */
-export const MAX_UNHEARD = 3
+export const MAX_UNECHOED = 3
 
-/** Makes a channel. It opens its socket at the first `refresh`. */
+/** Creates a channel. It opens its socket at the first `refresh`. */
 export function openChannel({ options, receive, interfaces = networkInterfaces }: ChannelOptions): GossipChannel {
   const { port, bind, ttl, broadcast } = options
   const joined = new Map<string, Joined>()
@@ -107,7 +107,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
 
   function joinGroup(opened: Socket, found: Interface, to: string): void {
     if (!broadcast) opened.addMembership(to, found.address)
-    joined.set(found.name, { ...found, to, unheard: 0 })
+    joined.set(found.name, { ...found, to, unechoed: 0 })
   }
 
   return {
@@ -117,7 +117,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       for (const known of Array.from(joined.values())) {
         const isThere = found.some(({ name, address }) => name === known.name && address === known.address)
         // If an interface loses its address for a moment, the system ends the membership, although the interface looks unchanged.
-        if (!isThere || known.unheard >= MAX_UNHEARD) leaveGroup(opened, known)
+        if (!isThere || known.unechoed >= MAX_UNECHOED) leaveGroup(opened, known)
       }
       let failure: unknown
       for (const candidate of found) {
@@ -144,7 +144,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
         try {
           if (socket === undefined) break
           if (!broadcast) socket.setMulticastInterface(target.address)
-          target.unheard++
+          target.unechoed++
           await sendOn(socket, datagram, { port, to: target.to })
           sent++
         } catch (error) {
@@ -158,8 +158,8 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       throw new RollcallError('gossip_unsent', message, { cause: failure })
     },
 
-    heard(address) {
-      for (const one of joined.values()) if (one.address === address) one.unheard = 0
+    noteEcho(address) {
+      for (const one of joined.values()) if (one.address === address) one.unechoed = 0
     },
 
     close,

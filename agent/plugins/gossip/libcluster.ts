@@ -3,7 +3,7 @@ import { RollcallError } from '../../../core/common/error.ts'
 import { isNodeName, type NodeName } from '../../../core/model/node-name.ts'
 import { decode as decodeTerm, encode as encodeTerm } from '../../../beam/etf/codec.ts'
 import { atom, isAtom, type Term } from '../../../beam/etf/term.ts'
-import { type Heard, LIBCLUSTER_MAGIC, ROLLCALL_MAGIC, startsWith, type Wire } from './wire.ts'
+import { type DecodedDatagram, LIBCLUSTER_MAGIC, ROLLCALL_MAGIC, startsWith, type Wire } from './wire.ts'
 
 const BLOCK_BYTES = 16
 const CIPHER = 'aes-256-cbc'
@@ -11,7 +11,7 @@ const COMPRESSED = 80
 const VERSION_AND_MAP = Buffer.of(131, 116, 0, 0, 0, 1)
 
 /**
- * Makes the format of libcluster's Gossip strategy. A datagram is `heartbeat::` and then `%{node: name}` in the external term format. With a
+ * Creates the format of libcluster's Gossip strategy. A datagram is `heartbeat::` and then `%{node: name}` in the external term format. With a
  * secret, it is an IV and then this text in AES-256-CBC. The key is the SHA-256 of the secret. The datagrams have no time and no
  * authentication, so an attacker can replay them, and can forge one from two others. Other keys of the map are ignored.
  */
@@ -54,7 +54,7 @@ function latin1Atom(name: string): Buffer {
   return Buffer.concat([Buffer.of(100, name.length >> 8, name.length & 255), Buffer.from(name, 'latin1')])
 }
 
-function readHeartbeat(text: Buffer): Heard {
+function readHeartbeat(text: Buffer): DecodedDatagram {
   const term = text.subarray(LIBCLUSTER_MAGIC.length)
   // libcluster never compresses. A few compressed bytes can become a megabyte, which takes a millisecond to read.
   if (term[1] === COMPRESSED) return { refused: 'malformed' }

@@ -1,3 +1,6 @@
+// The `gossip` source: heartbeats over UDP multicast or broadcast. `sources/shared/heartbeats.ts` explains how heartbeats become observations.
+// channel.ts owns the socket, and wire.ts and libcluster.ts are the two datagram formats. Any host on the network can send a datagram, so their size
+// and rate are limited, and a leave notice counts only if it is authenticated by the secret.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import {
@@ -13,12 +16,12 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
-import { followHeartbeats, heardMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
-import { type ChannelOptions, MAX_UNHEARD, openChannel } from './channel.ts'
+import { followHeartbeats, expiryMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
+import { type ChannelOptions, MAX_UNECHOED, openChannel } from './channel.ts'
 import { createLibclusterWire } from './libcluster.ts'
-import { createRollcallWire, type DatagramRefusal, type Wire } from './wire.ts'
+import { createRollcallWire, type DropReason, type Wire } from './wire.ts'
 
-// The most datagrams to read between two heartbeats: twice as many as 10,000 nodes send. One takes some 20 µs to decrypt, so a flood takes
+// The datagram limit between two heartbeats: twice what 10,000 nodes send. One takes some 20 µs to decrypt, so a flood takes
 // at most 0.4 s of every 5 s.
 const MAX_DATAGRAMS = 20_000
 // The largest datagram to read. Real ones have at most some 600 bytes, and networks fragment larger ones than this.
@@ -28,7 +31,7 @@ const LEAVE_DATAGRAMS = 3
 const LEAVE_PAUSE_MS = 50
 const REASON = 'gossip lists only nodes that send heartbeats, and a silent node may still be running'
 
-const NOTES: Record<Exclude<DatagramRefusal, 'other_cluster'> | 'skewed' | 'unproven' | 'full' | 'flood', string> = {
+const WARNINGS: Record<Exclude<DropReason, 'other_cluster'> | 'skewed' | 'unproven' | 'full' | 'flood', string> = {
   plain: 'ignoring gossip without a secret: give the sender the secret',
   sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
   other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
@@ -44,7 +47,7 @@ const NOTES: Record<Exclude<DatagramRefusal, 'other_cluster'> | 'skewed' | 'unpr
 }
 
 /** What a source keeps from one watch to the next. */
-interface Memory {
+interface GossipState {
   /** This node has announced that it leaves. From then on every heartbeat says `leaving`. */
   isLeaving: boolean
   stamp: Stamp | undefined
@@ -62,7 +65,7 @@ interface Gossip extends GossipSeams {
   options: GossipOptions
   context: SourceContext
   clock: Clock
-  memory: Memory
+  state: GossipState
 }
 
 /**
@@ -71,36 +74,36 @@ interface Gossip extends GossipSeams {
  * `gossip_bind`, `gossip_interface`, `gossip_unsent` or `gossip_deaf`. The source recovers within a heartbeat after the network does.
  */
 export function createGossipSource({ clock = systemClock, ...seams }: GossipSeams = {}): Source<GossipOptions> {
-  const memory: Memory = { isLeaving: false, stamp: undefined, logged: new Set() }
+  const state: GossipState = { isLeaving: false, stamp: undefined, logged: new Set() }
   return {
     options: gossipOptionsSchema,
     // In this time every node sends at least one heartbeat, and it arrives.
     listenMs: ({ heartbeat }) => 1.2 * heartbeat,
-    watch: (options, context) => follow({ ...seams, options, context, clock, memory }),
-    leave: (options, context) => sendLeave({ ...seams, options, context, clock, memory }),
+    watch: (options, context) => follow({ ...seams, options, context, clock, state }),
+    leave: (options, context) => sendLeave({ ...seams, options, context, clock, state }),
   }
 }
 
 function follow(gossip: Gossip): AsyncGenerator<Observation> {
   const { options, context, clock } = gossip
-  const open = (onNews: () => void) => createListener(gossip, onNews)
+  const open = (onChange: () => void) => createListener(gossip, onChange)
   return followHeartbeats({ context, clock, heartbeatMs: options.heartbeat, open, reason: () => REASON })
 }
 
 /** Collects the heartbeats of other nodes, and sends those of this node. */
-function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
-  const { options, context, memory } = gossip
+function createListener(gossip: Gossip, onChange: () => void): HeartbeatListener {
+  const { options, context, state } = gossip
   const { self, now } = context
   const isSender = self !== undefined && !context.listenOnly
   const wire = wireOf(options)
-  const nodes = createHeartbeatTable({ heardMs: heardMsOf(options.heartbeat) })
+  const nodes = createHeartbeatTable({ heardMs: expiryMsOf(options.heartbeat) })
   const channel = openChannel({ ...gossip, receive })
   let [allowance, allowedAt] = [MAX_DATAGRAMS, now()]
-  let unheard = 0
-  let wasHearing = true
+  let unechoed = 0
+  let wasReceiving = true
 
   function receive(datagram: Uint8Array, from: string): void {
-    unheard = 0
+    unechoed = 0
     // While the agent plans, this node sends no heartbeat that would renew the allowance.
     if (now() - allowedAt >= options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]
     if (--allowance < 0) return warnOnce('flood', from)
@@ -113,54 +116,58 @@ function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
   }
 
   function read(datagram: Uint8Array, from: string): void {
-    const heard = datagram.length > MAX_BYTES ? { refused: 'malformed' as const } : wire.decode(datagram)
-    if ('refused' in heard) return warnOnce(heard.refused, from)
-    const { heartbeat } = heard
+    const decoded = datagram.length > MAX_BYTES ? { refused: 'malformed' as const } : wire.decode(datagram)
+    if ('refused' in decoded) return warnOnce(decoded.refused, from)
+    const { heartbeat } = decoded
     const { node } = heartbeat
-    if (node === self) return channel.heard(from)
+    if (node === self) return channel.noteEcho(from)
     const what = nodes.note(heartbeat, now())
-    if (what === 'news') onNews()
+    if (what === 'news') onChange()
     if (what === 'full' || what === 'unproven') warnOnce(what, from, { node })
     if (what === 'skewed') warnOnce(what, from, { node, aheadMs: aheadMs(heartbeat, now()) })
   }
 
-  /** Logs each kind of problem once, because it comes again with every heartbeat. Another cluster on the network is no problem. */
-  function warnOnce(what: keyof typeof NOTES | 'other_cluster', from: string, fields: object = {}): void {
-    if (what === 'other_cluster' || memory.logged.has(what)) return
-    memory.logged.add(what)
-    emitEvent(context.log, { type: 'gossip_ignored', source: context.source, code: what, from, ...fields }, NOTES[what])
+  /** Logs each kind of problem once, because it comes again with every heartbeat. Another cluster on the network is normal, and is not logged. */
+  function warnOnce(what: keyof typeof WARNINGS | 'other_cluster', from: string, fields: object = {}): void {
+    if (what === 'other_cluster' || state.logged.has(what)) return
+    state.logged.add(what)
+    emitEvent(
+      context.log,
+      { type: 'gossip_ignored', source: context.source, code: what, from, ...fields },
+      WARNINGS[what],
+    )
   }
 
   async function send(node: NodeName): Promise<void> {
     const datagram = wire.encode(nextHeartbeat(node, gossip))
     if (datagram === undefined) return
-    const isDeaf = unheard >= MAX_UNHEARD
-    if (isDeaf) {
+    const isOutboundOnly = unechoed >= MAX_UNECHOED
+    if (isOutboundOnly) {
       channel.close()
       await channel.refresh()
     }
     // Count the datagram before sending it, because it comes back at once.
-    unheard++
+    unechoed++
     await channel.send(datagram)
-    if (isDeaf) throw deaf(options)
+    if (isOutboundOnly) throw noEchoError(options)
   }
 
   return {
     async sendHeartbeat() {
       ;[allowance, allowedAt] = [MAX_DATAGRAMS, now()]
       nodes.sweep(now())
-      wasHearing = unheard === 0
+      wasReceiving = unechoed === 0
       try {
         await channel.refresh()
         if (self !== undefined && isSender) await send(self)
         return undefined
       } catch (error) {
         if (!(error instanceof RollcallError)) throw error
-        if (error.code !== 'gossip_deaf') unheard = 0
+        if (error.code !== 'gossip_deaf') unechoed = 0
         return error
       }
     },
-    isHearing: () => wasHearing && (isSender || nodes.members(now()).length > 0),
+    isReceiving: () => wasReceiving && (isSender || nodes.members(now()).length > 0),
     members: () => nodes.members(now()),
     close: channel.close,
   }
@@ -168,9 +175,9 @@ function createListener(gossip: Gossip, onNews: () => void): HeartbeatListener {
 
 /** Announces that this node leaves. */
 async function sendLeave(gossip: Gossip): Promise<void> {
-  const { options, context, clock, memory } = gossip
+  const { options, context, clock, state } = gossip
   const { self, signal } = context
-  memory.isLeaving = true
+  state.isLeaving = true
   const wire = wireOf(options)
   if (self === undefined || wire.encode(nextHeartbeat(self, gossip)) === undefined) return
   const channel = openChannel({ ...gossip, receive: () => undefined })
@@ -188,9 +195,9 @@ async function sendLeave(gossip: Gossip): Promise<void> {
   }
 }
 
-function nextHeartbeat(node: NodeName, { memory, context }: Gossip): Required<Heartbeat> {
-  memory.stamp = stampAfter(memory.stamp, context.now())
-  return { node, status: memory.isLeaving ? 'leaving' : 'up', stamp: memory.stamp }
+function nextHeartbeat(node: NodeName, { state, context }: Gossip): Required<Heartbeat> {
+  state.stamp = stampAfter(state.stamp, context.now())
+  return { node, status: state.isLeaving ? 'leaving' : 'up', stamp: state.stamp }
 }
 
 function wireOf(options: GossipOptions): Wire {
@@ -201,9 +208,9 @@ function aheadMs({ stamp }: Heartbeat, now: number): number {
   return (stamp?.at ?? now) - now
 }
 
-function deaf({ port, group, broadcast }: GossipOptions): RollcallError {
+function noEchoError({ port, group, broadcast }: GossipOptions): RollcallError {
   const where = group ?? (broadcast ? 'its broadcast address' : DEFAULT_GROUP)
   const advice = `Check that the firewall allows inbound UDP port ${port}, that bind is 0.0.0.0, and that the interface supports ${broadcast ? 'broadcast' : 'multicast'}.`
-  const message = `None of this node's last ${MAX_UNHEARD} gossip datagrams to ${where} came back to it. ${advice}`
+  const message = `None of this node's last ${MAX_UNECHOED} gossip datagrams to ${where} came back to it. ${advice}`
   return new RollcallError('gossip_deaf', message)
 }

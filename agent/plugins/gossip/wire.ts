@@ -5,14 +5,14 @@ import { encodeHeartbeat, type Heartbeat, parseHeartbeat } from '../../../core/s
 export interface Wire {
   /** Undefined if the format cannot express the heartbeat: only datagrams with a secret, and not libcluster's, can say `leaving`. */
   readonly encode: (heartbeat: Required<Heartbeat>) => Uint8Array | undefined
-  readonly decode: (datagram: Uint8Array) => Heard
+  readonly decode: (datagram: Uint8Array) => DecodedDatagram
 }
 
 /** The heartbeat in a datagram, or why the datagram is ignored. */
-export type Heard = { heartbeat: Heartbeat } | { refused: DatagramRefusal }
+export type DecodedDatagram = { heartbeat: Heartbeat } | { refused: DropReason }
 
 /** Why a datagram is ignored. */
-export type DatagramRefusal =
+export type DropReason =
   | 'plain'
   | 'sealed'
   | 'other_secret'
@@ -36,7 +36,7 @@ const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 
 /**
- * Makes rollcall's own format. A datagram is `rollcall`, a version, 0 (plain) or 1 (encrypted), and then a JSON body. An encrypted body is a
+ * Creates rollcall's own format. A datagram is `rollcall`, a version, 0 (plain) or 1 (encrypted), and then a JSON body. An encrypted body is a
  * nonce, the text in AES-256-GCM and its tag. The bytes before the nonce are the associated data. The key is HKDF-SHA256 (RFC 5869) of the
  * secret.
  */

@@ -1,3 +1,4 @@
+// A minimal client of the Kubernetes API: list and watch for one resource in one namespace, with limits on every response.
 import { RollcallError } from '../../../core/common/error.ts'
 import { excerpt, firstLine } from '../../../core/common/excerpt.ts'
 import {
@@ -20,7 +21,7 @@ import { findTarget, type InClusterConfig } from './in-cluster-config.ts'
 
 /** The two requests that a source makes, for one resource in one namespace. */
 export interface Api {
-  /** Gives one page of a list. Throws `http_<status>`, `unreachable`, `timeout`, `bad_answer`, or an error of {@link findTarget}. */
+  /** Returns one page of a list. Throws `http_<status>`, `unreachable`, `timeout`, `bad_answer`, or an error of {@link findTarget}. */
   list(query: Query, signal: AbortSignal): Promise<ListPage>
   /** Gives the events of a watch after the server has accepted it. Throws the same errors as `list`, and `watch_cut` if the connection breaks. */
   watch(query: Query, signal: AbortSignal): Promise<AsyncIterable<WatchEvent>>
@@ -46,13 +47,13 @@ const TIMEOUT_MS = 15_000
 const MAX_PAGE_BYTES = 32 * 1024 * 1024
 // An object in etcd has at most 1.5 MB. As JSON it may have twice as much.
 const MAX_LINE_BYTES = 4 * 1024 * 1024
-// Only the message of a refusal is used.
-const MAX_REFUSAL_BYTES = 64 * 1024
+// Only the message of an error response is used.
+const MAX_ERROR_BYTES = 64 * 1024
 
 /** The advice for a watch that ends early. */
 export const CHECK_PROXIES = 'Check any proxy or load balancer in front of the API server.'
 
-/** Makes a client of the API server. It reads the token and the CA again for each request. */
+/** Creates a client of the API server. It reads the token and the CA again for each request. */
 export function createApi({ options, namespace, context, inCluster, clock }: ApiOptions): Api {
   const kind = kubernetesKinds[options.resource]
   let connections: (Connections & { readonly ca: string | undefined }) | undefined
@@ -73,35 +74,35 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
     return { target, headers, fetch: connections.fetch }
   }
 
-  function refused(answer: HttpResponse, verb: Verb): RollcallError {
-    return refusal(answer, { advice: adviceFor(verb, options, namespace), detail: messageOf(answer.text) })
+  function statusError(result: HttpResponse, verb: Verb): RollcallError {
+    return refusal(result, { advice: adviceFor(verb, options, namespace), detail: messageOf(result.text) })
   }
 
   return {
     async list(query, signal) {
       const { target, headers, fetch } = await prepare(query)
       const limits = { timeoutMs: TIMEOUT_MS, maxBytes: MAX_PAGE_BYTES, clock }
-      // The API server compresses answers above 128 KiB. A watch is not compressed: that would hold events back.
-      const asked = { target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
-      const answer = await reached(() => send(asked, { ...context, fetch, signal }), { target, signal })
-      if (answer.status !== 200) throw refused(answer, 'list')
-      if (!isJson(answer)) throw noJson(answer)
-      return readPage(parseBoundedJson(answer.text), kind)
+      // The API server compresses responses above 128 KiB. A watch is not compressed: that would hold events back.
+      const request = { target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
+      const result = await withNetworkError(() => send(request, { ...context, fetch, signal }), { target, signal })
+      if (result.status !== 200) throw statusError(result, 'list')
+      if (!isJson(result)) throw notJsonError(result)
+      return readPage(parseBoundedJson(result.text), kind)
     },
 
     async watch(query, signal) {
       const { target, headers, fetch } = await prepare({ watch: 'true', allowWatchBookmarks: 'true', ...query })
       const sentAt = context.now()
       const given = { headers: { Accept: 'application/json', ...headers }, signal }
-      const response = await reached(() => fetch(target, given), { target, signal })
+      const response = await withNetworkError(() => fetch(target, given), { target, signal })
       const { status, body } = response
       const receivedAt = context.now()
-      const answer = { target, status, headers: response.headers, sentAt, receivedAt }
-      if (status === 200 && isJson(answer)) return eventsOf(body ?? empty())
+      const result = { target, status, headers: response.headers, sentAt, receivedAt }
+      if (status === 200 && isJson(result)) return eventsOf(body ?? empty())
       // Read the body in any case, because an unread body keeps its connection open.
-      const text = await reached(() => readStart(body ?? empty(), MAX_REFUSAL_BYTES), { target, signal })
-      const told = withoutSecrets(text, [headers.Authorization ?? ''], '(token)')
-      throw status === 200 ? noJson(answer) : refused({ ...answer, text: told }, 'watch')
+      const text = await withNetworkError(() => readStart(body ?? empty(), MAX_ERROR_BYTES), { target, signal })
+      const redacted = withoutSecrets(text, [headers.Authorization ?? ''], '(token)')
+      throw status === 200 ? notJsonError(result) : statusError({ ...result, text: redacted }, 'watch')
     },
 
     close: () => connections?.close(),
@@ -109,7 +110,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
 }
 
 /** Runs `work`. If the connection fails, throws an error of {@link networkError} with advice for Kubernetes. */
-async function reached<T>(
+async function withNetworkError<T>(
   work: () => Promise<T>,
   { target, signal }: { target: string; signal: AbortSignal },
 ): Promise<T> {
@@ -139,13 +140,13 @@ function isJson({ headers }: Pick<HttpResponse, 'headers'>): boolean {
   return headers.get('content-type')?.startsWith('application/json') === true
 }
 
-function noJson({ headers, target }: Pick<HttpResponse, 'headers' | 'target'>): RollcallError {
+function notJsonError({ headers, target }: Pick<HttpResponse, 'headers' | 'target'>): RollcallError {
   const type = firstLine(headers.get('content-type') ?? 'no content type')
   const message = `${target} returned ${type} instead of JSON. Check that it is a Kubernetes API server.`
   return new RollcallError('bad_answer', message)
 }
 
-/** Returns the message of a `Status` object; an empty text if the body is no such object. */
+/** Returns the message of a `Status` object; an empty string if the body is something else. */
 function messageOf(text: string): string {
   try {
     const { message } = parseBoundedJson(text) as { message?: unknown }
@@ -163,7 +164,7 @@ export function missingVerb(verb: Verb, { options, namespace }: Pick<ApiOptions,
   return `The Role lacks the verb ${verb} on ${what} in namespace ${namespace} (see infra/kubernetes/rbac.yaml)`
 }
 
-/** What to do about a refusal, by status. */
+/** What to do about an error response, by status. */
 function adviceFor(verb: Verb, options: KubernetesOptions, namespace: string): Readonly<Record<number, string>> {
   const { path } = kubernetesKinds[options.resource]
   const down = 'The API server is failing, and rollcall will retry.'

@@ -7,20 +7,20 @@ import { readTokenFile, readValue } from '../../../runtime/value-file.ts'
 /** Where a pod finds the API server of its cluster and the credentials for it. */
 export interface InClusterConfig {
   readonly env: Readonly<Record<string, string | undefined>>
-  /** The folder with `token`, `ca.crt` and `namespace` of its service account. */
+  /** The directory with the service account's `token`, `ca.crt` and `namespace`. */
   readonly serviceAccount: string
 }
 
 /** The address of an API server, and the credentials for it. */
 export interface ApiTarget {
-  /** The address, without a slash at its end. */
+  /** The base URL, without a trailing slash. */
   readonly url: string
   readonly token?: string
   /** The certificates of the CA that an https:// server must have its certificate from. */
   readonly ca?: string
 }
 
-/** The standard places in a pod: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/ */
+/** The standard locations in a pod: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/ */
 export const podConfig: InClusterConfig = {
   env: process.env,
   serviceAccount: '/var/run/secrets/kubernetes.io/serviceaccount',
@@ -28,7 +28,7 @@ export const podConfig: InClusterConfig = {
 
 /**
  * Finds the API server, and reads its token and its CA. Call it for each request, because both files change while a pod runs. Throws
- * `not_in_cluster`, `token_unreadable` or `ca_unreadable`. Without a CA it gives no https:// server.
+ * `not_in_cluster`, `token_unreadable` or `ca_unreadable`. An https:// server always needs a CA file.
  */
 export async function findTarget(
   { server, tokenFile, caFile }: KubernetesOptions,
@@ -44,7 +44,7 @@ export async function findTarget(
   return { url, token, ca }
 }
 
-/** Finds the namespace: the configured one, else that of the pod. Throws `namespace_unknown` if there is neither. */
+/** Finds the namespace: the configured one, else the pod's. Throws `namespace_unknown` if there is neither. */
 export async function findNamespace(
   { namespace }: KubernetesOptions,
   { serviceAccount }: InClusterConfig,

@@ -46,7 +46,7 @@ export async function* readLines(chunks: AsyncIterable<Uint8Array>, maxBytes: nu
   }
 }
 
-/** Parses JSON. Throws `bad_answer` if the text is no JSON, or is nested deeper than any object of the API. */
+/** Parses JSON. Throws `bad_answer` if the text is not JSON, or is nested deeper than any object of the API. */
 export function parseBoundedJson(text: string): unknown {
   if (isDeep(text)) throw invalidResponse(`JSON nested more than ${MAX_DEPTH} levels deep`)
   try {
@@ -61,7 +61,7 @@ function isDeep(text: string): boolean {
   let depth = 0
   for (let index = 0; index < text.length; index++) {
     const code = text.charCodeAt(index)
-    if (code === QUOTE) index = endOfText(text, index + 1)
+    if (code === QUOTE) index = endOfString(text, index + 1)
     // `[` and `{` differ only in this bit, and so do `]` and `}`.
     else if ((code | 0x20) === 0x7b && ++depth > MAX_DEPTH) return true
     else if ((code | 0x20) === 0x7d) depth--
@@ -69,8 +69,8 @@ function isDeep(text: string): boolean {
   return false
 }
 
-/** Finds the closing quote of the text that begins at `from`, or the end if there is none. */
-function endOfText(text: string, from: number): number {
+/** Finds the closing quote of the string that begins at `from`, or the end if there is none. */
+function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); end >= 0; end = text.indexOf('"', end + 1)) {
     let escapes = 0
     while (text.charCodeAt(end - 1 - escapes) === BACKSLASH) escapes++

@@ -14,7 +14,7 @@ export interface ObjectStore {
 // Five times the default of `maxMembers`. With more entries the selector is probably wrong.
 const MAX_ENTRIES = 50_000
 
-/** Makes an empty store. */
+/** Creates an empty store. */
 export function createObjectStore(naming: Naming): ObjectStore {
   const readings = new Map<string, ObjectReading>()
   let entries = 0

@@ -1,3 +1,6 @@
+// List and watch, like the Reflector of client-go: list all objects, then watch from the list's resource version and apply each event to the store.
+// Invariant: the store is reported as current only at a list, an event or a bookmark. An open connection proves nothing, because a dead watch looks
+// like a quiet one. After two bookmark periods of silence the objects are listed again.
 import { RollcallError } from '../../../core/common/error.ts'
 import { excerpt } from '../../../core/common/excerpt.ts'
 import type { Naming } from '../../../core/sources/kubernetes-members.ts'
@@ -16,10 +19,10 @@ export interface Reflector {
 }
 
 /**
- * How far apart the proofs of a watch are, in ms. The API server sends a bookmark once a minute if anything in the cluster has changed. A
+ * The maximum time between two bookmarks, in ms. The API server sends a bookmark once a minute if anything in the cluster has changed. A
  * quarter of a minute is for its jitter.
  */
-export const PROOF_MS = 75_000
+export const BOOKMARK_MS = 75_000
 
 // 100 slices have 10,000 endpoints. With 500, as in client-go, a list of 5,000 pods would take 40 MB more memory.
 const PAGE_SIZE = 100
@@ -28,7 +31,7 @@ const MAX_PAGES = 500
 // The shortest watch of client-go. A watch is not authorized again while it lasts, so a longer one would hide a lost permission for longer.
 const WATCH_MS = 300_000
 /** How long the API server may take to begin a watch, in ms. */
-export const HEAD_MS = 15_000
+export const WATCH_START_MS = 15_000
 // A watch that ends earlier and gave no event did not work.
 const SHORT_MS = 2_500
 
@@ -62,16 +65,16 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
   let hasEvents = false
   let failure: RollcallError | undefined
 
-  /** How long to wait for the next event, in ms. Never longer than two proofs take, even if the clock was set back. */
-  const patienceMs = () => Math.min(2 * PROOF_MS, cursor.provenAt + 2 * PROOF_MS - now())
+  /** How long to wait for the next event, in ms. Never longer than two bookmark periods, even if the clock was set back. */
+  const idleLimitMs = () => Math.min(2 * BOOKMARK_MS, cursor.provenAt + 2 * BOOKMARK_MS - now())
 
-  async function read(own: AbortSignal): Promise<void> {
+  async function read(child: AbortSignal): Promise<void> {
     const query = { resourceVersion: cursor.resourceVersion, timeoutSeconds: String(seconds) }
-    const within = (ms: number, expected: string) => ({ ms, expected, signal: own, clock })
-    const head = within(HEAD_MS, 'the Kubernetes watch to start')
-    const events = (await withDeadline(() => api.watch(query, own), head))[Symbol.asyncIterator]()
+    const within = (ms: number, expected: string) => ({ ms, expected, signal: child, clock })
+    const head = within(WATCH_START_MS, 'the Kubernetes watch to start')
+    const events = (await withDeadline(() => api.watch(query, child), head))[Symbol.asyncIterator]()
     for (;;) {
-      const wait = within(patienceMs(), 'an event or a bookmark from Kubernetes')
+      const wait = within(idleLimitMs(), 'an event or a bookmark from Kubernetes')
       const { done, value: event } = await withDeadline(() => events.next(), wait)
       if (done) return
       if (event.type === 'error') {
@@ -93,7 +96,7 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
     if (signal.aborted || !(error instanceof RollcallError)) throw error
     failure = error
   }
-  if (patienceMs() <= 0) return 'watch silent for too long, listing again'
+  if (idleLimitMs() <= 0) return 'watch silent for too long, listing again'
   // The API server keeps only the changes of the last minutes. This error comes as a status or as an event.
   if (failure?.code === 'http_410') return 'watch expired, listing again'
   const hasWorked = hasEvents || now() - openedAt >= SHORT_MS
@@ -117,8 +120,8 @@ export async function list(
     let next = ''
     try {
       for (let pages = 0; pages < MAX_PAGES; pages++) {
-        const place = next === '' ? first : { continue: next }
-        const page = await api.list({ ...(limit !== undefined && { limit }), ...place }, signal)
+        const position = next === '' ? first : { continue: next }
+        const page = await api.list({ ...(limit !== undefined && { limit }), ...position }, signal)
         for (const object of page.items) objects.set(object)
         next = page.next
         if (next === '') return { objects, resourceVersion: page.resourceVersion }

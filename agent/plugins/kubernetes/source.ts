@@ -1,3 +1,5 @@
+// The `kubernetes` source. This file has the retry loop around reflector.ts, and falls back to polling if RBAC allows `list` but not `watch`.
+// `core/sources/kubernetes-members.ts` maps objects to members.
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'
 import type { Observation } from '../../../core/model/member.ts'
@@ -10,10 +12,10 @@ import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createApi, missingVerb } from './api.ts'
 import { createLatestQueue, type LatestQueue } from './latest-queue.ts'
-import { type Cursor, HEAD_MS, list, PROOF_MS, type Reflector, watchOnce } from './reflector.ts'
+import { type Cursor, WATCH_START_MS, list, BOOKMARK_MS, type Reflector, watchOnce } from './reflector.ts'
 import { findNamespace, podConfig, type InClusterConfig } from './in-cluster-config.ts'
 
-const HIDDEN =
+const ENDPOINTS_WARNING =
   'endpoints do not show terminating pods, so nodes reconnect to a node that has left: use resource: endpointslices'
 
 /** The event and the code for a watch that the Role does not allow. */
@@ -26,20 +28,20 @@ export interface KubernetesSeams {
 }
 
 // The shortest time from the start of a watch to the start of the next.
-const PACE_MS = 1_000
+const MIN_WATCH_GAP_MS = 1_000
 const BASE_MS = 1_000
-// While the API server refuses or does not answer. With it, a node is back in its mesh within 5 s of the end of an outage.
+// The maximum backoff while the API server fails. With it, a node is back in its cluster within 5 s of the end of an outage.
 const MAX_MS = 4_000
-// While the server gives the list, and only the watch fails.
+// The maximum backoff while lists succeed and only the watch fails.
 const MAX_LISTED_MS = 30_000
 
 /**
  * Lists the nodes behind the EndpointSlices, Endpoints or Pods of one namespace. `look` lists them once. `watch` lists them and then
  * follows the changes, which arrive at once. It repeats its list only when the API server shows that nothing was missed, about once a
- * minute. With `watch: false` the answer comes from the API server's cache, which may be a little behind.
+ * minute. With `watch: false` the response comes from the API server's cache, which may be a little behind.
  * The source makes its own connections, because the `fetch` of its context cannot be given a CA. A failure has one of the codes
- * `http_<status>`, `unreachable`, `timeout`, `bad_answer`, `tls_untrusted`, `tls_expired`, `tls_wrong_host`, `ca_unreadable`, `token_unreadable`, `not_in_cluster`,
- * `namespace_unknown`, `too_many`, `watch_cut` and `watch_ended`.
+ * `http_<status>`, `unreachable`, `timeout`, `bad_answer`, `tls_untrusted`, `tls_expired`, `tls_wrong_host`, `ca_unreadable`,
+ * `token_unreadable`, `not_in_cluster`, `namespace_unknown`, `too_many`, `watch_cut` and `watch_ended`.
  * https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes
  */
 export function createKubernetesSource(seams: KubernetesSeams = {}): Source<KubernetesOptions> {
@@ -49,7 +51,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
   async function open(options: KubernetesOptions, context: SourceContext): Promise<Reflector> {
     if (options.resource === 'endpoints' && !hasWarned) {
       hasWarned = true
-      emitEvent(context.log, { type: 'leaving_hidden', source: context.source }, HIDDEN)
+      emitEvent(context.log, { type: 'leaving_hidden', source: context.source }, ENDPOINTS_WARNING)
     }
     const basename = basenameFor(options.basename, context)
     const namespace = await findNamespace(options, inCluster)
@@ -59,7 +61,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
 
   return {
     options: kubernetesOptionsSchema,
-    periodMs: 2 * PROOF_MS,
+    periodMs: 2 * BOOKMARK_MS,
 
     async look(options, context) {
       const at = context.now()
@@ -67,7 +69,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
       try {
         const { objects, resourceVersion } = await list(reflector, context.signal)
         const found = { source: context.source, at, ...objects.read() }
-        // A person who looks wants to know what an agent will meet.
+        // `rollcall look` should show the RBAC error that an agent's watch would get.
         const refusal = context.listenOnly && options.watch ? await tryWatch(reflector, resourceVersion) : undefined
         if (refusal === undefined) return found
         const warning: Notice = { kind: 'warning', code: REFUSED, message: refusal }
@@ -102,14 +104,14 @@ interface ReflectorWatch {
 }
 
 /**
- * Whether the Role lacks the verb `watch`, which other libraries do not need. The list alone is enough, and is no failure: it is read at each
+ * Whether the Role lacks the verb `watch`, which other libraries do not need. That is not a failure: the source then polls the list at each
  * interval.
  */
-function isRefused(error: unknown): boolean {
+function isForbidden(error: unknown): boolean {
   return error instanceof RollcallError && error.code === 'http_403'
 }
 
-function refusalOf({ naming }: Reflector): string {
+function describeWatchForbidden({ naming }: Reflector): string {
   return `${missingVerb('watch', naming)}, so rollcall polls at each interval instead.`
 }
 
@@ -117,7 +119,7 @@ function refusalOf({ naming }: Reflector): string {
 async function tryWatch(reflector: Reflector, resourceVersion: string): Promise<string | undefined> {
   const { api, context, clock } = reflector
   const limit = {
-    ms: HEAD_MS,
+    ms: WATCH_START_MS,
     signal: context.signal,
     clock,
     expected: 'the Kubernetes watch to start',
@@ -126,7 +128,7 @@ async function tryWatch(reflector: Reflector, resourceVersion: string): Promise<
     await withDeadline((signal) => api.watch({ resourceVersion, timeoutSeconds: '1' }, signal), limit)
     return undefined
   } catch (error) {
-    if (isRefused(error)) return refusalOf(reflector)
+    if (isForbidden(error)) return describeWatchForbidden(reflector)
     throw error
   }
 }
@@ -155,8 +157,8 @@ async function followFrom(
     } catch (thrown) {
       if (signal.aborted) break
       if (!(thrown instanceof RollcallError)) throw thrown
-      if (reflector !== undefined && isRefused(thrown) && cursor.provenAt >= startedAt) {
-        if (!isPolling) emitEvent(log, { type: REFUSED, source }, refusalOf(reflector))
+      if (reflector !== undefined && isForbidden(thrown) && cursor.provenAt >= startedAt) {
+        if (!isPolling) emitEvent(log, { type: REFUSED, source }, describeWatchForbidden(reflector))
         isPolling = true
         await clock.sleep(jitter(intervalMs, clock), signal)
         continue
@@ -182,7 +184,7 @@ async function listAndWatch(
 ): Promise<string> {
   const { context, clock } = reflector
   const { source, now } = context
-  const askedAt = stamp()
+  const listedAt = stamp()
   const { objects, resourceVersion } = await list(reflector, signal)
   const heldVersion = cursor.resourceVersion
   cursor.resourceVersion = resourceVersion
@@ -192,16 +194,16 @@ async function listAndWatch(
     emitEvent(context.log, { type: 'source_went_back', source }, reason)
     return reason
   }
-  cursor.provenAt = askedAt
-  const publish = (at: number) => queue.answer(() => ({ source, at, holdsMs: PROOF_MS, ...objects.read() }))
-  publish(askedAt)
+  cursor.provenAt = listedAt
+  const publish = (at: number) => queue.publish(() => ({ source, at, holdsMs: BOOKMARK_MS, ...objects.read() }))
+  publish(listedAt)
 
   const watching = { cursor, objects, confirm: () => publish(stamp()), signal }
   for (;;) {
     const openedAt = now()
     const why = await watchOnce(reflector, watching)
     if (why !== undefined) return why
-    await clock.sleep(jitter(PACE_MS, clock) - (now() - openedAt), signal)
+    await clock.sleep(jitter(MIN_WATCH_GAP_MS, clock) - (now() - openedAt), signal)
     signal.throwIfAborted()
   }
 }

@@ -32,7 +32,7 @@ const cases: [SourceKind, (url: string) => Record<string, unknown>, object, numb
 ]
 
 for (const [kind, optionsOf, document, bytes] of cases) {
-  test(`${kind} reads an answer of ${bytes / MIB} MiB, and refuses one with a byte more`, async (t) => {
+  test(`${kind} reads a response of ${bytes / MIB} MiB, and refuses one with a byte more`, async (t) => {
     let size = bytes
     const answer: RequestListener = (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'application/json' })

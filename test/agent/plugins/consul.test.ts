@@ -171,7 +171,7 @@ const nodesOf = ({ members = [] }: Observation) => members.map(({ node }) => nod
 const codeOf = (observation: Observation) =>
   observation.outcome === 'failed' ? observation.error.code : observation.outcome
 
-describe('a look at Consul', () => {
+describe('a lookup in Consul', () => {
   it('lists every instance without waiting, and only those whose checks pass if wanted', async (t) => {
     const instances = [
       '10.0.0.1',
@@ -208,16 +208,13 @@ describe('a look at Consul', () => {
     const { observation } = await look(t, { datacenters }, { datacenters: ['dc1', 'dc2', 'dc3'] })
     assert.equal(observation.outcome, 'partial')
     assert.deepEqual(nodesOf(observation), [SELF, 'app@10.2.0.1'])
-    assert.match(
-      observation.outcome === 'partial' ? observation.reason : '',
-      /^\[consul\] expected 200 from http.*\?dc=dc3, got 500 No path to datacenter: /,
-    )
+    assert.match(observation.outcome === 'partial' ? observation.reason : '', /\?dc=dc3 .*500 No path to datacenter/)
   })
 
   it('says what to check when a token is refused', async (t) => {
     const { observation } = await look(t, { acl: acl('deny') }, { token: 'another' })
     const message = observation.outcome === 'failed' ? observation.error.message : ''
-    assert.match(message, /got 403 ACL not found: check token, .*service:read, node:read/)
+    assert.match(message, /403 ACL not found.*Check token.*service:read, node:read/)
   })
 })
 
@@ -274,7 +271,7 @@ describe('a watch of Consul', () => {
     }
   })
 
-  it('reads frequent changes at the pace of its interval, after the first two', async (t) => {
+  it('reads frequent changes at most once per interval, after the first two', async (t) => {
     const { consul, clock, next } = await follow(t)
     await next()
     for (const last of [2, 3]) {
@@ -309,9 +306,9 @@ describe('a watch of Consul', () => {
       consul.change([], { headers })
       const { outcome, members, ...rest } = await next()
       assert.deepEqual([outcome, members], ['partial', []])
-      assert.match(JSON.stringify(rest), /a server with a leader/)
+      assert.match(JSON.stringify(rest), /stale.*leader/)
       await consul.holds(1)
-      // Consul 1.15 says this in each answer to a query that has waited.
+      // Consul 1.15 says this in each response to a query that has waited.
       const streamed = { 'X-Consul-Query-Backend': 'streaming', 'X-Consul-KnownLeader': 'false' }
       consul.change(['10.0.0.1'], { headers: { ...streamed, 'X-Consul-LastContact': '0' } })
       assert.equal((await next()).outcome, 'complete')
@@ -392,7 +389,7 @@ describe('a watch of Consul', () => {
     await clock.advance(1)
     const observation = await hung
     assert.equal(codeOf(observation), 'timeout')
-    assert.match(observation.outcome === 'failed' ? observation.error.message : '', /web within 7000 ms, got none$/)
+    assert.match(observation.outcome === 'failed' ? observation.error.message : '', / 7000 ms .*\/web\.$/)
     consul.disconnect()
     while (clock.sleeping() === 0) await settled(consul)
     await clock.advance(INTERVAL_MS)
@@ -402,7 +399,7 @@ describe('a watch of Consul', () => {
     assert.equal(codeOf(await next()), 'unreachable')
   })
 
-  it('waits in each datacenter; one that fails makes the answer partial until it is back', async (t) => {
+  it('waits in each datacenter; one that fails makes the response partial until it is back', async (t) => {
     const datacenters = { dc1: ['10.0.0.1'], dc2: ['10.2.0.1'] }
     const { consul, clock, next } = await follow(t, { datacenters }, { datacenters: ['dc1', 'dc2'] })
     const first = await next()
@@ -497,7 +494,7 @@ describe('a node that registers itself in Consul', () => {
   const LEAVE = [`${MAINTENANCE}?enable=true&reason=leaving`, `/service/deregister/${encodeURIComponent(ID)}`]
   const paths = ({ changes }: ConsulAgent) => changes.map(({ path }) => path)
 
-  it('is registered before the first answer, then every third of a minute, and again after a failure', async (t) => {
+  it('is registered before the first response, then every third of a minute, and again after a failure', async (t) => {
     let status = 200
     const options = { register: true, tags: ['prod'], token: TOKEN }
     const { consul, clock, next } = await follow(t, { changeStatus: () => status }, { ...options, intervalMs: DAY_MS })
@@ -527,7 +524,7 @@ describe('a node that registers itself in Consul', () => {
     assert.equal(consul.changes[4]?.body, first.body)
   })
 
-  it('is not registered by default, nor by a look that only listens', async (t) => {
+  it('is not registered by default, nor by a lookup that only listens', async (t) => {
     const consul = await startConsulAgent(t)
     for (const [options, rest] of [
       [{}, {}],
@@ -592,6 +589,6 @@ describe('a node that registers itself in Consul', () => {
     const { signal } = new AbortController()
     const context = { source: 'consul', self: SELF, signal, now: () => 1_000, log, fetch }
     assert.deepEqual(nodesOf(await observe(createConsulSource(), parsed, context)), [SELF])
-    assert.match(JSON.stringify(log.lines), /could not be registered: .*403.*service:write/)
+    assert.match(JSON.stringify(log.lines), /registration_failed .*403.*service:write/)
   })
 })

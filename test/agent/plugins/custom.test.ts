@@ -53,9 +53,9 @@ async function mistake(path: string, options: unknown = null): Promise<string> {
     assert.ok(error instanceof RollcallError, String(error))
     assert.equal(error.code, 'config')
     assert.doesNotMatch(error.message, /\n/)
-    const place = `[config] ${folder}/rollcall.yaml: topologies.web.sources[1]["${path}"]`
-    assert.ok(error.message.startsWith(place), error.message)
-    return error.message.slice(place.length).replace(/^: /, '')
+    const location = `${folder}/rollcall.yaml: topologies.web.sources[1]["${path}"]`
+    assert.ok(error.message.includes(location), error.message)
+    return error.message.slice(error.message.indexOf(location) + location.length).replace(/^: /, '')
   }
   return assert.fail('expected a mistake, got none')
 }
@@ -126,7 +126,7 @@ describe('a custom source', () => {
     const path = await write(LISTS)
     const raw = (second: object) => ({ topologies: { web: { sources: [{ [path]: {} }, { [path]: second }] } } })
     const origin = { file: join(folder, 'rollcall.yaml'), env: {} }
-    assert.throws(() => parseConfig(raw({}), origin), /sources\[1\].*: expected a name of its own/)
+    assert.throws(() => parseConfig(raw({}), origin), /sources\[1\].*: .*\bname\b/)
     const { web } = parseConfig(raw({ name: 'second' }), origin).topologies
     assert.deepEqual(
       web?.sources.map(({ where }) => where?.path.at(-2)),
@@ -174,7 +174,7 @@ describe('a custom source', () => {
     const observation = await source.look(signal)
     const told = observation.outcome === 'failed' ? observation.error : assert.fail(observation.outcome)
     assert.equal(told.code, 'bad_observation')
-    assert.ok(told.message.startsWith(`[${source.id}] expected members, got others: `), told.message)
+    assert.ok(told.message.includes(`${source.id} returned no valid node`), told.message)
   })
 
   it('may fail with members, which are checked too', async () => {
@@ -209,7 +209,7 @@ describe('a plugin that returns a plain array', () => {
   it('gives a partial list if an entry is invalid, and fails if all are', async () => {
     const { outcome, members } = await lookAt(`['${A}', '10.0.0.2', null]`)
     assert.deepEqual([outcome, members], ['partial', [up(A)]])
-    assert.match(JSON.stringify(await lookAt("['10.0.0.2']")), /"bad_observation".*expected a node name/)
+    assert.match(JSON.stringify(await lookAt("['10.0.0.2']")), /"bad_observation".*no valid node.*10\.0\.0\.2/)
   })
 
   it('is told what to return if it returns something else', async () => {
@@ -256,44 +256,32 @@ describe('the watch of a plugin', () => {
     const source = await open(await write(text), { token: 'hunter2hunter2' })
     await assert.rejects(Array.fromAsync(source.watch(signal)), {
       code: 'source_threw',
-      message: /got https:\/\/…@h refused \*\*\*$/,
+      message: /failed: https:\/\/…@h refused \*\*\*$/,
     })
   })
 })
 
 describe('a mistake with a custom source gives one sentence', () => {
   const mistakes: [what: string, text: string, expected: RegExp][] = [
-    ['no export', 'export const mine = {}', /^expected a default export or one named source, got mine$/],
-    ['no exports', 'export {}', /^expected a default export or one named source, got no exports$/],
-    ['nothing at all', '', /^expected a source with look or watch, got an empty mapping/],
-    [
-      'a throw while it loads',
-      "throw new Error('no licence\\nmore')",
-      /^expected a module that loads, got no licence$/,
-    ],
-    [
-      'an import that is missing',
-      "import 'rollcall-has-no-such-thing'",
-      /^expected a module that loads, got Cannot find package/,
-    ],
-    ['no TypeScript that Node strips', 'enum A { b }', /^expected a module that loads, got .*enum/],
-    ['a function that throws', "export default () => { throw new Error('no') }", /^expected its function .* got no$/],
-    ['a function that gives nothing', 'export default () => {}', /^expected a source with look or watch, got nothing$/],
-    ['another thing', 'export default 5', /^expected a source with look or watch, got 5$/],
-    [
-      'look of another type',
-      "export default { look: 'ls' }",
-      /^expected look to be a function that asks once, got "ls"$/,
-    ],
+    ['no export', 'export const mine = {}', /default export.*exports: mine/],
+    ['no exports', 'export {}', /default export.*exports: none/],
+    ['nothing at all', '', /look or watch.* an empty map/],
+    ['a throw while it loads', "throw new Error('no licence\\nmore')", /cannot load.*: no licence$/],
+    ['an import that is missing', "import 'rollcall-has-no-such-thing'", /cannot load.*: Cannot find package/],
+    ['no TypeScript that Node strips', 'enum A { b }', /cannot load.*enum/],
+    ['a function that throws', "export default () => { throw new Error('no') }", /factory function.*: no$/],
+    ['a function that gives nothing', 'export default () => {}', /look or watch.* nothing$/],
+    ['another thing', 'export default 5', /look or watch.* 5$/],
+    ['look of another type', "export default { look: 'ls' }", /look must be a function.* "ls"$/],
     [
       'options of another type',
       'export default { look() {}, options: { url: 1 } }',
-      /^expected options with a function parse, got a mapping with url$/,
+      /parse function.* a map with url$/,
     ],
     [
       'options that it refuses',
-      "export default { look() {}, options: { parse() { throw new Error('expected url') } } }",
-      /^expected options that it takes, got expected url$/,
+      "export default { look() {}, options: { parse() { throw new Error('url is required') } } }",
+      /rejected its options: url is required$/,
     ],
   ]
   for (const [what, text, expected] of mistakes) {
@@ -303,20 +291,19 @@ describe('a mistake with a custom source gives one sentence', () => {
   }
 
   it('a file that is missing', async () => {
-    assert.equal(await mistake('./missing.ts'), `expected a file that can be read at ${folder}/missing.ts, got ENOENT`)
+    assert.ok((await mistake('./missing.ts')).endsWith(`${folder}/missing.ts (ENOENT)`))
   })
 
   it('a secret of its options is not shown', async () => {
     const path = await write(
       `import * as z from '${MINI}'\nexport default { options: z.strictObject({ token: z.number() }), look() {} }`,
     )
-    const hidden = 'expected a number, got text that is not shown here'
-    assert.equal(await mistake(path, { token: 'hunter2' }), `.token: ${hidden}`)
+    assert.match(await mistake(path, { token: 'hunter2' }), /^(?!.*hunter2)\.token: .*number/)
   })
 
   it('a secret that its own parser quotes is not shown', async () => {
     const path = await write('export default { look() {}, options: { parse({ token }) { throw new Error(token) } } }')
-    assert.equal(await mistake(path, { token: 'hunter2' }), 'expected options that it takes, got ***')
+    assert.match(await mistake(path, { token: 'hunter2' }), /rejected its options: \*\*\*$/)
   })
 
   it('a value of a variable is not shown, and has the type that its option wants', async () => {
@@ -335,34 +322,15 @@ describe('a mistake with a custom source gives one sentence', () => {
       members?.map(({ node }) => node),
       [A, B],
     )
-    await assert.rejects(
-      opened('hunter2'),
-      /port: expected a number, got another value from the environment variable PORT$/,
-    )
+    await assert.rejects(opened('hunter2'), /^(?!.*hunter2).*port: (?=.*number).*\bPORT\b/)
   })
 
   for (const [what, entry, expected] of [
-    [
-      'options that are no mapping',
-      { './a.ts': 5 },
-      /sources\[0\]\["\.\/a\.ts"\]: expected one path, and under it its options: a mapping/,
-    ],
-    [
-      'a name that is no text',
-      { './a.ts': { name: 5 } },
-      /sources\[0\]\["\.\/a\.ts"\]: expected one path, .* a mapping whose name is text/,
-    ],
-    [
-      'two in one entry',
-      { './a.ts': {}, './b.ts': {} },
-      /sources\[0\]\["\.\/a\.ts"\]: expected one path, and under it/,
-    ],
-    ['a path without ./', { 'a.ts': {} }, /unknown source "a\.ts", did you mean \.\/a\.ts\?$/],
-    [
-      'a kind that is misspelt',
-      { statik: { nodes: [] } },
-      /sources\[0\]\.statik: unknown source statik, did you mean static\?$/,
-    ],
+    ['options that are not a map', { './a.ts': 5 }, /sources\[0\]\["\.\/a\.ts"\]: .*options/],
+    ['a name that is not a string', { './a.ts': { name: 5 } }, /sources\[0\]\["\.\/a\.ts"\]: .*\bname\b/],
+    ['two in one entry', { './a.ts': {}, './b.ts': {} }, /sources\[0\]\["\.\/a\.ts"\]: .*\bone\b/],
+    ['a path without ./', { 'a.ts': {} }, /unknown source "a\.ts".* "?\.\/a\.ts/],
+    ['a kind that is misspelt', { statik: { nodes: [] } }, /sources\[0\]\.statik: unknown source .*\bstatic\b/],
   ] as const) {
     it(what, () => {
       const raw = { topologies: { web: { sources: [entry] } } }
@@ -374,7 +342,7 @@ describe('a mistake with a custom source gives one sentence', () => {
     const raw = { topologies: { web: { sources: [{ './a.ts': {} }] } } }
     assert.throws(() => parseFunctionConfig(raw, { file: 'rollcall.yaml', env: {} }), {
       code: 'config',
-      message: /sources\[0\]\["\.\/a\.ts"\]: unknown source "\.\/a\.ts"; known: static, dns/,
+      message: /sources\[0\]\["\.\/a\.ts"\]: unknown source .*static, dns/,
     })
   })
 })
@@ -424,7 +392,7 @@ sourceContract({
   },
   failing: {
     'a throw': fixture('throw', [], { code: 'api_down' }),
-    'an answer that is none': fixture('babble', [undefined], { code: 'bad_observation' }),
+    'a response that is none': fixture('babble', [undefined], { code: 'bad_observation' }),
     'nothing but bad entries': fixture('list', ['b', 'c'], { code: 'bad_observation' }),
   },
   hangs: async (_t: TestContext) => ({ options: { does: 'hang' }, asked: Promise.resolve() }),

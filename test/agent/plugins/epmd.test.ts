@@ -13,10 +13,10 @@ import { createFakeLog } from '../../support/fakes.ts'
 
 const SELF = 'app@127.0.0.1'
 
-/** Raw bytes, the registered names, or no answer. */
+/** Raw bytes, the registered names, or no response. */
 type Answer = Buffer | string | string[] | undefined
 
-/** An epmd on one loopback address that gives the same answer to every request. */
+/** An epmd on one loopback address that gives the same response to every request. */
 async function startEpmd(t: TestContext, answer: Answer, { host = '127.0.0.1', port = 0 } = {}) {
   const { promise: asked, resolve } = Promise.withResolvers<void>()
   const server: Server = createServer((socket) => {
@@ -64,8 +64,8 @@ sourceContract({
     'a name that is too long': fixture(['app', 'x'.repeat(300)], { nodes: [SELF] }),
   },
   failing: {
-    'an answer of nothing': fixture('', { code: 'epmd_garbled' }),
-    'an answer that was cut': fixture('\0\0\x11\x11name app at po', { code: 'epmd_garbled' }),
+    'a response of nothing': fixture('', { code: 'epmd_garbled' }),
+    'a response that was cut': fixture('\0\0\x11\x11name app at po', { code: 'epmd_garbled' }),
     'an HTTP server': fixture('HTTP/1.1 400 Bad Request\r\n\r\n', { code: 'epmd_garbled' }),
     'a name that breaks its line': fixture(['app', 'a\nb'], { code: 'epmd_garbled' }),
     'nothing but bad names': fixture(['a@b'], { code: 'bad_answer' }),
@@ -116,15 +116,12 @@ describe('the epmd source', () => {
     assert.deepEqual(nodesOf(await look({ port, hosts })), ['app@127.0.0.1', 'app@127.0.0.2', 'six@::1'])
   })
 
-  it('is partial when a host does not answer, and says which and why', async (t) => {
+  it('is partial when a host does not respond, and says which and why', async (t) => {
     const { port } = await startEpmd(t, ['app'])
     const observation = await look({ port, hosts: ['127.0.0.1', '127.0.0.9'] })
     assert.deepEqual(nodesOf(observation), ['app@127.0.0.1'])
     assert.equal(observation.outcome, 'partial')
-    assert.match(
-      observation.outcome === 'partial' ? observation.reason : '',
-      /epmd at 127\.0\.0\.9:\d+, got .*ECONNREFUSED/,
-    )
+    assert.match(observation.outcome === 'partial' ? observation.reason : '', /127\.0\.0\.9:\d+.*ECONNREFUSED/)
   })
 
   it('is partial if a host hangs until the timeout, and keeps the rest', async (t) => {
@@ -150,7 +147,7 @@ describe('the epmd source', () => {
       at: 1_000,
       outcome: 'complete',
       members: [],
-      reason: 'the epmd of 127.0.0.1 has app, app_2, db, rem-1, and none matches none',
+      reason: 'epmd on 127.0.0.1 has app, app_2, db, rem-1, and none matches none',
     })
   })
 
@@ -188,7 +185,7 @@ describe('its hosts file', () => {
     }
   }
 
-  it('is searched for in the working directory, then in the home folder, then in the folder of OTP, as OTP does', async (t) => {
+  it('is searched for in the working directory, then in the home directory, then in the directory of OTP, as OTP does', async (t) => {
     const all = {
       directory: "'127.0.0.1'.",
       HOME: "'127.0.0.2'.",
@@ -213,7 +210,7 @@ describe('its hosts file', () => {
     assert.deepEqual(nodesOf(both), ['app@127.0.0.1', 'app@127.0.0.2', 'app@127.0.0.3'])
   })
 
-  it('is read again at each look', async (t) => {
+  it('is read again at each lookup', async (t) => {
     const { folder, ...world_ } = await setUp(t, { HOME: "'127.0.0.2'." })
     assert.deepEqual(nodesOf(await world_.look()), ['app@127.0.0.2'])
     await writeFile(join(folder, 'HOME', '.hosts.erlang'), "'127.0.0.3'.")
@@ -225,7 +222,7 @@ describe('its hosts file', () => {
     assert.equal(error.code, 'hosts_file_missing')
     assert.match(
       error.message,
-      /directory\/\.hosts\.erlang or .*HOME\/\.hosts\.erlang or .*\/ROOTDIR\/\.hosts\.erlang, got none$/,
+      /directory\/\.hosts\.erlang or .*HOME\/\.hosts\.erlang or .*\/ROOTDIR\/\.hosts\.erlang\.$/,
     )
   })
 
@@ -234,7 +231,7 @@ describe('its hosts file', () => {
     await mkdir(join(folder, 'directory', '.hosts.erlang'), { recursive: true })
     const error = errorOf(await world_.look())
     assert.equal(error.code, 'hosts_file_missing')
-    assert.match(error.message, /expected to read .*, got EISDIR/)
+    assert.match(error.message, /directory\/\.hosts\.erlang .*EISDIR/)
   })
 
   it('with a mistake is a failure with the line, and one without hosts is a failure, not an empty list', async (t) => {

@@ -46,7 +46,7 @@ test('no output and exit code 0 mean that there is no node', async () => {
 test('any other exit code is a failure with the error output of the program, whatever it printed', async () => {
   const observation = await look(`echo ${B}; printf '%s stack\n' 'no such' more >&2; exit 3`)
   assert.equal(observation.outcome, 'failed')
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got 3: no such stack$/)
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /code 3: no such stack$/)
 })
 
 test('a program that does not exist is a failure', async () => {
@@ -57,7 +57,7 @@ test('a program that does not exist is a failure', async () => {
 
 test('a program that is killed is a failure', async () => {
   const observation = await look(`echo ${B}; kill -KILL $$`)
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got SIGKILL$/)
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /killed by SIGKILL/)
 })
 
 test('too much output is a failure', async () => {
@@ -95,7 +95,7 @@ test('a process that left the group of the program, and holds its pipes, delays 
   const pid = Number(written())
   t.after(() => process.kill(pid))
   ended.abort(new Error('enough'))
-  const observation = await soon('the end of the look', looked)
+  const observation = await soon('the end of the lookup', looked)
   assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
 })
 
@@ -152,7 +152,7 @@ test('JSON members keep all their fields', () => {
   assert.deepEqual(parseOutput(JSON.stringify([member])).members, [member])
 })
 
-test('an invalid entry makes the answer partial, and the rest is kept', () => {
+test('an invalid entry makes the response partial, and the rest is kept', () => {
   for (const text of [`${B}\nwarning: one is down\n`, `["${B}", {"name":"x"}]`, `["${B}", null]`]) {
     const answer = parseOutput(text)
     assert.equal(answer.outcome, 'partial', text)
@@ -161,16 +161,17 @@ test('an invalid entry makes the answer partial, and the rest is kept', () => {
 })
 
 test('a member that the program prints wrongly is named with its field, and null is a field that is absent', () => {
-  const cases: [unknown, string][] = [
-    [{ node: C, address: { host: 'h', port: 'http' } }, `"${C}": address.port: expected a number, got "http"`],
-    [{ node: C, meta: { weight: 3 } }, `"${C}": meta.weight: expected text, got 3`],
-    [{ node: C, status: 'down' }, `"${C}": status: expected up or leaving, got "down"`],
-    [{ host: 'h' }, 'a mapping with status, host: node: expected text, got nothing'],
+  const cases: [unknown, RegExp][] = [
+    [{ node: C, address: { host: 'h', port: 'http' } }, /"c@10\.0\.0\.3".*address\.port.*"http"/],
+    [{ node: C, meta: { weight: 3 } }, /"c@10\.0\.0\.3".*meta\.weight.*3/],
+    [{ node: C, status: 'down' }, /"c@10\.0\.0\.3".*status.*"down"/],
+    [{ host: 'h' }, /a map with status, host.*node/],
   ]
   for (const [entry, expected] of cases) {
     const { members, reason } = parseOutput(JSON.stringify([B, entry]))
     assert.deepEqual(members, [{ node: B, status: 'up' }])
-    assert.equal(reason, `1 of 2 entries are no members, the first is entry 2, ${expected}`)
+    assert.match(reason ?? '', /1 of 2 .*entry 2/)
+    assert.match(reason ?? '', expected)
   }
   const printed = JSON.stringify([{ node: `:"${B}"`, id: null, address: null, meta: null }])
   assert.deepEqual(parseOutput(printed), { outcome: 'complete', members: [{ node: B, status: 'up' }] })
@@ -193,7 +194,7 @@ test('a name with a port is a member', () => {
 })
 
 for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"members":{}}', '[1,2]', 'null']) {
-  test(`meaningless output like ${text} is a failure, not an empty answer`, () => {
+  test(`meaningless output like ${text} is a failure, not an empty response`, () => {
     assert.throws(() => parseOutput(text), { code: 'bad_output' })
   })
 }
@@ -233,7 +234,7 @@ sourceContract({
   lists: prints(`${C}\n${B}\n${C}\n`, { nodes: [B, C] }),
   nobody: () => ({ options: { command: ['true'] } }),
   flawed: {
-    'a line that is no name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
+    'a line that is not a name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
     'a name without host': prints(`["${B}", "c@"]`, { nodes: [B] }),
     'a member of a wrong type': prints(`["${B}", {"node":7}, null, [[]]]`, { nodes: [B] }),
     'a name with a NUL byte': prints(`${B}\nc@10.0.0.3\0`, { nodes: [B] }),
@@ -245,7 +246,7 @@ sourceContract({
     'no end in time': () => ({ options: { command: ['sleep', '10'], timeout: '50ms' }, code: 'timeout' }),
     ...Object.fromEntries(
       Object.entries(BAD_BODIES).flatMap(([what, body]) =>
-        // An empty output is a valid answer: there are no nodes.
+        // An empty output is a valid response: there are no nodes.
         body === '' ? [] : [[what, prints(body, { code: 'bad_output' })]],
       ),
     ),

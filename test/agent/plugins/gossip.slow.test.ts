@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
 import { findInterfaces } from '../../../agent/plugins/gossip/channel.ts'
 import { createLibclusterWire, heartbeatOf } from '../../../agent/plugins/gossip/libcluster.ts'
-import { createRollcallWire, type Heard } from '../../../agent/plugins/gossip/wire.ts'
+import { createRollcallWire, type DecodedDatagram } from '../../../agent/plugins/gossip/wire.ts'
 import { createGossipSource, type GossipSeams } from '../../../agent/plugins/gossip/source.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
 import type { Observation } from '../../../core/model/member.ts'
@@ -35,7 +35,7 @@ function beatOf(
 }
 
 /** The datagram of a node in rollcall's own format. */
-function words(
+function datagramOf(
   node: string,
   { secret, cluster, ...beat }: { secret?: string; cluster?: string } & Parameters<typeof beatOf>[1] = {},
 ) {
@@ -132,7 +132,11 @@ async function answering(
 }
 
 const at = CONTRACT_NOW
-const good = [words('app@10.0.0.1', { at }), words('app@10.0.0.2', { at }), words('app@10.0.0.1', { at: at + 1 })]
+const good = [
+  datagramOf('app@10.0.0.1', { at }),
+  datagramOf('app@10.0.0.2', { at }),
+  datagramOf('app@10.0.0.1', { at: at + 1 }),
+]
 
 sourceContract({
   name: 'gossip',
@@ -155,7 +159,7 @@ sourceContract({
   lists: (t) => answering(t, good),
   flawed: {
     'a datagram of another program': (t) => answering(t, [Buffer.from('M-SEARCH * HTTP/1.1'), ...good]),
-    'a name that is none': (t) => answering(t, [words('app', { at }), ...good]),
+    'a name that is none': (t) => answering(t, [datagramOf('app', { at }), ...good]),
     'a datagram of 60,000 bytes': (t) => answering(t, [Buffer.alloc(60_000), ...good]),
   },
   failing: {
@@ -232,14 +236,14 @@ describe('gossip', () => {
     const noted = found.then(() => (state.isFound = true))
     // The listeners do not report when they are ready, so the datagram is repeated until both have received it.
     while (!state.isFound) {
-      await group.send(words('b@h'))
+      await group.send(datagramOf('b@h'))
       await turn()
     }
     await noted
     for (const datagram of group.received) assert.match(datagram.toString(), /b@h/)
   })
 
-  test('a look for rollcall look gives the nodes that it heard in its time', TIMEOUT, async (t) => {
+  test('rollcall look gives the nodes that it heard in its time', TIMEOUT, async (t) => {
     const group = await joinGroup(t)
     const options = gossipOptionsSchema.parse({ ...fast, port: group.port }) as Record<string, unknown>
     listen(t, { options: { ...fast, port: group.port }, self: 'b@h' })
@@ -262,13 +266,13 @@ describe('gossip', () => {
     assert.ok(group.received.every((datagram) => datagram.includes('b@h')))
   })
 
-  test('a look of an agent announces the node, and lasts one heartbeat', TIMEOUT, async (t) => {
+  test('a lookup of an agent announces the node, and lasts one heartbeat', TIMEOUT, async (t) => {
     const group = await joinGroup(t)
     const options = gossipOptionsSchema.parse({ ...fast, port: group.port }) as Record<string, unknown>
     const config = { id: 'lan', kind: 'gossip', options }
     const source = await openSource(config, { topology: 'web', intervalMs: 0, self: 'a@h', log: createFakeLog() })
     let seen: Observation
-    // On a busy machine the look may end before the first heartbeat does. Then the source says that it has heard nothing.
+    // On a busy machine the lookup may end before the first heartbeat does. Then the source says that it has heard nothing.
     do seen = await source.look(new AbortController().signal)
     while (seen.outcome === 'failed' && ['nothing_heard', 'gossip_deaf'].includes(seen.error.code))
     assert.equal(seen.outcome, 'partial')
@@ -320,25 +324,25 @@ describe('gossip', () => {
     const source = listen(t, { options: { ...fast, port: group.port }, self: 'a@h' })
     await group.receive()
     const now = Date.now()
-    const said = Buffer.from(words('b@h', { at: now + 299_000 })).toString()
+    const said = Buffer.from(datagramOf('b@h', { at: now + 299_000 })).toString()
     const forged = Buffer.from(said.replace('"up"', '"leaving"'))
-    await group.send(words('b@h', { at: now - 3_600_000 }))
+    await group.send(datagramOf('b@h', { at: now - 3_600_000 }))
     await source.until(naming('b@h'))
     await group.send(forged)
-    await group.send(words('c@h', { at: now + 299_000 }))
+    await group.send(datagramOf('c@h', { at: now + 299_000 }))
     await source.until(naming('b@h', 'c@h'))
     await group.send(forged)
-    await group.send(words('b@h', { at: now - 3_600_000 }))
+    await group.send(datagramOf('b@h', { at: now - 3_600_000 }))
     const before = group.received.length
     assert.deepEqual(names(await source.until(() => group.received.length > before + 1)), ['b@h', 'c@h'])
-    assert.match(source.log.lines.join(), /without a secret says that a node leaves/)
+    assert.match(source.log.lines.join(), /leave notice without a secret/)
   })
 
   const strangers: [string, Record<string, unknown>, Uint8Array, RegExp | undefined][] = [
-    ['one without a secret', { secret: SECRET }, words('b@h'), /without a secret/],
-    ['one with a secret', {}, words('b@h', { secret: SECRET }), /with a secret/],
-    ['one with another secret', { secret: SECRET }, words('b@h', { secret: 'x' }), /another secret/],
-    ['one of another cluster', { cluster: 'a' }, words('b@h', { cluster: 'b' }), undefined],
+    ['one without a secret', { secret: SECRET }, datagramOf('b@h'), /without a secret/],
+    ['one with a secret', {}, datagramOf('b@h', { secret: SECRET }), /with a secret/],
+    ['one with another secret', { secret: SECRET }, datagramOf('b@h', { secret: 'x' }), /another secret/],
+    ['one of another cluster', { cluster: 'a' }, datagramOf('b@h', { cluster: 'b' }), undefined],
     ['one of libcluster', {}, heartbeatOf('b@h'), /other wire/],
     [
       'one of libcluster without a secret',
@@ -352,15 +356,15 @@ describe('gossip', () => {
       heartbeatOf('nonode@nohost'),
       /nonode@nohost.*start it with a name/,
     ],
-    ['one of rollcall in a mesh of libcluster', { wire: 'libcluster' }, words('b@h'), /other wire/],
+    ['one of rollcall in a cluster of libcluster', { wire: 'libcluster' }, datagramOf('b@h'), /other wire/],
     ['one of a later version', {}, Buffer.from('rollcall\x02\x00{}'), /another version/],
     [
       'one with a secret whose clock is 6 minutes ahead',
       { secret: SECRET },
-      words('b@h', { secret: SECRET, at: Date.now() + CLOCK_TOLERANCE_MS + 60_000 }),
+      datagramOf('b@h', { secret: SECRET, at: Date.now() + CLOCK_TOLERANCE_MS + 60_000 }),
       /clock/,
     ],
-    ['one of more than 1,400 bytes', {}, Buffer.concat([words('b@h'), Buffer.alloc(1_400, ' ')]), /not from gossip/],
+    ['one of more than 1,400 bytes', {}, Buffer.concat([datagramOf('b@h'), Buffer.alloc(1_400, ' ')]), /not gossip/],
   ]
   for (const [who, options, datagram, line] of strangers) {
     test(`ignores ${who}, and ${line === undefined ? 'does not mind' : 'says so once'}`, TIMEOUT, async (t) => {
@@ -395,12 +399,12 @@ describe('gossip', () => {
     const source = listen(t, { options: { ...fast, port: group.port, secret: SECRET }, self: 'a@h' })
     await group.receive()
     const now = Date.now()
-    const farewell = words('b@h', { secret: SECRET, at: now, status: 'leaving' })
-    await group.send(farewell)
+    const leaveNotice = datagramOf('b@h', { secret: SECRET, at: now, status: 'leaving' })
+    await group.send(leaveNotice)
     await source.until(naming('b@h leaving'))
-    await group.send(words('b@h', { secret: SECRET, at: now + 1 }))
+    await group.send(datagramOf('b@h', { secret: SECRET, at: now + 1 }))
     await source.until(naming('b@h'))
-    await group.send(farewell)
+    await group.send(leaveNotice)
     const before = group.received.length
     assert.deepEqual(names(await source.until(() => group.received.length > before + 1)), ['b@h'])
   })
@@ -409,8 +413,8 @@ describe('gossip', () => {
     const group = await joinGroup(t)
     const source = listen(t, { options: { ...fast, port: group.port, secret: SECRET }, self: 'a@h' })
     await group.receive()
-    await group.send(words('b@h', { secret: SECRET, at: Date.now() - 301_000 }))
-    await group.send(words('c@h', { secret: SECRET }))
+    await group.send(datagramOf('b@h', { secret: SECRET, at: Date.now() - 301_000 }))
+    await group.send(datagramOf('c@h', { secret: SECRET }))
     assert.deepEqual(names(await source.until((seen) => names(seen).includes('c@h'))), ['c@h'])
   })
 
@@ -438,7 +442,7 @@ describe('gossip', () => {
       isUp = true
       const mended = await source.until(() => true)
       assert.equal(mended.outcome, 'partial')
-      await group.send(words('b@h'))
+      await group.send(datagramOf('b@h'))
       await source.until(naming('b@h'))
     },
   )
@@ -469,10 +473,10 @@ describe('gossip', () => {
     const source = listen(t, { options: { ...interfaceOnly, heartbeat: '30s', port: group.port }, self: 'a@h' })
     source.until(() => false).catch(() => undefined)
     await group.receive()
-    const word = words('b@h', { cluster: 'x' })
+    const datagram = datagramOf('b@h', { cluster: 'x' })
     let sent = 0
     while (!source.log.lines.some((line) => line.includes('floods'))) {
-      for (let count = 0; count < 32; count++) await group.send(word)
+      for (let count = 0; count < 32; count++) await group.send(datagram)
       sent += 32
       assert.ok(sent < 100_000, 'expected a limit, got none')
       await turn()
@@ -546,7 +550,7 @@ describe('the datagrams', () => {
   })
 
   test('of rollcall show neither the node nor the cluster if they are encrypted', () => {
-    const sealed = Buffer.from(words('app@10.0.0.1', { secret: SECRET, cluster: 'blue' }))
+    const sealed = Buffer.from(datagramOf('app@10.0.0.1', { secret: SECRET, cluster: 'blue' }))
     assert.ok(!sealed.includes('app@') && !sealed.includes('blue'))
   })
 
@@ -562,7 +566,7 @@ describe('the datagrams', () => {
       const seeds = Object.values(wires).map(({ encode }) => Buffer.from(encode(beatOf('app@10.0.0.1')) ?? []))
       const counts: Record<string, number> = {}
       for (let count = 0; count < 25_000; count++) {
-        const heard: Heard = wire.decode(mutate(seeds[chance(seeds.length)] ?? Buffer.alloc(0), chance))
+        const heard: DecodedDatagram = wire.decode(mutate(seeds[chance(seeds.length)] ?? Buffer.alloc(0), chance))
         const kind = 'heartbeat' in heard ? 'heartbeat' : heard.refused
         counts[kind] = (counts[kind] ?? 0) + 1
       }
@@ -638,7 +642,7 @@ describe('the interfaces', () => {
   })
 
   test('that are missing are reported, with the existing ones', () => {
-    const message = /expected wlan0 with an IPv4 address, got lo \(127\.0\.0\.1\), eth0 \(10\.0\.0\.5\), eth1/
+    const message = /wlan0 with an IPv4 address.* lo \(127\.0\.0\.1\), eth0 \(10\.0\.0\.5\), eth1/
     assert.throws(() => findInterfaces(all, 'wlan0'), { code: 'gossip_interface', message })
   })
 })

@@ -40,23 +40,22 @@ function messageOf(observation: Observation): string {
   return observation.reason ?? assert.fail(JSON.stringify(observation))
 }
 
-/** Checks that a message has whole words, one part, one hint and one line. */
+/** Checks that a message is one line of whole words, and repeats no clause. */
 function assertSentence(message: string): void {
   for (const word of message.match(/w-[\w-]*/g) ?? []) assert.match(word, WORD, message)
-  assert.equal(message.match(/\[[a-z0-9]+\] /g)?.length, 1, message)
-  const clauses = message.split(/: |; /)
+  const clauses = message.split(/[:;.] /)
   assert.equal(new Set(clauses).size, clauses.length, message)
   assert.doesNotMatch(message, /\n|undefined|, \)/)
   assert.ok(message.length < 800, message)
 }
 
-/** A server with the same answer to every request. */
+/** A server with the same response to every request. */
 async function serve(t: TestContext, status: number, body: string): Promise<string> {
   const answer = (_request: unknown, response: ServerResponse) => void response.writeHead(status, JSON_TYPE).end(body)
   return (await serveLoopback(t, answer)).url
 }
 
-describe('the message about a failure with a cause is one sentence of whole words', () => {
+describe('the message about a failure with a cause is one line of whole words', () => {
   const problem = (detail: string) =>
     JSON.stringify({ type: 'about:blank', title: 'x', status: 503, code: 'no_answer_yet', detail })
   const sources: Record<string, (url: string) => object> = {
@@ -69,20 +68,20 @@ describe('the message about a failure with a cause is one sentence of whole word
     cloudmap: (endpoint) => ({ cloudmap: { endpoint, region: 'eu-west-1', namespace: 'a', service: 'b' } }),
   }
   const answers: [string, number, string][] = [
-    ['a refusal in plain text', 500, LONG],
-    ['a refusal in JSON', 500, JSON.stringify({ __type: 'InternalFailure', message: LONG })],
-    ['a text that is no JSON', 200, LONG],
+    ['an error response in plain text', 500, LONG],
+    ['an error response in JSON', 500, JSON.stringify({ __type: 'InternalFailure', message: LONG })],
+    ['a text that is not JSON', 200, LONG],
   ]
   const ours: typeof answers = [
     [
-      'a refusal with a failure of rollcall',
+      'an error response with a failure of rollcall',
       503,
-      problem(`[consul] expected JSON from ${LONG}, got ${LONG}: check url`),
+      problem(`${LONG} returned ${LONG} instead of JSON. Check url.`),
     ],
-    ['a refusal that says what to check', 404, problem('[consul] expected a service, got none: check url')],
+    ['an error response that says what to check', 404, problem('No such service. Check url.')],
   ]
   for (const [kind, source] of Object.entries(sources)) {
-    // Only a function has error answers in our own format.
+    // Only a function has error responses in our own format.
     for (const [what, status, body] of kind === 'function' ? [...answers, ...ours] : answers) {
       it(`${kind} at ${what}`, async (t) => {
         assertSentence(messageOf(await look(source(await serve(t, status, body)))))
@@ -90,11 +89,11 @@ describe('the message about a failure with a cause is one sentence of whole word
     }
   }
 
-  it('exec at a program that complains', async () => {
+  it('exec at a program that writes to stderr', async () => {
     // The text is no part of the script: rollcall hides the arguments of a program.
     const script = `echo ${Buffer.from(LONG).toString('base64')} | base64 -d >&2; exit 3`
     const message = messageOf(await look({ exec: { command: ['sh', '-c', script] } }))
-    assert.match(message, /got 3: w-0000-w /)
+    assert.match(message, /code 3: w-0000-w /)
     assertSentence(message)
   })
 
@@ -104,7 +103,8 @@ describe('the message about a failure with a cause is one sentence of whole word
 
   it('a custom source that throws', async () => {
     const message = messageOf(await look({ './own.js': null }))
-    assertSentence(message.replace('[./own.js]', '[own]'))
+    assertSentence(message)
+    assert.ok(message.includes('./own.js'), message)
   })
 
   it('dns if each question fails', async () => {
@@ -114,7 +114,7 @@ describe('the message about a failure with a cause is one sentence of whole word
   })
 
   it('function if its sources fail', async (t) => {
-    const message = `[dns] expected an answer from ${LONG.slice(0, 98)}, got none: is it reachable from here?`
+    const message = `Timed out querying ${LONG.slice(0, 98)}. Check that it is reachable.`
     const failed = { outcome: 'failed', ageMs: 9_000, error: { code: 'dns_timeout', message } }
     const members = { members: [{ node: SELF, status: 'up' }], topology: 'web', revision: 'r', ageMs: 9_000 }
     const sources = [
@@ -123,8 +123,8 @@ describe('the message about a failure with a cause is one sentence of whole word
     ]
     const url = await serve(t, 200, JSON.stringify({ ...members, outcome: 'failed', stale: true, sources }))
     const told = messageOf(await look({ function: { url } }))
-    assert.match(told, /one is failed \(dns_timeout, expected an answer from w-0000-w .*, got none\), two is failed/)
-    assert.equal(told.match(/\[/g)?.length, 1, told)
+    assert.match(told, /one failed \(dns_timeout, Timed out querying w-0000-w [^.]*\), two failed/)
+    assert.doesNotMatch(told, /reachable/)
   })
 })
 
@@ -146,23 +146,16 @@ describe('a text from outside in a message', () => {
     assert.match(showTerm(Array.from({ length: 30 }, (_, index) => index + 300)), /^\[300,.*,319,…\]$/)
   })
 
-  it('is quoted without its part and its advice', () => {
+  it('is quoted without its advice', () => {
     assert.equal(
-      factOf('[dns] expected A a.test from udp://[::1]:53, got none: is it up?'),
-      'expected A a.test from udp://[::1]:53, got none',
+      factOf('Cannot reach udp://[::1]:53 for a.test. Check that it is up.'),
+      'Cannot reach udp://[::1]:53 for a.test',
     )
     assert.equal(factOf('no sentence of ours: at all'), 'no sentence of ours: at all')
   })
 
-  it('reads whole beside others, with the part once where they share it', () => {
-    const kind = 'the node calls itself b@vm: a short name; set RELEASE_DISTRIBUTION=name'
-    const messages = [
-      `[x] ${kind}`,
-      `[x] ${kind}`,
-      '[y] expected c, got d: check it',
-      '[x] expected e, got f: check it',
-    ]
-    const expected = `[x] ${kind}; ${kind}; [y] expected c, got d: check it; [x] expected e, got f: check it`
-    assert.equal(joinMessages(messages), expected)
+  it('stays a whole sentence beside others', () => {
+    const messages = ['b@vm has a short name', 'Cannot reach c. Check it.', 'no instance of d']
+    assert.equal(joinMessages(messages), 'b@vm has a short name. Cannot reach c. Check it. no instance of d')
   })
 })

@@ -122,7 +122,7 @@ describe('the name of a plugin package', () => {
     for (const name of ['acme/nomad', 'nomad-plugin', '@acme/nomad@1.0.0']) {
       assert.throws(parse({ [name]: {} }), { message: /an npm package named @scope\/name or rollcall-name/ }, name)
     }
-    assert.throws(parse({ 'cloud-map': {} }), { message: /did you mean cloudmap\?$/ })
+    assert.throws(parse({ 'cloud-map': {} }), { message: /did you mean "?cloudmap"?\?/i })
   })
 
   it('needs a map of options', () => {

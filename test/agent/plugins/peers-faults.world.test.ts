@@ -17,32 +17,32 @@ import { createFakeLog, createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { joinGroup } from '../../support/multicast-group.ts'
 
-// The results of libcluster, gen_cluster and dns_cluster for the same answers were measured, or read in their code.
+// The results of libcluster, gen_cluster and dns_cluster for the same responses were measured, or read in their code.
 
 const SELF = 'app@10.0.0.1'
 const [B, C] = ['app@10.0.0.2', 'app@10.0.0.3'] as const
 const HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
 const STEP_MS = 10_000
 
-/** A service that lists nodes. A test can change its answer. */
-interface Place {
+/** A service that lists nodes. A test can change its response. */
+interface FakeService {
   readonly kind: string
   readonly options: Record<string, unknown>
-  say(what: Saying): Promise<void>
+  say(what: Reply): Promise<void>
 }
 
-/** The listed hosts, or another answer: a body with any status, a special answer, or none at all. */
-type Saying =
+/** The listed hosts, or another response: a body with any status, a special response, or none at all. */
+type Reply =
   | { hosts: readonly string[]; odd?: boolean }
   | { status?: number; body: string }
   | { handle: RequestListener }
   | 'gone'
 
-type Opens = (t: TestContext) => Promise<Place>
+type Opens = (t: TestContext) => Promise<FakeService>
 
 const json = (value: unknown) => JSON.stringify(value)
 
-/** A service with HTTP. `listing` creates the body of an answer with these hosts, and with one invalid entry if `odd` is set. */
+/** A service with HTTP. `listing` creates the body of a response with these hosts, and with one invalid entry if `odd` is set. */
 function http(
   kind: string,
   {
@@ -56,20 +56,20 @@ function http(
   },
 ): Opens {
   return async (t) => {
-    let saying: Saying = { hosts: HOSTS }
+    let reply: Reply = { hosts: HOSTS }
     const { url } = await serveLoopback(t, (request, response) => {
-      if (saying === 'gone') return void request.socket.destroy()
-      if ('handle' in saying) return saying.handle(request, response)
-      if ('body' in saying) return void response.writeHead(saying.status ?? 200).end(saying.body)
+      if (reply === 'gone') return void request.socket.destroy()
+      if ('handle' in reply) return reply.handle(request, response)
+      if ('body' in reply) return void response.writeHead(reply.status ?? 200).end(reply.body)
       response.writeHead(200, { 'Content-Type': 'application/json', ...headers })
-      response.end(listing(saying.hosts, saying.odd ?? false))
+      response.end(listing(reply.hosts, reply.odd ?? false))
     })
     const address = kind === 'kubernetes' ? { server: url } : { url }
     return {
       kind,
       options: { ...address, ...options },
       async say(next) {
-        saying = next
+        reply = next
       },
     }
   }
@@ -127,7 +127,7 @@ const rollcall = http('function', {
   listing: (hosts, odd) =>
     json({
       topology: 'web',
-      // The revision changes with the answer, as when a function has asked its source again.
+      // The revision changes with the response, as when a function has asked its source again.
       revision: `r${hosts.join()}${odd}`,
       outcome: 'complete',
       ageMs: 0,
@@ -140,14 +140,14 @@ const rollcall = http('function', {
     }),
 })
 
-/** A DNS server over HTTP. Answers with another status or body are not DNS, so a DNS failure has its own answer. */
+/** A DNS server over HTTP. Answers with another status or body are not DNS, so a DNS failure has its own response. */
 const dns: Opens = async (t) => {
-  let saying: Saying = { hosts: HOSTS }
+  let reply: Reply = { hosts: HOSTS }
   const { url } = await serveLoopback(t, (request, response) => {
-    if (saying === 'gone') return void request.socket.destroy()
-    if ('handle' in saying) return saying.handle(request, response)
-    if ('body' in saying) return void response.writeHead(saying.status ?? 200).end(saying.body)
-    const { hosts, odd } = saying
+    if (reply === 'gone') return void request.socket.destroy()
+    if ('handle' in reply) return reply.handle(request, response)
+    if ('body' in reply) return void response.writeHead(reply.status ?? 200).end(reply.body)
+    const { hosts, odd } = reply
     const targets = odd ? [...hosts.map(hostname), `${'x'.repeat(63)}.`.repeat(4).slice(0, 252)] : hosts.map(hostname)
     answerDns(targets)(request, response)
   })
@@ -155,7 +155,7 @@ const dns: Opens = async (t) => {
     kind: 'dns',
     options: { query: 'web.test', types: ['SRV'], server: url },
     async say(next) {
-      saying = next
+      reply = next
     },
   }
 }
@@ -180,11 +180,11 @@ const exec: Opens = async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-faults-'))
   t.after(() => rm(folder, { recursive: true }))
   const file = join(folder, 'nodes')
-  const say = async (saying: Saying) => {
-    if (saying === 'gone') await rm(file)
-    else if ('hosts' in saying)
-      await writeFile(file, json([...saying.hosts.map((host) => `app@${host}`), ...(saying.odd ? ['app@'] : [])]))
-    else if ('body' in saying) await writeFile(file, saying.body)
+  const say = async (reply: Reply) => {
+    if (reply === 'gone') await rm(file)
+    else if ('hosts' in reply)
+      await writeFile(file, json([...reply.hosts.map((host) => `app@${host}`), ...(reply.odd ? ['app@'] : [])]))
+    else if ('body' in reply) await writeFile(file, reply.body)
   }
   await say({ hosts: HOSTS })
   return { kind: 'exec', options: { command: ['cat', file] }, say }
@@ -192,8 +192,8 @@ const exec: Opens = async (t) => {
 
 /** An agent in a formed mesh whose only source uses the service. It has the test's clock and a real network. */
 async function setUp(t: TestContext, opens: Opens) {
-  const place = await opens(t)
-  const { kind, options } = place
+  const service = await opens(t)
+  const { kind, options } = service
   const names = kind === 'dns' ? HOSTS.map((host) => `app@${hostname(host)}`) : [SELF, B, C]
   const [self = '', ...others] = names
   const raw = { node: self, topologies: { web: { interval: '5s', sources: [{ [kind]: options }] } } }
@@ -244,7 +244,7 @@ async function setUp(t: TestContext, opens: Opens) {
   assert.deepEqual([...mesh.links].sort(), others)
 
   return {
-    place,
+    service,
     pass,
     events,
     lines: log.lines,
@@ -262,7 +262,7 @@ async function setUp(t: TestContext, opens: Opens) {
   }
 }
 
-const places: [string, Opens][] = [
+const services: [string, Opens][] = [
   ['dns', dns],
   ['rancher', rancher],
   ['kubernetes', kubernetes],
@@ -272,14 +272,14 @@ const places: [string, Opens][] = [
 ]
 
 const DISCONNECTS = 'libcluster: disconnects everybody'
-const nobody: Saying = { hosts: [] }
-const oneOdd: Saying = { hosts: HOSTS, odd: true }
-const refuses = (status: number): Saying => ({
+const nobody: Reply = { hosts: [] }
+const oneOdd: Reply = { hosts: HOSTS, odd: true }
+const refuses = (status: number): Reply => ({
   status,
   body: json({ kind: 'Status', status: 'Failure', message: 'no', code: status }),
 })
 
-const faults: [place: string, opens: Opens, fault: string, saying: Saying, elsewhere: string, expected: string][] = [
+const faults: [service: string, opens: Opens, fault: string, reply: Reply, elsewhere: string, expected: string][] = [
   ['dns', dns, 'SERVFAIL', { handle: answerDns([], 2) }, DISCONNECTS, 'failed dns_servfail'],
   ['dns', dns, 'REFUSED', { handle: answerDns([], 5) }, DISCONNECTS, 'failed dns_refused'],
   ['dns', dns, 'a resolver that is gone', 'gone', DISCONNECTS, 'failed'],
@@ -314,10 +314,10 @@ const faults: [place: string, opens: Opens, fault: string, saying: Saying, elsew
 ]
 
 describe('a fault of a source removes no node while it lasts, and is reported', () => {
-  for (const [place, opens, fault, saying, elsewhere, expected] of faults) {
-    it(`${place}: ${fault} (${elsewhere})`, { timeout: 600_000 }, async (t) => {
-      const { place: asked, pass, report, assertWhole, lines } = await setUp(t, opens)
-      await asked.say(saying)
+  for (const [service, opens, fault, reply, elsewhere, expected] of faults) {
+    it(`${service}: ${fault} (${elsewhere})`, { timeout: 600_000 }, async (t) => {
+      const { service: asked, pass, report, assertWhole, lines } = await setUp(t, opens)
+      await asked.say(reply)
       // Much longer than the grace (1 min) and `confirm` (5 min).
       await pass(15 * 60_000)
       assertWhole()
@@ -335,11 +335,11 @@ describe('a fault of a source removes no node while it lasts, and is reported', 
   }
 })
 
-describe('a correct answer still counts', () => {
-  for (const [name, opens] of places) {
-    it(`${name}: a node that it omits is removed, and no other`, { timeout: 600_000 }, async (t) => {
-      const { place, pass, links } = await setUp(t, opens)
-      await place.say({ hosts: HOSTS.slice(0, 2) })
+describe('a correct response still counts', () => {
+  for (const [name, opens] of services) {
+    it(`${name}: a missing node is removed, and no other`, { timeout: 600_000 }, async (t) => {
+      const { service, pass, links } = await setUp(t, opens)
+      await service.say({ hosts: HOSTS.slice(0, 2) })
       await pass(15 * 60_000)
       assert.deepEqual(links().length, 1)
     })
@@ -359,14 +359,14 @@ describe('whatever arrives from outside, the agent does not throw and removes no
   }
   const bodies: Record<string, string> = {
     ...BAD_BODIES,
-    'a mapping of wrong types': json(wrongTypes),
+    'a map of wrong types': json(wrongTypes),
     'NUL bytes in names': json(['app@10.0.0.2\0', 'app@\0']),
   }
-  for (const [name, opens] of places) {
+  for (const [name, opens] of services) {
     it(`${name}, one after the other`, { timeout: 600_000 }, async (t) => {
-      const { place, pass, report, assertWhole, events } = await setUp(t, opens)
+      const { service, pass, report, assertWhole, events } = await setUp(t, opens)
       for (const [what, body] of Object.entries(bodies)) {
-        await place.say({ body })
+        await service.say({ body })
         await pass(60_000)
         assertWhole()
         // An empty output of a program means that there are no nodes. Everything else is a failure.
@@ -376,16 +376,16 @@ describe('whatever arrives from outside, the agent does not throw and removes no
         else assert.match(report()?.error?.code ?? '', /^(?!internal$)[a-z][a-z0-9_]*$/, what)
       }
       assert.ok(!events.includes('plan_failed'))
-      await place.say({ hosts: HOSTS })
+      await service.say({ hosts: HOSTS })
       await pass(60_000)
       assertWhole()
       assert.equal(report()?.outcome, 'complete')
     })
 
     if (name === 'exec') continue
-    it(`${name}, an answer of 100 MB and more`, { timeout: 600_000 }, async (t) => {
-      const { place, pass, report, assertWhole } = await setUp(t, opens)
-      await place.say({ handle: flooding('[') })
+    it(`${name}, a response of 100 MB and more`, { timeout: 600_000 }, async (t) => {
+      const { service, pass, report, assertWhole } = await setUp(t, opens)
+      await service.say({ handle: flooding('[') })
       await pass(60_000)
       assertWhole()
       assert.equal(report()?.outcome, 'failed')

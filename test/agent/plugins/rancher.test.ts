@@ -114,7 +114,7 @@ describe('the rancher source', () => {
       at: 1_000,
       outcome: 'complete',
       members: [],
-      reason: 'the service has no container that runs',
+      reason: 'the service has no running container',
     })
   })
 
@@ -148,7 +148,7 @@ describe('the rancher source', () => {
     const observation = await look(t, metadataService({ stacks: [] }), { stack: 'mesh', service: 'web' })
     assert.match(
       observation.outcome === 'failed' ? observation.error.message : '',
-      /^\[rancher\] expected 200 from http:.*\/latest\/stacks\/mesh\/services\/web, got 404 .*Not found.*: check stack and service/,
+      /\/latest\/stacks\/mesh\/services\/web .*404 .*Not found.*Check stack and service/,
     )
   })
 
@@ -164,13 +164,13 @@ describe('the rancher source', () => {
 })
 
 // The third column is the result of libcluster 3.5.0 with two known and connected nodes.
-describe('an answer with which libcluster disconnects all nodes or crashes', () => {
+describe('a response with which libcluster disconnects all nodes or crashes', () => {
   const table: [what: string, handle: RequestListener, libcluster: string, here: string][] = [
-    ['a 500', says('oops', 500), 'cuts all', 'http_500'],
-    ['a 404', metadataService({ stacks: [] }), 'cuts all', 'http_404'],
-    ['an empty list', says('[]'), 'cuts all', 'no_service'],
-    ['no key containers', says('{"name":"web"}'), 'cuts all', 'bad_answer'],
-    ['no containers', web(), 'cuts all', 'complete'],
+    ['a 500', says('oops', 500), 'disconnects all', 'http_500'],
+    ['a 404', metadataService({ stacks: [] }), 'disconnects all', 'http_404'],
+    ['an empty list', says('[]'), 'disconnects all', 'no_service'],
+    ['no key containers', says('{"name":"web"}'), 'disconnects all', 'bad_answer'],
+    ['no containers', web(), 'disconnects all', 'complete'],
     ['a page', says('<html></html>'), 'crashes', 'bad_answer'],
     ['a container without ips', web(A, { name: 'x', state: 'running' }), 'crashes', 'partial'],
     ['a container with no address in ips', web(A, { ...B, ips: [] }), 'crashes', 'partial'],
@@ -180,7 +180,7 @@ describe('an answer with which libcluster disconnects all nodes or crashes', () 
       const observations = [await look(t, web(A, B, C)), await look(t, handle)]
       const links = ['app@10.42.0.2', 'app@10.42.0.3']
       let state: State | undefined
-      // One answer every 5 s, for much longer than grace and `confirm`.
+      // One response every 5 s, for much longer than grace and `confirm`.
       for (let round = 0; round < 200; round++) {
         const now = 1_000_000 + 5_000 * round
         const observation = { ...(observations[Math.min(round, 1)] as Observation), at: now }

@@ -87,7 +87,7 @@ suite('The sources of AWS beside moto, over the wire', {
       at: 1_000,
       outcome: 'complete',
       members: [],
-      reason: 'no instance that runs with the tags cluster=other',
+      reason: 'no running instance with the tags cluster=other',
     })
   })
 

@@ -87,7 +87,7 @@ describe('the controller in the runtime client of Lambda', {
     await until('no hidden connection', async () => (await answers('nodes(hidden)')) === '[]')
   })
 
-  it('takes out no node that the source omits', async (t) => {
+  it('removes no node that is missing from the source', async (t) => {
     const other = await startWith({ static: { nodes: NODES.slice(1) } })
     t.after(other.close)
     await call(other)
@@ -137,7 +137,7 @@ describe('the controller in the runtime client of Lambda', {
   it('fails with the cause if a node that runs stays outside', async (t) => {
     const late = await startErl({ name: LATE, cookie: 'another', epmdPort: epmd.port })
     t.after(() => late.kill())
-    await assert.rejects(call(), /late@127.* to accept the cookie/)
+    await assert.rejects(call(), /late@127.*cookie/)
     assert.equal(await answers('length(nodes())'), '4')
     assert.ok(!lambda.logs().includes(COOKIE))
   })

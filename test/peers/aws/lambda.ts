@@ -62,7 +62,7 @@ export async function startLambda(
 }
 
 /**
- * Runs the `handler` from the `index.mjs` of a folder in AWS's own runtime interface client. That gets its calls, one at a time, from a
+ * Runs the `handler` from the `index.mjs` of a directory in AWS's own runtime interface client. That gets its calls, one at a time, from a
  * Runtime API that this process serves: https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html
  */
 export async function startHandler(
@@ -198,7 +198,7 @@ function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Res
 async function eventOf(request: Request, front: Front): Promise<object> {
   const { host, pathname, searchParams, search } = new URL(request.url)
   const body = Buffer.from(await request.arrayBuffer())
-  // Compressed bytes are no text, so every front encodes them.
+  // Compressed bytes are not a string, so every front encodes them.
   const isBinary = front === 'http-api' || request.headers.has('content-encoding')
   const isBase64Encoded = isBinary && body.length > 0
   return {

@@ -50,7 +50,7 @@ describe('the Lambda handler', { skip }, () => {
     const lambda = await startLambda({ ROLLCALL_CONFIG: '{"token":"hunter2"' })
     t.after(lambda.close)
     assert.deepEqual(await refusal(await lambda.fetch('/v1/topologies')), [503, 'config'])
-    const isLogged = () => lambda.logs().includes('expected the config as JSON in ROLLCALL_CONFIG')
+    const isLogged = () => /^(?=.*JSON).*ROLLCALL_CONFIG/m.test(lambda.logs())
     await until('the log line', isLogged, { hint: lambda.logs })
     assert.doesNotMatch(lambda.logs(), /hunter2/)
   })

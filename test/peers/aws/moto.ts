@@ -33,7 +33,7 @@ export async function startMoto(): Promise<Moto> {
     const response = await fetch(`${url}/moto-api/reset`, { method: 'POST' })
     if (!response.ok) throw new Error(`expected moto to be reset, got ${response.status}`)
   }
-  await until('moto to answer', async () => (await reset(), true), { hint: () => output })
+  await until('moto to respond', async () => (await reset(), true), { hint: () => output })
   return {
     url,
     reset,

@@ -114,13 +114,15 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     assert.deepEqual(nodesOf(await look(open, { service: 'checked', health: 'passing' })), [SELF])
   })
 
-  test('lists ten instances whether none, one, nine or ten of them are sick', async () => {
+  test('lists ten instances whether none, one, nine or ten of them are unhealthy', async () => {
     const all = Array.from({ length: 10 }, (_, index) => `10.0.1.${index + 10}`)
-    for (const sick of [0, 1, 9, 10]) {
+    for (const unhealthy of [0, 1, 9, 10]) {
       for (const [index, address] of all.entries()) {
-        await register(open, 'sick', address, { Check: { TTL: '1h', Status: index < sick ? 'critical' : 'passing' } })
+        await register(open, 'unhealthy', address, {
+          Check: { TTL: '1h', Status: index < unhealthy ? 'critical' : 'passing' },
+        })
       }
-      const seen = await look(open, { service: 'sick' })
+      const seen = await look(open, { service: 'unhealthy' })
       assert.deepEqual([seen.outcome, nodesOf(seen)], ['complete', all.map((address) => `app@${address}`)])
     }
   })
@@ -137,10 +139,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     assert.deepEqual(await find({ tags: ['prod', 'blue'] }), ['app@10.0.2.1'])
     assert.deepEqual(await find({ filter: 'Service.Meta.rack == "b"' }), ['app@10.0.2.2'])
     const wrong = await look(open, { service: 'tagged', filter: 'rack is b' })
-    assert.match(
-      wrong.outcome === 'failed' ? wrong.error.message : '',
-      /got [45]00 .* boolean expression .*: check filter, /,
-    )
+    assert.match(wrong.outcome === 'failed' ? wrong.error.message : '', / [45]00 .* boolean expression .*Check filter/)
     await open.call('PUT', '/v1/agent/service/maintenance/tagged-10.0.2.1?enable=true')
     for (const health of ['any', 'passing']) {
       const { members } = await look(open, { service: 'tagged', health })
@@ -179,7 +178,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     return { agent, listen, links }
   }
 
-  test('lets two nodes form their mesh whose check is their own readiness, and keeps it while both are sick', async (t) => {
+  test('lets two nodes form their cluster whose check is their own readiness, and keeps it while both are unhealthy', async (t) => {
     const [port, service] = [await freePort(), 'ready']
     const nodes = ['a@127.0.0.51', 'b@127.0.0.52']
     const agents = await Promise.all(nodes.map((node) => startAgent(t, node, { port, service })))
@@ -200,11 +199,11 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
       await open.call('PUT', path)
       await register(open, service, hostOf(node), { Check: { TTL: '1h', Status: 'critical' }, ...named(node) })
     }
-    await until('both to be sick', async () => (await states()) === 'critical,critical')
-    const sickAt = Date.now()
-    // Three times as long as an absent node is kept in so small a mesh.
+    await until('both to be unhealthy', async () => (await states()) === 'critical,critical')
+    const unhealthyAt = Date.now()
+    // Three times as long as an absent node is kept in so small a cluster.
     const askedAt = () => agents[0]?.agent.plan()?.topologies['web']?.sources['consul']?.at ?? 0
-    await until('more answers', () => askedAt() > sickAt + 3_000)
+    await until('more responses', () => askedAt() > unhealthyAt + 3_000)
     const links = await Promise.all(agents.map((each) => each.links()))
     assert.deepEqual(links, nodes.toReversed())
   })
@@ -293,7 +292,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     assert.deepEqual(nodesOf(await look(closed, { token: TOKEN })), ['app@10.2.0.1'])
   })
 
-  test('tells a person who looks that the token may not register, and registers nothing', async () => {
+  test('tells rollcall look that the token may not register, and registers nothing', async () => {
     const before = await closed.call('GET', '/v1/agent/services')
     const policy = { Name: 'reader', Rules: 'service_prefix "" { policy = "read" } node_prefix "" { policy = "read" }' }
     await closed.call('PUT', '/v1/acl/policy', policy)
@@ -318,10 +317,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
     const { secureUrl: url } = secured
     assert.deepEqual(nodesOf(await look(secured, { url, caFile: ca })), ['app@10.4.0.1'])
     const refused = await look(secured, { url })
-    assert.match(
-      refused.outcome === 'failed' ? refused.error.message : '',
-      /not trusted .*: set caFile to the certificate of the CA/,
-    )
+    assert.match(refused.outcome === 'failed' ? refused.error.message : '', /not trusted.*Set caFile/)
   })
 
   test('queries several datacenters through one agent, and is partial if one of them fails', async () => {

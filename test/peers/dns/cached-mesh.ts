@@ -35,9 +35,9 @@ export interface CachedMesh {
   readonly nodes: readonly string[]
   /** Sets the addresses in the zone, by their last numbers. */
   serve(lasts: readonly number[]): void
-  /** The number of answers that each cache has received so far. */
+  /** The number of responses that each cache has received so far. */
   answers(): number[]
-  /** Resolves when the cache of every running agent has received so many more answers. */
+  /** Resolves when the cache of every running agent has received so many more responses. */
   answered(count: number): Promise<void>
   /** Resolves when exactly these nodes are connected, each to all others. */
   connected(lasts: readonly number[]): Promise<void>
@@ -152,13 +152,13 @@ export async function startCachedMesh(options: CachedMeshOptions): Promise<Cache
         // The cache of an agent that has ended gets no requests.
         const asked = shared ? [0] : [...agents.keys()].map((last) => last - 1)
         await until(
-          `${count} more answers`,
+          `${count} more responses`,
           () => asked.every((index) => (answers()[index] ?? 0) - (before[index] ?? 0) >= count),
           { timeoutMs: timeoutMs + 2 * count * ttlMs },
         )
       },
       async connected(lasts) {
-        await wait(`a mesh of ${lasts.join()}`, async () => {
+        await wait(`a cluster of ${lasts.join()}`, async () => {
           for (const [last, peer] of peers) {
             const others = lasts.includes(last) ? lasts.filter((other) => other !== last) : []
             const expected = `[${others.map((other) => `'app@${addressOf(other)}'`).join()}]`

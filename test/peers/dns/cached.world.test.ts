@@ -11,10 +11,10 @@ import { missingPrograms } from '../../support/programs.ts'
 import { startSamples } from './samples.ts'
 import { until } from '../../support/until.ts'
 
-// With this seed, nodes are removed if each copy of an answer counts, and also if a full answer of eight counts as complete.
+// With this seed, nodes are removed if each copy of a response counts, and also if a full response of eight counts as complete.
 const SEED = 209
 
-test('the cache repeats one answer, and counts its TTL down', { skip: missingPrograms('dnsdist') }, async (t) => {
+test('the cache repeats one response, and counts its TTL down', { skip: missingPrograms('dnsdist') }, async (t) => {
   const origin = await startSamples({ name: 'app.cached.test', ttlMs: 60_000, next: randomFor(SEED, 'cache') })
   t.after(() => origin.stop())
   origin.serve(Array.from({ length: 10 }, (_, index) => `10.0.0.${index}`))
@@ -37,7 +37,7 @@ test('the cache repeats one answer, and counts its TTL down', { skip: missingPro
   assert.equal(origin.answers.length, 1)
 })
 
-describe('a mesh whose DNS answers are cached samples', {
+describe('a cluster whose DNS responses are cached samples', {
   skip: missingPrograms('erl', 'dnsdist'),
   concurrency: true,
 }, () => {
@@ -51,8 +51,8 @@ describe('a mesh whose DNS answers are cached samples', {
       const { sampled, leftOut } = await runCachedMesh({ ...pace, net, shared, policy, seed: SEED })
       assert.deepEqual(sampled, { removals: [], losses: 0 })
       assert.deepEqual(leftOut.losses, [1, 3, 1, 1])
-      // The first answer that omits the node counts as no time, and each later one as one TTL. After three more, the grace has passed, or after
-      // four if an answer comes while the node is being removed.
+      // The first response that omits the node counts as no time, and each later one as one TTL. After three more, the grace has passed, or after
+      // four if a response comes while the node is being removed.
       assert.ok([4, 5].includes(leftOut.answers), `${leftOut.answers} answers`)
     })
   }

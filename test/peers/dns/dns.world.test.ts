@@ -115,7 +115,7 @@ describe('real DNS servers', { skip: missingPrograms('named', 'nsupdate', 'dnsdi
     ['an SRV target in another zone', { query: '_big._tcp.example.test', ...srv, host: 'ip' }, 'complete 10.2.0.1'],
     ['an SRV record that says there is no service', { query: '_gone._tcp.example.test', ...srv }, 'complete'],
     [
-      'names by reverse look-up',
+      'names by reverse lookup',
       { query: 'nodes.example.test', host: 'hostname' },
       'complete node1.example.test node2.example.test',
     ],
@@ -166,7 +166,7 @@ describe('real DNS servers', { skip: missingPrograms('named', 'nsupdate', 'dnsdi
         assert.equal(await outline(look(server(), options)), 'complete')
       })
 
-      test('a timeout while the server hangs, and its answer after', async () => {
+      test('a timeout while the server hangs, and its response after', async () => {
         await named.pause()
         const hanging = await outline(look(server(), { query: 'web.other.test', timeout: '200ms' }))
         named.resume()

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { freePort } from '../../support/free-ports.ts'
 
-/** A real BIND on a free port. Its files are in a temporary folder that `stop` removes. */
+/** A real BIND on a free port. Its files are in a temporary directory that `stop` removes. */
 export interface Named {
   readonly address: string
   readonly port: number
@@ -19,7 +19,7 @@ export interface Named {
   breakZone(origin: string): Promise<void>
   /** Serves a broken zone again, with all its records. */
   mendZone(origin: string): Promise<void>
-  /** Stops the process. Queries still arrive, but get no answer until `resume`. */
+  /** Stops the process. Queries still arrive, but get no response until `resume`. */
   pause(): Promise<void>
   resume(): void
   stop(): Promise<void>
@@ -119,7 +119,7 @@ export interface Dnsdist {
   stop(): Promise<void>
 }
 
-/** Starts dnsdist. With `caches` it stores each answer for its TTL and returns the remaining TTL, as a resolver does. */
+/** Starts dnsdist. With `caches` it stores each response for its TTL and returns the remaining TTL, as a resolver does. */
 export async function startDnsdist({
   backend,
   caches = false,
@@ -180,7 +180,7 @@ function configText({ folder, address, port, origins, broken, config }: ConfigTe
   const zone = (origin: string) =>
     broken.has(origin)
       ? `zone "${origin}" { type secondary; primaries port 1 { 127.0.0.1; }; };`
-      : `zone "${origin}" { type primary; file "${join(folder, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
+      : `zone "${origin}" { type primary; file "${join(directory, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
   const [own, other] = isIPv6(address) ? ['listen-on-v6', 'listen-on'] : ['listen-on', 'listen-on-v6']
   return `options {
   directory "${folder}"; pid-file "${folder}/named.pid"; session-keyfile "${folder}/session.key";

@@ -9,13 +9,13 @@ export interface Samples {
   readonly port: number
   /** Sets the addresses to draw from. */
   serve(addresses: readonly string[]): void
-  /** All its answers so far. */
+  /** All its responses so far. */
   readonly answers: readonly (readonly string[])[]
   stop(): Promise<void>
 }
 
 export interface SamplesOptions {
-  /** The name that has the addresses, without a final dot. Other names have none. */
+  /** The name that has the addresses, without a trailing dot. Other names have none. */
   readonly name: string
   readonly ttlMs: number
   /** Returns random numbers from 0 to below 1. */

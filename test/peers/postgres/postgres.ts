@@ -8,7 +8,7 @@ import { freePort } from '../../support/free-ports.ts'
 import { postgresPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 
-/** A real PostgreSQL server on a free port of the loopback, with a data folder of its own. */
+/** A real PostgreSQL server on a free port of the loopback, with a data directory of its own. */
 export interface Postgres {
   readonly port: number
   /** Its address, with user and password. */
@@ -61,7 +61,7 @@ async function startIn(folder: string, settings: Record<string, string> = {}): P
   async function start(): Promise<void> {
     // For a moment after a kill, the processes of its connections still use its memory, and it refuses to start.
     await until(
-      `PostgreSQL to answer on port ${port}`,
+      `PostgreSQL to respond on port ${port}`,
       async () => {
         if (child === undefined || child.exitCode !== null || child.signalCode !== null) {
           child = spawnProgram('postgres', ['-D', data, '-p', String(port), ...flags])

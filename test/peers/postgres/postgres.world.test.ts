@@ -72,7 +72,7 @@ suite('postgres', { skip }, () => {
     bad: { url: 'https://db', channel: 'a-b', heartbeat: '0s', caFile: '' },
     lists: (t) => notifying(t, good),
     flawed: {
-      'a text that is no name': (t) => notifying(t, flawedBy('hello')),
+      'a text that is not a name': (t) => notifying(t, flawedBy('hello')),
       'a text of 7,999 bytes': (t) => notifying(t, flawedBy('a'.repeat(7_999))),
       'a node without a name': (t) => notifying(t, flawedBy('nonode@nohost')),
     },
@@ -86,7 +86,7 @@ suite('postgres', { skip }, () => {
         code: 'unreachable',
       }),
       'a server without TLS': () => ({ options: { url: `${server.url}?sslmode=require` }, code: 'unreachable' }),
-      'a file that is no CA': () => ({ options: { url: server.url, caFile: '/dev/null' }, code: 'ca_unreadable' }),
+      'a file that is not a CA': () => ({ options: { url: server.url, caFile: '/dev/null' }, code: 'ca_unreadable' }),
     },
     hangs: async (t) => {
       const { promise: asked, resolve } = Promise.withResolvers<void>()
@@ -192,7 +192,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     assert.deepEqual([...heard], ['stays@h'])
   })
 
-  test('counts what is no node, logs it once, and lists it nowhere', async (t) => {
+  test('counts what is not a node, logs it once, and lists it nowhere', async (t) => {
     const channel = newChannel()
     const source = watch(t, 'a@h', { url: server.url, channel })
     await source.until(() => true)
@@ -246,7 +246,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     const failure = await plain.until(fails('postgres_refused'))
     assert.match(
       failure.outcome === 'failed' ? failure.error.message : '',
-      /got no pg_hba\.conf entry .*, no encryption \(28000\): it wants TLS: set sslmode=require or caFile$/,
+      /no pg_hba\.conf entry .*, no encryption \(28000\).*sslmode=require or caFile/,
     )
   })
 
@@ -297,7 +297,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     await until('the function to disconnect', async () => (await server.query(ours)).length === 0)
   })
 
-  test('keeps a mesh connected while the server is dead, and while a standby takes over', async (t) => {
+  test('keeps a cluster connected while the server is dead, and while a standby takes over', async (t) => {
     const first = await startPostgres()
     t.after(() => first.remove())
     const second = await first.follow()
@@ -337,7 +337,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     await first.kill()
     await until('both to notice', () => source().every((each) => each?.outcome === 'failed'))
     const failedAt = Date.now()
-    // Three times as long as an absent node is kept in so small a mesh.
+    // Three times as long as an absent node is kept in so small a cluster.
     await until('more failures', () => source().every((each) => (each?.at ?? 0) > failedAt + 3_000))
     await second.query('SELECT pg_promote()')
     agents.push(await start(nodes[2] ?? ''))

@@ -143,7 +143,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     )
   })
 
-  test('are stored once if the connection is lost before the answer to COMMIT', async (t) => {
+  test('are stored once if the connection is lost before the response to COMMIT', async (t) => {
     let commits = 0
     const port = await listen(t, (socket) => {
       const upstream = connect(server.port, '127.0.0.1')
@@ -189,7 +189,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     await server.query('CREATE DATABASE empty')
     const url = server.url.replace(/app:[^@]+/, 'guest:guest').replace(/\/postgres$/, '/empty')
     const store = await open('web', url)
-    const refused = { code: 'postgres_refused', message: /no permission: create it as docs\/function\.md shows/ }
+    const refused = { code: 'postgres_refused', message: /create .*docs\/\S*function\.md/i }
     await assert.rejects(store.read(new AbortController().signal), refused)
     await assert.rejects(store.change('a@h', claiming('a@h')), { code: 'store_unavailable' })
     const admin = new Client(server.url.replace(/\/postgres$/, '/empty'))

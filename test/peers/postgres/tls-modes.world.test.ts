@@ -17,8 +17,7 @@ import { type Postgres, startPostgres } from './postgres.ts'
 const TRANSPORT =
   "SELECT CASE WHEN ssl THEN 'tls' ELSE 'plain' END AS used FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
 const { signal } = new AbortController()
-const connect = (url: string, caFile?: string) =>
-  connectPostgres({ url, caFile }, { part: 'postgres', timeoutMs: 60_000, signal })
+const connect = (url: string, caFile?: string) => connectPostgres({ url, caFile }, { timeoutMs: 60_000, signal })
 
 /** `tls` or `plain`, or the code of the error. */
 async function transportOf(url: string, caFile?: string): Promise<string> {

@@ -23,7 +23,7 @@ describe('resolv.conf', () => {
       { nameservers: ['10.0.0.1', '10.0.0.2', '10.0.0.3'] },
     ],
     [
-      'ignores a nameserver that is no address',
+      'ignores a nameserver that is not an address',
       'nameserver dns.test\nnameserver 10.0.0.2',
       { nameservers: ['10.0.0.2'] },
     ],
@@ -91,7 +91,7 @@ describe('the names to try', () => {
       { search: ['test'], ndots: 1 },
       ['web.atest', 'web.atest.test'],
     ],
-    ['are one for a name with a final dot', 'web.', { search, ndots: 5 }, ['web.']],
+    ['are one for a name with a trailing dot', 'web.', { search, ndots: 5 }, ['web.']],
     ['are one without a search list', 'web', { search: [], ndots: 1 }, ['web']],
     [
       'take the root in the search list as the name itself',

@@ -12,7 +12,7 @@ import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from '
 /** Asks a server with this certificate. */
 async function ask(t: TestContext, certificate: ServerCertificate, use: typeof fetch) {
   const { url, asked } = await serveTls(t, certificate, (_request, response) => void response.end('[]'))
-  const request = { part: 'web', target: url, timeoutMs: 60_000, maxBytes: 1_024 }
+  const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
   const answer = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
   return { answer, asked, url }
 }
@@ -24,11 +24,10 @@ describe('a request over https://', { skip: withoutTls }, () => {
     assert.equal((await trusted.answer).text, '[]')
     for (const use of [fetch, fetchTrusting(otherCa)]) {
       const { answer, asked, url } = await ask(t, 'good', use)
-      const got = 'got a certificate that is not trusted'
       await assert.rejects(answer, ({ code, message }: Error & { code: string }) => {
         assert.equal(code, 'tls_untrusted')
-        assert.ok(message.startsWith(`[web] expected an answer of ${url}, ${got} (`), message)
-        assert.match(message, /\): set caFile to the certificate of the CA that signed it$/)
+        assert.ok(message.includes(url), message)
+        assert.match(message, /not trusted: [A-Z_]+.*caFile/)
         return true
       })
       assert.equal(asked(), 0)
@@ -38,18 +37,18 @@ describe('a request over https://', { skip: withoutTls }, () => {
   it('is not sent to a server whose certificate has expired or is for another host', async (t) => {
     const trusting = fetchTrusting(certificateFiles().ca)
     const expired = await ask(t, 'expired', trusting)
-    await assert.rejects(expired.answer, { code: 'tls_expired', message: /got a certificate that has expired: renew/ })
+    await assert.rejects(expired.answer, { code: 'tls_expired', message: /expired.*Renew/ })
     const elsewhere = await ask(t, 'elsewhere', trusting)
-    const message = /got a certificate for DNS:elsewhere\.test: use a name that the certificate has$/
+    const message = /is for DNS:elsewhere\.test/
     await assert.rejects(elsewhere.answer, { code: 'tls_wrong_host', message })
     assert.deepEqual([expired.asked(), elsewhere.asked()], [0, 0])
   })
 
   it('to a server without TLS asks whether the address is http://', async (t) => {
     const { url } = await serveLoopback(t, () => undefined)
-    const request = { part: 'web', target: url.replace('http:', 'https:'), timeoutMs: 60_000, maxBytes: 1_024 }
+    const request = { target: url.replace('http:', 'https:'), timeoutMs: 60_000, maxBytes: 1_024 }
     const context = { fetch, signal: new AbortController().signal, now: () => 1_000 }
-    await assert.rejects(send(request, context), { code: 'unreachable', message: /is it an http:\/\/ address\?$/ })
+    await assert.rejects(send(request, context), { code: 'unreachable', message: /not TLS.*http:\/\// })
   })
 
   it('trusts a new CA as soon as the file has it', async (t) => {
@@ -89,13 +88,13 @@ describe('a request over https://', { skip: withoutTls }, () => {
     }
   })
 
-  it('gets a long answer compressed, as with the global fetch', async (t) => {
+  it('gets a long response compressed, as with the global fetch', async (t) => {
     const names = ['gzip', 'GZIP', 'x-gzip']
     const { url } = await serveTls(t, 'good', ({ headers }, response) => {
       assert.equal(headers['accept-encoding'], 'gzip')
       response.writeHead(200, { 'Content-Encoding': names.pop() }).end(gzipSync('[]'))
     })
-    const request = { part: 'web', target: url, timeoutMs: 60_000, maxBytes: 1_024 }
+    const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
     const context = {
       fetch: fetchTrusting(certificateFiles().ca),
       signal: new AbortController().signal,

@@ -58,13 +58,13 @@ describe('like curl, a source', { skip: missingPrograms('curl', 'openssl') }, ()
   it("refuses a proxy that has the server's certificate, and blames the proxy", async (t) => {
     for (const target of [plain, secure]) {
       const { stdout, requests } = await compare(t, { target, certificate: 'elsewhere' })
-      assert.match(stdout, /proxy_failed: .* certificate of the proxy 127\.0\.0\.1:\d+ \(https?_proxy\) .*ALTNAME/)
+      assert.match(stdout, /proxy_failed.* certificate of the proxy 127\.0\.0\.1:\d+ \(https?_proxy\) .*ALTNAME/)
       assert.deepEqual(requests, [])
     }
   })
 
   it('takes no 3xx for an open tunnel', async (t) => {
     const { stdout } = await compare(t, { target: secure, status: '300 Multiple Choices' })
-    assert.match(stdout, /proxy_failed: .* got 300 Multiple Choices/)
+    assert.match(stdout, /proxy_failed.*300 Multiple Choices/)
   })
 })

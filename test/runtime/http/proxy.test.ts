@@ -28,7 +28,7 @@ describe('the proxy of the environment', () => {
     assert.equal(through('https://api.test/x', { HTTP_PROXY: 'http://plain:3128', https_proxy: '' }), 'direct')
   })
 
-  it('is not used for this machine, its link and the own cluster, whatever NO_PROXY says', () => {
+  it('is not used for loopback and link-local addresses and the Kubernetes cluster, whatever NO_PROXY says', () => {
     const env = { ...ENV, KUBERNETES_SERVICE_HOST: '10.96.0.1' }
     const machine = ['localhost', 'db.localhost', '127.0.0.1', '127.8.0.1', '[::1]', '[::ffff:127.0.0.1]']
     const link = ['169.254.169.254', '[fe80::1]', '[fd00:ec2::254]', 'metadata.google.internal', 'rancher-metadata']
@@ -53,7 +53,7 @@ describe('the proxy of the environment', () => {
     assert.equal(through('https://a.test', { ...ENV, NO_PROXY: 'a.test', no_proxy: 'b.test' }), 'secure:3128')
   })
 
-  it('does not depend on a final dot in the host or in NO_PROXY', () => {
+  it('does not depend on a trailing dot in the host or in NO_PROXY', () => {
     for (const host of ['a.test', 'a.test.', 'x.a.test.']) {
       for (const NO_PROXY of ['a.test', 'a.test.', '.a.test.', 'A.TEST.:443']) {
         assert.equal(through(`https://${host}/`, { ...ENV, NO_PROXY }), 'direct', `${host} ${NO_PROXY}`)
@@ -71,7 +71,7 @@ describe('the proxy of the environment', () => {
     for (const password of ['4711/x', '4711?x', '4711#x']) {
       assert.throws(() => through('https://a.test', { HTTPS_PROXY: `http://me:${password}@proxy:3128` }), {
         code: 'config',
-        message: '[proxy] The credentials in HTTPS_PROXY contain /, ? or #. Write these as %2F, %3F and %23.',
+        message: /^(?!.*4711).*HTTPS_PROXY.*%2F, %3F and %23/,
       })
     }
   })
@@ -79,7 +79,7 @@ describe('the proxy of the environment', () => {
   it('must be an HTTP proxy, and an error does not show its address', () => {
     assert.throws(() => through('https://a.test', { HTTPS_PROXY: 'socks5://me:hunter2@a' }), {
       code: 'config',
-      message: '[proxy] HTTPS_PROXY: expected an address like http://proxy:3128, got another text',
+      message: /^(?!.*(hunter2|socks5)).*HTTPS_PROXY.*http:\/\/proxy:3128/,
     })
   })
 })
@@ -130,7 +130,7 @@ async function startProxy(t: TestContext) {
 
 async function textOf(target: string, use: typeof fetch): Promise<string> {
   const context = { fetch: use, signal: new AbortController().signal, now: Date.now }
-  const { status, text } = await send({ part: 'web', target, timeoutMs: 60_000, maxBytes: 1_024 }, context)
+  const { status, text } = await send({ target, timeoutMs: 60_000, maxBytes: 1_024 }, context)
   return `${status} ${text}`
 }
 
@@ -189,16 +189,15 @@ describe('a request through a proxy', () => {
       textOf('https://api.test', transports.fetch),
       ({ code, message }: Error & { code: string }) => {
         assert.equal(code, 'proxy_failed')
-        const got =
-          'lead to api.test:443, got 407 Proxy Authentication Required: check HTTPS_PROXY, or name the host in NO_PROXY'
-        assert.ok(message.endsWith(got) && !message.includes('wrong'), message)
+        assert.match(message, /api\.test:443 .*407 Proxy Authentication Required.*HTTPS_PROXY.*NO_PROXY/)
+        assert.doesNotMatch(message, /wrong/)
         return true
       },
     )
     setVariable(t, 'HTTPS_PROXY', 'http://127.0.0.1:1')
     setVariable(t, 'HTTP_PROXY', 'http://127.0.0.1:1')
     for (const scheme of ['http', 'https']) {
-      const message = /^\[proxy\] expected 127\.0\.0\.1:1 to lead to api\.test.*, got ECONNREFUSED: check HTTPS?_PROXY/
+      const message = /api\.test.* proxy 127\.0\.0\.1:1 .*ECONNREFUSED.*HTTPS?_PROXY/
       await assert.rejects(textOf(`${scheme}://api.test`, transports.fetch), { code: 'proxy_failed', message })
     }
   })

@@ -15,11 +15,11 @@ function context({ signal = new AbortController().signal } = {}) {
 
 async function ask(t: TestContext, handle: RequestListener, rest: Partial<HttpRequest> = {}) {
   const { url } = await serveLoopback(t, handle)
-  return await send({ part: 'web', target: `${url}/list`, timeoutMs: 5_000, maxBytes: 64 * KB, ...rest }, context())
+  return await send({ target: `${url}/list`, timeoutMs: 5_000, maxBytes: 64 * KB, ...rest }, context())
 }
 
 describe('a GET of a source', () => {
-  it('accepts JSON, sends its headers, and gives the whole answer of any status', async (t) => {
+  it('accepts JSON, sends its headers, and gives the whole response of any status', async (t) => {
     const answer = await ask(
       t,
       (request, response) => {
@@ -56,12 +56,12 @@ describe('a GET of a source', () => {
     )
     const error = refusal(answer, { advice: {} })
     assert.equal(error.code, 'http_302')
-    assert.match(error.message, /^\[web\] expected 200 from .*\/list, got 302 to http:.*: check url$/)
+    assert.match(error.message, /\/list .*302 to http:.*Check url/)
     assert.equal(led, 0)
   })
 
   it('reads no more than its limit, compressed or not', async (t) => {
-    await assert.rejects(ask(t, flooding()), { code: 'bad_answer', message: /at most 65536 bytes of .*, got more$/ })
+    await assert.rejects(ask(t, flooding()), { code: 'bad_answer', message: /\/list exceeds 65536 bytes/ })
     const bomb = gzipSync(Buffer.alloc(32 * KB * KB))
     assert.ok(bomb.length < 64 * KB)
     await assert.rejects(
@@ -85,7 +85,7 @@ describe('a GET of a source', () => {
       await asked
       const rejected = assert.rejects(asking, {
         code: 'timeout',
-        message: '[web] expected an answer of http://web/list within 5000 ms, got none',
+        message: /5000 ms .*http:\/\/web\/list/,
       })
       await clock.advance(5_000)
       await rejected
@@ -96,7 +96,7 @@ describe('a GET of a source', () => {
   it('ends with the signal, and with its reason', async (t) => {
     const ended = new AbortController()
     const { url, asked } = await serveLoopback(t, () => undefined)
-    const request = { part: 'web', target: url, timeoutMs: 5_000, maxBytes: KB }
+    const request = { target: url, timeoutMs: 5_000, maxBytes: KB }
     const asking = send(request, context({ signal: ended.signal }))
     await asked
     ended.abort(new Error('enough'))
@@ -105,27 +105,27 @@ describe('a GET of a source', () => {
 
   it('says why the server could not be reached', async () => {
     const target = await nowhere()
-    const asking = send({ part: 'web', target, timeoutMs: 5_000, maxBytes: KB }, context())
-    await assert.rejects(asking, { code: 'unreachable', message: /got ECONNREFUSED: check url/ })
+    const asking = send({ target, timeoutMs: 5_000, maxBytes: KB }, context())
+    await assert.rejects(asking, { code: 'unreachable', message: /ECONNREFUSED.*Check url/ })
   })
 })
 
-describe('an answer of HTTP', () => {
-  it('with a refusal gives the message of the other side on one short line', async (t) => {
+describe('an HTTP response', () => {
+  it('with an error status gives the message of the other side on one short line', async (t) => {
     const body = `No cluster leader\u001b[31m${'x'.repeat(500)}\nat line 2`
     const answer = await ask(t, (_request, response) => void response.writeHead(500).end(body))
-    const { message } = refusal(answer, { advice: { 500: 'has it a leader?' } })
-    assert.match(message, /, got 500 No cluster leader\?\[…: has it a leader\?$/)
+    const { message } = refusal(answer, { advice: { 500: 'Check the leader.' } })
+    assert.match(message, / 500 No cluster leader\?\[…\. Check the leader\.$/)
     assert.ok(message.length < 250)
-    assert.match(refusal(answer, { advice: {}, detail: 'no_leader' }).message, /, got 500 no_leader: check url$/)
+    assert.match(refusal(answer, { advice: {}, detail: 'no_leader' }).message, / 500 no_leader\. Check url/)
   })
 
-  it('that is no JSON is quoted with its beginning', async (t) => {
+  it('that is not JSON is quoted with its beginning', async (t) => {
     for (const [body, got] of [
-      ['<html>\n<body>', /got "<html>\\n<body>": check url$/],
-      ['', /got an empty body: check url$/],
-      ['\0\0', /got "\\u0000\\u0000": check url$/],
-      ['['.repeat(60_000), /got "\[{80}…": check url$/],
+      ['<html>\n<body>', / "<html>\\n<body>" instead of JSON/],
+      ['', / an empty body instead of JSON/],
+      ['\0\0', / "\\u0000\\u0000" instead of JSON/],
+      ['['.repeat(60_000), / "\[{80}…" instead of JSON/],
     ] as const) {
       const answer = await ask(t, (_request, response) => void response.end(body))
       assert.throws(() => jsonOf(answer), { code: 'bad_answer', message: got })

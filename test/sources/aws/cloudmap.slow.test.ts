@@ -31,7 +31,7 @@ function list(instances: readonly unknown[], revision?: number): Reply {
   return { body: JSON.stringify({ Instances: instances, InstancesRevision: revision }) }
 }
 
-/** A fixture in which Cloud Map gives the same answer to each call. */
+/** A fixture in which Cloud Map gives the same response to each call. */
 function answering(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
   return async (t) => {
     const { url, asked } = await serveAws(t, reply)
@@ -69,8 +69,8 @@ sourceContract({
       { InstanceId: 'task-9', Attributes: { AWS_INSTANCE_IPV4: '10.0.0' } },
     ]),
     'an instance without an id': listing([{ Attributes: { AWS_INSTANCE_IPV4: '10.0.0.9' } }, ...INSTANCES]),
-    'entries that are no instances': listing([null, 5, 'a', [], {}, ...INSTANCES]),
-    'an answer as long as there can be': answering(() =>
+    'entries that are not instances': listing([null, 5, 'a', [], {}, ...INSTANCES]),
+    'a response as long as there can be': answering(() =>
       list(Array.from({ length: 1_000 }, (_, index) => INSTANCES[index % 3])),
     ),
   },
@@ -87,12 +87,12 @@ sourceContract({
     'an error of its own': answering(() => cloudmapError('InternalFailure', 500), { code: 'http_500' }),
     'a 503 of something between': answering(() => ({ status: 503, body: '<html>busy</html>' }), { code: 'http_503' }),
     'half a list': answering(() => ({ body: list(INSTANCES).body.slice(0, -40) }), { code: 'bad_answer' }),
-    'an answer without a list': answering(() => ({ body: '{"InstancesRevision":5}' }), { code: 'bad_answer' }),
+    'a response without a list': answering(() => ({ body: '{"InstancesRevision":5}' }), { code: 'bad_answer' }),
     'a list that is none': answering(() => ({ body: '{"Instances":{"0":{"InstanceId":"a"}}}' }), {
       code: 'bad_answer',
     }),
     'a connection that breaks': answering(() => (_, response) => response.destroy(), { code: 'unreachable' }),
-    'an answer that comes too late': async (t) => {
+    'a response that comes too late': async (t) => {
       const fixture = await answering(() => () => undefined, { code: 'timeout' })(t)
       return { ...fixture, options: { ...fixture.options, timeout: '50ms' } }
     },
@@ -116,8 +116,8 @@ function lookWith(
   return observe(source, given, { source: 'cloudmap', signal, now: () => at, log: quiet, fetch })
 }
 
-describe('the source cloudmap', { timeout: 600_000 }, () => {
-  it('queries all instances with the attributes, as many as one answer can have, or only the healthy ones', async (t) => {
+describe('the cloudmap source', { timeout: 600_000 }, () => {
+  it('queries all instances with the attributes, as many as one response can have, or only the healthy ones', async (t) => {
     const server = await serveAws(t, () => list(INSTANCES))
     const seen = await lookWith(createCloudmapSource({ env }), server, { attributes: { stage: 'blue' } })
     assert.deepEqual(seen, {
@@ -209,7 +209,7 @@ describe('the source cloudmap', { timeout: 600_000 }, () => {
     assert.equal(server.calls.filter(({ operation }) => operation === 'DiscoverInstances').length, 1)
   })
 
-  it('stays partial while the revision of a full answer stays the same', async (t) => {
+  it('stays partial while the revision of a full response stays the same', async (t) => {
     const full = Array.from({ length: 1_000 }, (_, index) => INSTANCES[index % 3])
     const server = await serveAws(t, () => list(full, 7))
     const source = createCloudmapSource({ env })

@@ -24,7 +24,7 @@ const env = { AWS_EC2_METADATA_DISABLED: 'true' }
 
 withCredentials()
 
-/** A fixture in which EC2 gives the same answer to each call. */
+/** A fixture in which EC2 gives the same response to each call. */
 function answering(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
   return async (t) => {
     const { url, asked } = await serveAws(t, reply)
@@ -87,7 +87,7 @@ sourceContract({
       () => ({ body: ec2Page(INSTANCES).replace('</DescribeInstancesResponse>', '') }),
       { code: 'bad_answer' },
     ),
-    'an answer without reservations': answering(
+    'a response without reservations': answering(
       () => ({ body: ec2Page([]).replace('<reservationSet></reservationSet>', '') }),
       { code: 'bad_answer' },
     ),
@@ -101,7 +101,7 @@ sourceContract({
       },
       { code: 'unreachable' },
     ),
-    'an answer that comes too late': async (t) => {
+    'a response that comes too late': async (t) => {
       const fixture = await answering(() => () => undefined, { code: 'timeout' })(t)
       return { ...fixture, options: { ...fixture.options, timeout: '50ms' } }
     },
@@ -151,7 +151,7 @@ function filtersIn({ input }: Call): Record<string, string[]> {
 const STATES = { 'instance-state-name': ['pending', 'running', 'shutting-down', 'stopping'] }
 const web = () => ({ body: ec2Page(INSTANCES) })
 
-describe('the source ec2', { timeout: 600_000 }, () => {
+describe('the ec2 source', { timeout: 600_000 }, () => {
   it('queries page after page until there is no token, with the tags and the relevant states', async (t) => {
     const server = await serveAws(t, (_, index) => ({
       body: ec2Page([INSTANCES[index] ?? {}], ['two', 'three'][index]),
@@ -213,7 +213,7 @@ describe('the source ec2', { timeout: 600_000 }, () => {
     assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_region')
   })
 
-  it('reads the value of this instance from the metadata at each look, and uses it literally', async (t) => {
+  it('reads the value of this instance from the metadata at each lookup, and uses it literally', async (t) => {
     const server = await serveAws(t, web)
     const paths = { 'tags/instance/cluster': 'web*?' }
     const metadata = await serveMetadata(t, paths)
@@ -250,7 +250,7 @@ describe('the source ec2', { timeout: 600_000 }, () => {
     assert.equal(server.calls.length, 1)
   })
 
-  it('gives the usual cause if the metadata service does not answer', async (t) => {
+  it('gives the usual cause if the metadata service does not respond', async (t) => {
     const refusing = await serveAws(t, () => ({ status: 403, body: '' }))
     for (const url of [refusing.url, await nowhere()]) {
       const source = createEc2Source({ env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: url } })

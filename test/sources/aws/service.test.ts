@@ -14,8 +14,6 @@ test('a request of the SDK for credentials, which has no signal, ends in time: i
   const { hostname, port } = new URL(sts.url)
   const request = { method: 'POST', protocol: 'http:', hostname, port: Number(port), path: '/', headers: {} }
   const service = createAwsService({
-    part: 'ec2',
-
     variable: 'EC2',
     env: {},
     open: async ({ requestHandler }) => ({

@@ -23,10 +23,10 @@ async function listedAndMost(query: string[], kept: number) {
   return [members?.length, most]
 }
 
-test('an answer stays full if a filter leaves out some of its hosts', async () => {
+test('a response stays full if a filter leaves out some of its hosts', async () => {
   assert.deepEqual(await listedAndMost(['web.test'], 5), [5, 5])
 })
 
-test('an answer stays full if another name has the same hosts', async () => {
+test('a response stays full if another name has the same hosts', async () => {
   assert.deepEqual(await listedAndMost(['web.test', 'all.test'], 8), [8, 8])
 })

@@ -101,7 +101,7 @@ const server = 'udp://10.0.0.53:53'
 const SERVFAIL = { flags: 2 }
 const NXDOMAIN = { flags: AA | 3 }
 
-describe('a look that finds no node', () => {
+describe('a lookup that finds no node', () => {
   const gone = 'NXDOMAIN for A web.test from udp://10.0.0.53:53'
   const cases: [string, object, Record<string, Reply>, code: string, reason: string][] = [
     [
@@ -116,14 +116,14 @@ describe('a look that finds no node', () => {
       { query: 'web.test' },
       {},
       'dns_nodata',
-      'NODATA for A web.test from udp://10.0.0.53:53; NODATA for AAAA web.test from udp://10.0.0.53:53',
+      'NODATA for A web.test from udp://10.0.0.53:53. NODATA for AAAA web.test from udp://10.0.0.53:53',
     ],
     [
       'says it of each of several names',
       { query: ['web.test', 'b.test'], types: ['A'] },
       { 'A web.test': NXDOMAIN, 'A b.test': NXDOMAIN },
       'dns_nxdomain',
-      `NXDOMAIN for A b.test from udp://10.0.0.53:53; ${gone}`,
+      `NXDOMAIN for A b.test from udp://10.0.0.53:53. ${gone}`,
     ],
     [
       'names the alias that leads nowhere',
@@ -167,7 +167,7 @@ describe('a look that finds no node', () => {
   })
 })
 
-describe('the time for which an answer holds', () => {
+describe('the time for which a response holds', () => {
   const addresses = (count: number, ttl: number) =>
     Array.from({ length: count }, (_, index) => ({ ...a('web.test', `10.0.0.${index + 1}`), ttl }))
 
@@ -187,7 +187,7 @@ describe('the time for which an answer holds', () => {
       { 'A b.test': { answers: [lasting(5, cname('b.test', 'web.test')), ...addresses(2, 300)] } },
     ],
     [
-      'an alias and its addresses in another answer',
+      'an alias and its addresses in another response',
       { query: 'b.test', types: ['A'] },
       { 'A b.test': { answers: [lasting(300, cname('b.test', 'web.test'))] }, 'A web.test': short },
     ],
@@ -207,7 +207,7 @@ describe('the time for which an answer holds', () => {
       { 'SRV s.test': { answers: [srvOf(5)], additionals: addresses(1, 300) } },
     ],
     [
-      'SRV records and the addresses in another answer',
+      'SRV records and the addresses in another response',
       { query: 's.test', types: ['SRV'], host: 'ip' },
       { 'SRV s.test': { answers: [srvOf(5)] }, 'A web.test': long },
     ],
@@ -254,7 +254,7 @@ describe('the time for which an answer holds', () => {
     }
   })
 
-  test('comes without such a limit if two answers together have eight', async () => {
+  test('comes without such a limit if two responses together have eight', async () => {
     const others = Array.from({ length: 3 }, (_, index) => a('b.test', `10.0.1.${index}`))
     const { exchange: ask } = zone({ 'A web.test': { answers: addresses(5, 5) }, 'A b.test': { answers: others } })
     assert.equal(
@@ -264,7 +264,7 @@ describe('the time for which an answer holds', () => {
   })
 })
 
-describe('a look', () => {
+describe('a lookup', () => {
   const cases: [string, object, Record<string, Reply>, string][] = [
     [
       'joins both families, in order, if `types` has both',
@@ -276,12 +276,12 @@ describe('a look', () => {
       'complete app@10.0.0.1 app@10.0.0.2 app@fd00::1',
     ],
     [
-      'is complete with nobody at NXDOMAIN',
+      'is complete and empty at NXDOMAIN',
       { query: 'web.test' },
       { 'A web.test': NXDOMAIN, 'AAAA web.test': NXDOMAIN },
       'complete',
     ],
-    ['is complete with nobody at no data', { query: 'web.test' }, {}, 'complete'],
+    ['is complete and empty at no data', { query: 'web.test' }, {}, 'complete'],
     [
       'fails at SERVFAIL',
       { query: 'web.test' },
@@ -414,7 +414,7 @@ describe('a look', () => {
       'failed dns_servfail',
     ],
     [
-      'names hosts by reverse look-up',
+      'names hosts by reverse lookup',
       { query: 'web.test', host: 'hostname' },
       {
         'A web.test': { answers: [a('web.test', '10.0.0.1')] },
@@ -441,7 +441,7 @@ describe('a look', () => {
       'partial app@n2.test',
     ],
     [
-      'is partial when the answer stays truncated by TCP',
+      'is partial when the response stays truncated by TCP',
       { query: 'web.test', types: ['A'] },
       { 'A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.1')] } },
       'partial app@10.0.0.1',
@@ -453,7 +453,7 @@ describe('a look', () => {
     })
   }
 
-  test('repeats a query over TCP if the answer over UDP is truncated', async () => {
+  test('repeats a query over TCP if the response over UDP is truncated', async () => {
     const { exchange, asked } = zone({
       'udp://10.0.0.53:53 A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.9')] },
       'tcp://10.0.0.53:53 A web.test': { answers: [a('web.test', '10.0.0.1')] },
@@ -478,11 +478,9 @@ describe('a look', () => {
       { server, query: 's.test', types: ['SRV'], host: 'ip' },
       zone({ 'SRV s.test': { answers: targets } }),
     )
-    assert.equal(
-      observation.outcome === 'partial' && observation.reason,
-      '[dns] expected an address of n1.test, got none: its node is left out; ' +
-        'expected an address of n2.test, got none: its node is left out; ' +
-        'expected an address of n3.test, got none: its node is left out; and 2 more',
+    assert.match(
+      observation.outcome === 'partial' ? observation.reason : '',
+      /^n1\.test has no address.*n2\.test has no address.*n3\.test has no address[^\d]*2 more/,
     )
   })
 
@@ -569,7 +567,7 @@ describe('a dual-stack name', () => {
     ['gives IPv4 addresses to a node that is named by one', 'app@10.0.0.9', {}, 'complete app@10.0.0.1', 1],
     ['gives IPv6 addresses to a node that is named by one', 'app@fd00::9', {}, 'complete app@fd00::1', 1],
     ['gives IPv4 addresses to a node that is named by its host', 'app@web-1.test', {}, 'complete app@10.0.0.1', 1],
-    ['gives IPv4 addresses to a function, which is no node', undefined, {}, 'complete app@10.0.0.1', 1],
+    ['gives IPv4 addresses to a function, which is not a node', undefined, {}, 'complete app@10.0.0.1', 1],
     [
       'gives the types that are wanted',
       'app@10.0.0.9',
@@ -683,21 +681,21 @@ describe('without a server', () => {
       [`${one} A web.test.a`, `${one} A web.test.b`, `${one} A web.test.c`],
     ],
     [
-      'the look fails if no name of the search list gets an answer',
+      'the lookup fails if no name of the search list gets a response',
       'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
       { 'A web.test.a': SERVFAIL, 'A web.test': { flags: 5 } },
       'failed dns_servfail',
       [`${one} A web.test.a`, `${one} A web.test`],
     ],
     [
-      'the look fails if one name of the search list fails and no other exists',
+      'the lookup fails if one name of the search list fails and no other exists',
       'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
       { 'A web.test.a': SERVFAIL, 'A web.test': NXDOMAIN },
       'failed dns_servfail',
       [`${one} A web.test.a`, `${one} A web.test`],
     ],
     [
-      'the answer is partial if one name of the search list fails and another has no addresses',
+      'the response is partial if one name of the search list fails and another has no addresses',
       'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
       { 'A web.test.a': SERVFAIL, 'A web.test': {} },
       'partial',
@@ -732,7 +730,7 @@ describe('without a server', () => {
       [`${one} A web.test`, `${one} A web.test.a`],
     ],
     [
-      'nobody is the answer when the whole search list says so',
+      'the result is empty when no name of the search list has records',
       'nameserver 10.0.0.1\nsearch a',
       { 'A web.test': NXDOMAIN },
       'complete',
@@ -776,15 +774,15 @@ describe('without a server', () => {
     assert.deepEqual(searched.warnings, found.warnings)
   })
 
-  test('a partial answer without members says which name failed, and which has no addresses', async () => {
+  test('a partial response without members says which name failed, and which has no addresses', async () => {
     const { exchange } = zone({ 'A web.a': SERVFAIL, 'A web': {} })
     const observation = await look({ query: 'web', types: ['A'] }, { exchange, ...conf('search a') })
     const reason = observation.outcome === 'partial' ? observation.reason : ''
-    assert.match(reason, /A web\.a .*SERVFAIL/)
+    assert.match(reason, /(?=.*A web\.a\b).*SERVFAIL/)
     assert.match(reason, /NODATA for A web from/)
   })
 
-  test('an answer that the search list found says under which name', async () => {
+  test('a response that the search list found says under which name', async () => {
     const { exchange } = zone({ 'A web.a': found('web.a') })
     const observation = await look({ query: 'web' }, { exchange, ...conf('search a') })
     assert.equal(observation.outcome === 'complete' && observation.reason, 'web was found as web.a')
@@ -794,7 +792,7 @@ describe('without a server', () => {
     const { exchange } = zone({ 'A web.a': SERVFAIL, 'A web': SERVFAIL })
     const observation = await look({ query: 'web', types: ['A'] }, { exchange, ...conf('search a') })
     const message = observation.outcome === 'failed' ? observation.error.message : ''
-    assert.match(message, /A web\.a from udp:\/\/127\.0\.0\.1:53, got SERVFAIL/)
+    for (const fact of ['A web.a', 'udp://127.0.0.1:53', 'SERVFAIL']) assert.ok(message.includes(fact), message)
   })
 
   test('the nameserver that answered is queried first from then on', async () => {
@@ -810,7 +808,7 @@ describe('without a server', () => {
     assert.deepEqual(asked, [`${one} A web.test.a`, `${two} A web.test.a`, `${two} A web.test.b`])
   })
 
-  test('resolv.conf is read again at each look', async () => {
+  test('resolv.conf is read again at each lookup', async () => {
     const texts = ['nameserver 10.0.0.1', 'nameserver 10.0.0.2']
     const { exchange, asked } = zone({})
     const context = { exchange, resolvConf: async () => systemResolver(parseResolvConf(texts.shift() ?? '')) }
@@ -894,7 +892,7 @@ describe('by HTTPS', () => {
 
   const cases: [string, ReturnType<typeof https>, string][] = [
     [
-      'a truncated answer is partial',
+      'a truncated response is partial',
       https({ 'A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.1')] } }),
       'partial app@10.0.0.1',
     ],
@@ -906,7 +904,7 @@ describe('by HTTPS', () => {
     ['garbage is malformed', https(replies, {}, () => 'garbage'), 'failed dns_malformed'],
     ['an empty body is malformed', https(replies, {}, () => ''), 'failed dns_malformed'],
     [
-      'an answer with another id is malformed',
+      'a response with another id is malformed',
       https(replies, {}, (answer) => new Uint8Array(answer.fill(7, 0, 2))),
       'failed dns_malformed',
     ],
@@ -925,10 +923,10 @@ describe('by HTTPS', () => {
     })
   }
 
-  test('an answer of more than 64 KiB is malformed', async () => {
+  test('a response of more than 64 KiB is malformed', async () => {
     const { fetch } = https(replies, {}, () => new Uint8Array(65_536))
     const observation = await look(options, { fetch })
-    assert.match(observation.outcome === 'failed' ? observation.error.message : '', /got more than 65535 bytes/)
+    assert.match(observation.outcome === 'failed' ? observation.error.message : '', /more than 65535 bytes/)
   })
 
   test('the time to wait is passed on', async () => {
@@ -948,7 +946,7 @@ describe('by HTTPS', () => {
     )
   })
 
-  test('a server that does not answer is a timeout, and gets all the time for one question', async () => {
+  test('a server that does not respond is a timeout, and gets all the time for one question', async () => {
     let asked = 0
     const fetch: SourceContext['fetch'] = (_, init) => {
       asked++
@@ -977,7 +975,7 @@ describe('on a socket', () => {
   const answer = { answers: [a('web.test', '10.0.0.1')] }
   const forged = { answers: [a('web.test', '10.6.6.6')] }
 
-  test('an answer with another id is ignored', async () => {
+  test('a response with another id is ignored', async () => {
     const server = await serve({
       udp: (query, send) => {
         send(answerTo({ ...query, id: ((query.id ?? 0) + 1) % 65_536 }, forged))
@@ -987,7 +985,7 @@ describe('on a socket', () => {
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
   })
 
-  test('an answer to another question is ignored', async () => {
+  test('a response to another question is ignored', async () => {
     const server = await serve({
       udp: (query, send) => {
         send(answerTo({ ...query, questions: [{ type: 'A', name: 'wob.test' }] }, forged))
@@ -1031,19 +1029,19 @@ describe('on a socket', () => {
     )
   })
 
-  test('an answer may have the name in another letter case', async () => {
+  test('a response may have the name in another letter case', async () => {
     const server = await serve({
       udp: (query, send) => send(answerTo({ ...query, questions: [{ type: 'A', name: 'WeB.TesT' }] }, answer)),
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
   })
 
-  test('an answer with the right question and half a record is malformed', async () => {
+  test('a response with the right question and half a record is malformed', async () => {
     const server = await serve({ udp: (query, send) => send(answerTo(query, answer).subarray(0, -6)) })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_malformed')
   })
 
-  test('a server that does not answer is a timeout', async () => {
+  test('a server that does not respond is a timeout', async () => {
     const server = await serve({ udp: () => {} })
     assert.equal(await outline(look({ ...options, server, timeout: '40ms' }, { exchange })), 'failed dns_timeout')
   })
@@ -1085,7 +1083,7 @@ describe('on a socket', () => {
     assert.ok(ports.size > 1)
   })
 
-  test('a truncated answer is queried again over TCP, and may arrive in any number of parts', async () => {
+  test('a truncated response is queried again over TCP, and may arrive in any number of parts', async () => {
     const answers = Array.from({ length: 300 }, (_, index) => a('web.test', `10.1.${index >> 8}.${index & 255}`))
     const server = await serve({
       udp: (query, send) => send(answerTo(query, { flags: AA | TC })),
@@ -1104,7 +1102,7 @@ describe('on a socket', () => {
     assert.deepEqual([observation.outcome, observation.members?.length], ['complete', 300])
   })
 
-  test('an answer that stays truncated is partial', async () => {
+  test('a response that stays truncated is partial', async () => {
     const server = await serve({
       udp: (query, send) => send(answerTo(query, { flags: AA | TC })),
       tcp: (query, send) => send(framed(answerTo(query, { ...answer, flags: AA | TC }))),
@@ -1120,18 +1118,18 @@ describe('on a socket', () => {
     ['answers no DNS', (_, send) => send(Buffer.from('\0\u0007garbage'))],
   ]
   for (const [behaviour, tcp] of noTcp) {
-    test(`of a truncated answer the records count if TCP ${behaviour}, and the reason names the port`, async () => {
+    test(`of a truncated response the records count if TCP ${behaviour}, and the reason names the port`, async () => {
       const udp: Heard = (query, send) => send(answerTo(query, cut))
       const server = await serve({ udp, ...(tcp && { tcp }) })
       const observation = await look({ ...options, server, timeout: '400ms' }, { exchange })
       assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 70])
       const port = server.split(':').at(-1)
       const reason = observation.outcome === 'partial' ? observation.reason : ''
-      assert.match(reason, new RegExp(`got 70: .* TCP port ${port} must be open`))
+      assert.match(reason, new RegExp(`70 received.* TCP port ${port}`))
     })
   }
 
-  test('the next nameserver is asked if the first one truncates its answer and TCP is closed', async () => {
+  test('the next nameserver is asked if the first one truncates its response and TCP is closed', async () => {
     const udp: Heard = (query, send) => send(answerTo(query, cut))
     const servers = [
       await serve({ udp }),
@@ -1141,7 +1139,7 @@ describe('on a socket', () => {
     assert.equal(await outline(look(options, { exchange, resolvConf })), 'complete app@10.0.0.1')
   })
 
-  test('a truncated answer without records is a failure if TCP is closed', async () => {
+  test('a truncated response without records is a failure if TCP is closed', async () => {
     const server = await serve({ udp: (query, send) => send(answerTo(query, { flags: AA | TC })) })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_truncated')
   })
@@ -1199,7 +1197,7 @@ describe('on a socket', () => {
     assert.equal(await outline(look({ ...options, server: stream }, { exchange })), 'failed dns_malformed')
   })
 
-  test('the answer to another question by TCP is malformed', async () => {
+  test('the response to another question by TCP is malformed', async () => {
     const server = await serve({
       tcp: (query, send) => send(framed(answerTo({ ...query, id: (query.id ?? 0) ^ 1 }, forged))),
     })
@@ -1268,7 +1266,7 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([length, message])
 }
 
-describe('any bytes in an answer', () => {
+describe('any bytes in a response', () => {
   const name = 'web.test'
   const recorded: [object, Packet][] = [
     [{ query: name, types: ['A'] }, { answers: [a(name, '10.0.0.1'), a(name, '10.0.0.2')] }],
@@ -1287,7 +1285,7 @@ describe('any bytes in an answer', () => {
     ],
   ]
 
-  test('give a clean observation (400 mutated answers)', async () => {
+  test('give a clean observation (400 mutated responses)', async () => {
     const random = seeded(20_261_120)
     const pick = (limit: number) => Math.floor(random() * limit)
     const outcomes = { complete: 0, partial: 0, failed: 0 }
@@ -1354,7 +1352,7 @@ async function nameserver(t: TestContext, reply: (query: Packet) => Uint8Array |
   return { server: `udp://127.0.0.1:${socket.address().port}`, asked }
 }
 
-/** A fixture whose nameserver gives this answer. The node names are made from addresses. */
+/** A fixture whose nameserver gives this response. The node names are made from addresses. */
 const udp =
   (
     reply: Packet | ((query: Packet) => Uint8Array | undefined),
@@ -1427,8 +1425,8 @@ sourceContract({
       code: 'dns_timeout',
       timeout: '50ms',
     }),
-    'bytes that are no DNS': udp(() => Buffer.alloc(64), { code: 'dns_timeout', timeout: '50ms' }),
-    'no answer in time': udp(() => undefined, { code: 'dns_timeout', timeout: '50ms' }),
+    'bytes that are not DNS': udp(() => Buffer.alloc(64), { code: 'dns_timeout', timeout: '50ms' }),
+    'no response in time': udp(() => undefined, { code: 'dns_timeout', timeout: '50ms' }),
     'a referral': udp({ flags: 0, authorities: [{ type: 'NS', name: 'test', data: 'ns.test' }] }, { code: 'dns_lame' }),
     'a loop of aliases': udp({ answers: [cname('web.test', 'web.test')] }, { code: 'dns_alias_loop' }),
     'a 500 of the resolver': doh((_request, response) => void response.writeHead(500).end(), 'dns_http'),

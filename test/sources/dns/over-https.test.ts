@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, type TestContext, test } from 'node:test'
 import { type Answer, encode, type Packet, RECURSION_AVAILABLE } from 'dns-packet'
-import { askOverHttps } from '../../../sources/dns/over-https.ts'
+import { queryOverHttps } from '../../../sources/dns/over-https.ts'
 
 const QUESTION = { name: 'web.test', type: 'A' } as const
 
@@ -34,15 +34,15 @@ test('DNS over HTTPS sends no question to the target of a redirect', async (t) =
     answering({ answers: [web(5)] })(request, response)
   })
   const { signal } = new AbortController()
-  assert.equal((await askOverHttps(other, QUESTION, { fetch, now: Date.now, signal })).hosts.length, 1)
+  assert.equal((await queryOverHttps(other, QUESTION, { fetch, now: Date.now, signal })).hosts.length, 1)
   for (const status of [301, 302, 303, 307, 308]) {
     const server = await serve(t, (_request, response) => void response.writeHead(status, { location: other }).end())
-    await assert.rejects(askOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_http' })
+    await assert.rejects(queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_http' })
   }
   assert.equal(questions, 1)
 })
 
-test('an answer over HTTPS has at most 65,535 bytes, as over TCP', async (t) => {
+test('a response over HTTPS has at most 65,535 bytes, as over TCP', async (t) => {
   let size = 65_535
   const server = await serve(t, (request, response) => {
     const padding = (bytes: number): Packet => ({
@@ -52,9 +52,9 @@ test('an answer over HTTPS has at most 65,535 bytes, as over TCP', async (t) => 
     answering(padding(size - unpadded))(request, response)
   })
   const { signal } = new AbortController()
-  assert.deepEqual((await askOverHttps(server, QUESTION, { fetch, now: Date.now, signal })).hosts, [])
+  assert.deepEqual((await queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal })).hosts, [])
   size++
-  await assert.rejects(askOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_malformed' })
+  await assert.rejects(queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_malformed' })
 })
 
 describe('a server over HTTPS whose address has credentials and a query', () => {
@@ -67,7 +67,7 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
       requests.push(request.url, request.headers.authorization)
       answering({ answers: [web(5)] })(request, response)
     })
-    assert.deepEqual((await askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })).hosts, [
+    assert.deepEqual((await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })).hosts, [
       '10.0.0.1',
     ])
     const credentials = Buffer.from('app:sesam öffne%dich').toString('base64')
@@ -85,7 +85,7 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
     test(`is in the error without them after ${answer}`, async (t) => {
       const server = await serve(t, handle)
       await assert.rejects(
-        askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal }),
+        queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal }),
         ({ message }: Error) => {
           assert.ok(message.includes(server), message)
           assert.doesNotMatch(message, /sesam|app:/)
@@ -95,17 +95,16 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
     })
   }
 
-  test('is in the reason of an empty answer without them', async (t) => {
+  test('is in the reason of an empty response without them', async (t) => {
     const server = await serve(t, answering({ flags: 3 }))
-    const { nobody } = await askOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
+    const { nobody } = await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
     assert.deepEqual(nobody, [{ code: 'dns_nxdomain', reason: `NXDOMAIN for A web.test from ${server}` }])
   })
 
   test('is in the error without them after a timeout', async () => {
     const ended = { fetch: () => Promise.reject(new Error('ended')), now: Date.now, signal: AbortSignal.abort() }
-    await assert.rejects(askOverHttps(secretly('https://dns.test/'), QUESTION, ended), {
-      message:
-        '[dns] expected an answer for A web.test from https://dns.test/ in time, got none: is it reachable from here?',
+    await assert.rejects(queryOverHttps(secretly('https://dns.test/'), QUESTION, ended), {
+      message: /^(?!.*(sesam|app:))Timed out .* https:\/\/dns\.test\/ .*A web\.test/,
     })
   })
 
@@ -114,10 +113,8 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
       throw new TypeError(`error sending request for url (${new Request(input).url}): client error (Connect)`)
     }
     for (const server of [secretly('https://dns.test'), 'https://dns.test?token=sesam']) {
-      await assert.rejects(askOverHttps(server, QUESTION, { fetch: failing, now: Date.now, signal }), {
-        message:
-          '[dns] expected an answer from https://dns.test, got error sending request for url (https://dns.test): ' +
-          'client error (Connect): does a server listen there?',
+      await assert.rejects(queryOverHttps(server, QUESTION, { fetch: failing, now: Date.now, signal }), {
+        message: /^(?!.*(sesam|app:)).* https:\/\/dns\.test .*request for url \(https:\/\/dns\.test\): client error/,
       })
     }
   })
@@ -131,16 +128,16 @@ test('the error for an HTTP status says what to check', async (t) => {
   ] as const) {
     const server = await serve(t, (_request, response) => void response.writeHead(status).end())
     await assert.rejects(
-      askOverHttps(server, QUESTION, { fetch, now: Date.now, signal: new AbortController().signal }),
+      queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal: new AbortController().signal }),
       {
         code: 'dns_http',
-        message: `[dns] expected HTTP 200 from ${server}, got ${status}: is its ${part} right?`,
+        message: new RegExp(`${server} .*HTTP ${status}.*${part}`),
       },
     )
   }
 })
 
-describe('an answer over HTTPS', () => {
+describe('a response over HTTPS', () => {
   const cases: [string, number, Record<string, string>, number][] = [
     ['from a cache holds for as long as the cache keeps it', 5, { age: '20', 'cache-control': 's-maxage=300' }, 300],
     ['from a cache holds for its TTL, if that is longer', 300, { age: '1', 'cache-control': 'max-age=5' }, 300],
@@ -151,7 +148,7 @@ describe('an answer over HTTPS', () => {
     test(behaviour, async (t) => {
       const server = await serve(t, answering({ answers: [web(ttl)] }, headers))
       const { signal } = new AbortController()
-      const { holdsMs } = await askOverHttps(server, QUESTION, { fetch, now: Date.now, signal })
+      const { holdsMs } = await queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal })
       assert.equal(holdsMs, 1_000 * seconds)
     })
   }
@@ -160,7 +157,7 @@ describe('an answer over HTTPS', () => {
 test('an error that quotes the URL does not show its query, even if the path has a $&', async () => {
   const { signal } = new AbortController()
   const failing = async (url: unknown) => Promise.reject(new Error(`error sending request for ${String(url)}`))
-  const asked = askOverHttps('https://dns.test/$&?key=secret', QUESTION, { fetch: failing, now: Date.now, signal })
+  const asked = queryOverHttps('https://dns.test/$&?key=secret', QUESTION, { fetch: failing, now: Date.now, signal })
   await assert.rejects(
     asked,
     ({ message }: Error) => message.includes('request for https') && !message.includes('secret'),

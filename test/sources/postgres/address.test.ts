@@ -49,7 +49,7 @@ describe('the address of a database', () => {
     ['a % beside a space that is encoded', 'postgres://app:5%%20x@h/db', { password: '5% x' }],
     ['an @ in the name of the user', 'postgres://app@shop:secret@h/db', { user: 'app@shop', password: 'secret' }],
     ['an @ in a parameter', 'postgres://app:pw@h/db?application_name=a@b', { password: 'pw', host: 'h' }],
-    ['a folder with a socket', 'postgres://app@/db?host=/run/postgresql', { user: 'app', host: '/run/postgresql' }],
+    ['a directory with a socket', 'postgres://app@/db?host=/run/postgresql', { user: 'app', host: '/run/postgresql' }],
     ['an IPv6 address', 'postgres://app:pw@[::1]:5/db', { host: '::1', port: 5 }],
     ['the scheme of Phoenix', 'ecto://app:pw@h:5/db', { password: 'pw', host: 'h', port: 5, database: 'db' }],
     ['no credentials', 'postgres://h:5/db', { host: 'h', port: 5, database: 'db' }],
@@ -77,27 +77,21 @@ describe('the address of a database', () => {
       const raw = { topologies: { web: { sources: [{ postgres: { url } }] } } }
       assert.throws(() => parseConfig(raw, { file: 'f', env: {} }), {
         code: 'config',
-        message: /postgres\.url: expected %40, %2F, %3F and %23 for .*, got text that is not shown here$/,
+        message: /^(?!.*zebra).*postgres\.url: .*%40, %2F, %3F and %23/,
       })
     }
   })
   it('of a registry is refused when the registry opens it', async () => {
     const { signal } = new AbortController()
-    const connecting = connectPostgres(
-      { url: 'postgres://app:7/zebra@h', caFile: undefined },
-      { part: 'registry', timeoutMs: 1, signal },
-    )
+    const connecting = connectPostgres({ url: 'postgres://app:7/zebra@h', caFile: undefined }, { timeoutMs: 1, signal })
     await assert.rejects(connecting, {
       code: 'config',
-      message: /^\[registry\] expected %40, .* more than one @: check url$/,
+      message: /^(?!.*zebra)url: .*%40/,
     })
   })
 })
 
 it('a word in the name of a host does not change the error for it', () => {
   const cause = Object.assign(new Error('getaddrinfo ENOTFOUND timeout.test'), { code: 'ENOTFOUND' })
-  assert.equal(
-    explain(cause, { part: 'postgres', host: 'timeout.test', url: 'postgres://timeout.test' }).code,
-    'unreachable',
-  )
+  assert.equal(explain(cause, { host: 'timeout.test', url: 'postgres://timeout.test' }).code, 'unreachable')
 })

@@ -11,7 +11,7 @@ interface Given {
   onHeartbeat?: () => void
 }
 
-/** Follows heartbeats every 10 s, with a listener that hears nobody. `tell` gives news. */
+/** Follows heartbeats every 10 s, with a listener that hears nobody. `tell` reports a change. */
 function follow({ clock, signal, now = clock.now, onHeartbeat = () => undefined }: Given) {
   let tell = () => {}
   const times: number[] = []
@@ -19,14 +19,14 @@ function follow({ clock, signal, now = clock.now, onHeartbeat = () => undefined 
     context: { source: 'gossip', signal, now },
     clock,
     heartbeatMs: 10_000,
-    open(onNews) {
-      tell = onNews
+    open(onChange) {
+      tell = onChange
       return {
         async sendHeartbeat() {
           onHeartbeat()
           return undefined
         },
-        isHearing: () => true,
+        isReceiving: () => true,
         members: () => [],
         close: () => undefined,
       }
@@ -39,7 +39,7 @@ function follow({ clock, signal, now = clock.now, onHeartbeat = () => undefined 
   return { tell: () => tell(), times }
 }
 
-test('news between two heartbeats does not put off the next one', async (t) => {
+test('a change between two heartbeats does not delay the next one', async (t) => {
   const clock = createManualClock({ random: () => 0.5 })
   const ended = new AbortController()
   t.after(() => ended.abort())

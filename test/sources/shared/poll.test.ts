@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { createLook, type Look, poll } from '../../../sources/shared/poll.ts'
+import { createLookup, type Look, poll } from '../../../sources/shared/poll.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { Source } from '../../../sources/source.ts'
@@ -43,7 +43,7 @@ const fails =
     error: { code: 'down', message: '', ...(retryAfterMs !== undefined && { retryAfterMs }) },
   })
 
-test('a poll looks at once and then at every interval', async (t) => {
+test('a poll queries at once and then at every interval', async (t) => {
   const { clock, looks, given } = follow(t, answers)
   await clock.advance(10_000)
   assert.deepEqual(looks, [0, 5_000, 10_000])
@@ -57,7 +57,7 @@ test('each wait is 0.8 to 1.0 of the interval', async (t) => {
   assert.deepEqual(looks, [0, 4_000, 8_500, 13_500])
 })
 
-test('the interval counts from start to start, and a slow look is still followed by a pause', async (t) => {
+test('the interval counts from start to start, and a slow lookup is still followed by a pause', async (t) => {
   const slow = (ms: number) => (clock: ManualClock) => async (signal: AbortSignal) => {
     await clock.sleep(ms, signal)
     return complete('s', clock.now(), [])
@@ -82,7 +82,7 @@ test('the waits of a failing source double up to 30 s, and start again after it 
   assert.deepEqual(looks.slice(6), [125_000, 130_000, 135_000])
 })
 
-test('a stale answer is no failure of the function, which is queried at its interval', async (t) => {
+test('a stale response is not a failure of the function, which is queried at its interval', async (t) => {
   const { clock, looks } = follow(t, (at) => async (signal) => ({ ...(await fails()(at)(signal)), members: [] }))
   await clock.advance(20_000)
   assert.deepEqual(looks, [0, 5_000, 10_000, 15_000, 20_000])
@@ -115,7 +115,7 @@ test('a source that asks for less than the interval is not queried more often', 
   assert.deepEqual(looks, [0, 5_000])
 })
 
-test('an interval of 0 never looks', async (t) => {
+test('an interval of 0 never polls', async (t) => {
   const { clock, looks, ended, done } = follow(t, answers, { intervalMs: 0 })
   await clock.advance(86_400_000)
   assert.deepEqual(looks, [])
@@ -135,27 +135,27 @@ test('the signal ends a poll during its wait and leaves no timer', async (t) => 
 function lookOf(source: Source<unknown>, timeoutMs = 1_000) {
   const clock = createManualClock()
   const context = { source: 's', now: clock.now, log: createFakeLog(), fetch }
-  return { clock, look: createLook(source, { options: {}, context, clock, timeoutMs }) }
+  return { clock, look: createLookup(source, { options: {}, context, clock, timeoutMs }) }
 }
 
 const { signal } = new AbortController()
 
-test('an error of a look becomes a failure, with its code', async () => {
+test('an error of a lookup becomes a failure, with its code', async () => {
   const { look } = lookOf(
     looking(async () => {
-      throw new AnyCodeError('refused', '[test] expected an answer, got none', { retryAfterMs: 7 })
+      throw new AnyCodeError('refused', 'The request was refused.', { retryAfterMs: 7 })
     }),
   )
   const observation = await look(signal)
   assert.equal(observation.outcome, 'failed')
   assert.deepEqual(observation.outcome === 'failed' && observation.error, {
     code: 'refused',
-    message: '[test] expected an answer, got none',
+    message: 'The request was refused.',
     retryAfterMs: 7,
   })
 })
 
-test('a look that hangs fails with timeout, and its signal has the reason', async () => {
+test('a lookup that hangs fails with timeout, and its signal has the reason', async () => {
   let own: AbortSignal | undefined
   const { clock, look } = lookOf(
     looking((_options, context) => {
@@ -172,7 +172,7 @@ test('a look that hangs fails with timeout, and its signal has the reason', asyn
   assert.equal(own?.aborted, true)
 })
 
-test('an answer cancels the deadline of its look', async () => {
+test('a response cancels the deadline of its lookup', async () => {
   const { clock, look } = lookOf(looking(async (_options, { now }) => complete('s', now(), [])))
   assert.equal((await look(signal)).outcome, 'complete')
   assert.equal(clock.sleeping(), 0)
@@ -181,18 +181,18 @@ test('an answer cancels the deadline of its look', async () => {
 for (const [what, given] of Object.entries({
   nothing: undefined,
   'no time': { outcome: 'complete', members: [] },
-  'a time that is no number': { at: 'now', outcome: 'complete', members: [] },
+  'a time that is not a number': { at: 'now', outcome: 'complete', members: [] },
   'no members': { at: 1, outcome: 'complete' },
   'another outcome': { at: 1, outcome: 'empty', members: [] },
   'a failure without an error': { at: 1, outcome: 'failed' },
-  'a failure with members that are no list': {
+  'a failure with members that are not a list': {
     at: 1,
     outcome: 'failed',
     members: 5,
     error: { code: 'a', message: 'b' },
   },
 })) {
-  test(`a look that gives ${what} fails with bad_observation`, async () => {
+  test(`a lookup that gives ${what} fails with bad_observation`, async () => {
     const { look } = lookOf(looking(async () => given as unknown as Observation))
     const observation = await look(signal)
     assert.equal(observation.outcome === 'failed' && observation.error.code, 'bad_observation')

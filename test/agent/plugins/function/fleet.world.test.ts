@@ -20,7 +20,7 @@ type State = 'up' | 'refuses connections' | 'asks to wait'
 interface Fleet {
   /** Lets the time pass. Gives the number of requests in each second of it. */
   during(ms: number): Promise<number[]>
-  /** Sets what the function does from now on. Calls that wait for a change end with an answer, or `cut` ends their connections. */
+  /** Sets what the function does from now on. Calls that wait for a change end with a response, or `cut` ends their connections. */
   become(state: State, how?: 'cut'): void
 }
 

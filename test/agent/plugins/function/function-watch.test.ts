@@ -79,7 +79,7 @@ describe('the watch of a function', () => {
     assert.deepEqual(namesIn(await waiting), [SELF])
   })
 
-  it('reads constant changes at the pace of a poll', async (t) => {
+  it('reads constant changes at most once per polling interval', async (t) => {
     const { remote, clock, next } = await watch(t)
     await next()
     for (const count of [2, 3]) {
@@ -98,7 +98,7 @@ describe('the watch of a function', () => {
     await waiting
   })
 
-  it('waits for 25 s if no node was omitted for ten minutes, and for one interval otherwise', async (t) => {
+  it('waits for 25 s if no node was missing for ten minutes, and for one interval otherwise', async (t) => {
     const { remote, clock, next, last } = await watch(t)
     await next()
     await clock.advance(600_000)
@@ -214,7 +214,7 @@ describe('a node that registers by its function', () => {
     assert.equal(puts().length, 3)
   })
 
-  it('continues to look while it cannot register, reports that once, and tries again sooner', async (t) => {
+  it('keeps listing while it cannot register, reports that once, and tries again sooner', async (t) => {
     const refuse: ScriptedFunction['refuse'] = ({ method }) =>
       method === 'PUT' ? { status: 503, code: 'store_unavailable' } : undefined
     const { remote, clock, log, next, puts } = await watch(t, {
@@ -233,8 +233,8 @@ describe('a node that registers by its function', () => {
     await clock.advance(0)
     const warnings = log.lines.filter((line) => line.startsWith('warn'))
     assert.equal(warnings.length, 1, warnings.join('\n'))
-    assert.match(warnings[0] ?? '', /could not be registered: .*503 store_unavailable/)
-    assert.ok(log.lines.some((line) => line.includes('registered again')))
+    assert.match(warnings[0] ?? '', /registration_failed .*503 store_unavailable/)
+    assert.ok(log.lines.some((line) => line.includes('registration_recovered')))
   })
 
   it('does not register again with the id with which it left', async (t) => {
@@ -247,10 +247,10 @@ describe('a node that registers by its function', () => {
     await remote.came(3)
     await clock.advance(60_000)
     assert.equal(puts().length, 2)
-    assert.ok(log.lines.some((line) => /409 left.*start it again/.test(line)))
+    assert.ok(log.lines.some((line) => /registration_failed .*409 left.*start/i.test(line)))
   })
 
-  it('stops registering while another start of the node is registered, and reports it', async (t) => {
+  it('stops registering while another instance of the node is registered, and reports it', async (t) => {
     const prepare = (remote: ScriptedFunction) => void (remote.ttlMs = 3_000)
     const { remote, clock, log, next, puts } = await watch(t, { register: true, prepare })
     await next()
@@ -263,7 +263,7 @@ describe('a node that registers by its function', () => {
     await remote.came(3)
     await clock.advance(4_000)
     assert.equal(puts().length, 1)
-    assert.ok(log.lines.some((line) => line.startsWith(`warn registration_failed another start of ${SELF}`)))
+    assert.ok(log.lines.some((line) => line.startsWith(`warn registration_failed another instance of ${SELF}`)))
     remote.list([up(OTHER)])
     await gone
     await clock.advance(1_800)
@@ -271,7 +271,7 @@ describe('a node that registers by its function', () => {
     assert.equal(puts().length, 2)
     void next().catch(() => undefined)
     await remote.came(5)
-    assert.equal(log.lines.at(-1), 'info registration_recovered this node is registered again')
+    assert.match(log.lines.at(-1) ?? '', /^info registration_recovered /)
   })
 
   it('leaves with its id after its running calls, and sends nothing afterwards', async (t) => {
@@ -285,7 +285,7 @@ describe('a node that registers by its function', () => {
     assert.equal(puts().length, 1)
   })
 
-  it('is the same start at each look without a watch, and does not register with listenOnly', async (t) => {
+  it('is the same start at each lookup without a watch, and does not register with listenOnly', async (t) => {
     const remote = await startFunction(t, [up(SELF)])
     const options = parseOptions('function', { url: remote.url, topology: 'web', register: true })
     const config = { id: 'function', kind: 'function', options }

@@ -125,7 +125,7 @@ test('a 304 whose age shows a new query is the same list at a new time', async (
   assert.deepEqual(await look(), { ...first, at: START + 4_500 })
 })
 
-test('the same revision in a full answer counts once too', async (t) => {
+test('the same revision in a full response counts once too', async (t) => {
   const ignoring: Handler = (request, response) => {
     delete request.headers['if-none-match']
     answering({ ageMs: 1_000 })(request, response)
@@ -144,7 +144,7 @@ test('another revision with the same age is new: one of several sources was quer
   assert.deepEqual(second.members, [])
 })
 
-test('an older answer of another instance keeps its older time', async (t) => {
+test('an older response of another instance keeps its older time', async (t) => {
   const { look, answer, clock } = await setUp(t, answering({ ageMs: 0 }))
   const first = await look()
   clock.now += 1_000
@@ -152,7 +152,7 @@ test('an older answer of another instance keeps its older time', async (t) => {
   assert.ok((await look()).at < first.at)
 })
 
-test('an older answer of another instance adds the nodes that registered there, and none whose lease has ended', async (t) => {
+test('an older response of another instance adds the nodes that registered there, and none whose lease has ended', async (t) => {
   const [kept, ended, added] = [B, 'c@10.0.0.3', 'd@10.0.0.4'].map((node) => ({ node, status: 'up' as const }))
   const { look, answer, clock } = await setUp(t, answering({ members: [kept, ended] }))
   await look()
@@ -169,7 +169,7 @@ test('the time that a cache on the way adds to Age counts', async (t) => {
   assert.ok(at <= START - 7_000 && at >= START - 8_000, `${START - at} ms ago`)
 })
 
-test('a partial answer stays partial, and says which source is the cause', async (t) => {
+test('a partial response stays partial, and says which source is the cause', async (t) => {
   const sources = [{ source: 'dns', outcome: 'partial' as const, ageMs: 0 }]
   const { look } = await setUp(t, answering({ outcome: 'partial', sources }))
   const observation = await look()
@@ -181,11 +181,11 @@ test('the reason for an empty list there is the reason here', async (t) => {
   const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...said }]
   const { look } = await setUp(t, answering({ members: [], sources }))
   const { at: _at, ...observation } = await look()
-  const reason = `the function says ${said.reason} (source dns)`
+  const reason = `the discovery function reports ${said.reason} (source dns)`
   assert.deepEqual(observation, { source: 'function', outcome: 'complete', members: [], ...said, reason })
 })
 
-test('a stale answer is a failure with members, and recovers', async (t) => {
+test('a stale response is a failure with members, and recovers', async (t) => {
   const sources = [
     { source: 'dns', outcome: 'failed' as const, ageMs: 90_000, error: { code: 'timeout', message: '' } },
   ]
@@ -193,7 +193,7 @@ test('a stale answer is a failure with members, and recovers', async (t) => {
   const observation = await look()
   assert.equal(observation.outcome, 'failed')
   assert.deepEqual(observation.members, [{ node: B, status: 'up' }])
-  assert.match((await errorOf(look())).message, /dns is failed \(timeout\)/)
+  assert.match((await errorOf(look())).message, /stale \(90 s old\): dns failed \(timeout\)/)
   clock.now += 5_000
   answer(answering({ ageMs: 100 }))
   const { members } = observation
@@ -201,17 +201,17 @@ test('a stale answer is a failure with members, and recovers', async (t) => {
 })
 
 for (const [status, code, advice] of [
-  [401, 'unauthorized', /check token/],
-  [403, 'forbidden', /may not do this/],
-  [404, 'unknown_topology', /has this topology/],
-  [429, 'too_many', /raise interval/],
-  [500, 'internal', /see the function's log/],
+  [401, 'unauthorized', /token/],
+  [403, 'forbidden', /token/],
+  [404, 'unknown_topology', /\btopolog/],
+  [429, 'too_many', /interval/],
+  [500, 'internal', /\blog/],
 ] as const) {
   test(`a ${status} fails with the code of the function, or http_${status} if it has none, and with advice`, async (t) => {
     const { look } = await setUp(t, refusing(status, code))
     const error = await errorOf(look())
     assert.equal(error.code, code === 'internal' ? 'http_500' : code)
-    assert.match(error.message, new RegExp(`got ${status} ${code}`))
+    assert.match(error.message, new RegExp(`HTTP ${status} ${code}`))
     assert.match(error.message, advice)
   })
 }
@@ -231,7 +231,7 @@ for (const [what, body] of Object.entries({
   'a member without a node name': JSON.stringify(documentOf({ members: [{ node: 'b', status: 'up' }] })),
   'half a document': JSON.stringify(documentOf()).slice(0, 40),
 })) {
-  test(`${what} fails with bad_answer, and is no empty answer`, async (t) => {
+  test(`${what} fails with bad_answer, and is not an empty response`, async (t) => {
     const { look } = await setUp(t, (_request, response) => void response.end(body))
     assert.equal((await errorOf(look())).code, 'bad_answer')
   })
@@ -239,7 +239,7 @@ for (const [what, body] of Object.entries({
 
 test('a body of more than 8 MiB is refused', async (t) => {
   const { look } = await setUp(t, (_request, response) => void response.end(' '.repeat(8 * 1024 * 1024 + 1)))
-  assert.match((await errorOf(look())).message, /got more/)
+  assert.match((await errorOf(look())).message, /exceeds 8388608 bytes/)
 })
 
 test('an endless body is not read to its end', async (t) => {
@@ -253,10 +253,10 @@ test('an endless body is not read to its end', async (t) => {
   })
   const error = await errorOf(look())
   assert.equal(error.code, 'bad_answer')
-  assert.match(error.message, /got more/)
+  assert.match(error.message, /exceeds 8388608 bytes/)
 })
 
-test('an answer that does not come, or does not end, fails with timeout', async (t) => {
+test('a response that does not come, or does not end, fails with timeout', async (t) => {
   const { look, answer } = await setUp(t, () => undefined, { timeout: 50 })
   assert.equal((await errorOf(look())).code, 'timeout')
   answer((_request, response) => void response.write('{'))
@@ -272,10 +272,10 @@ test('a port without a server fails with unreachable, and says why', async () =>
   const options = { url: `http://127.0.0.1:${port}`, topology: 'web', timeout: 5_000, register: false }
   const error = await errorOf(observe(createFunctionSource(), options, context))
   assert.equal(error.code, 'unreachable')
-  assert.match(error.message, /got ECONNREFUSED/)
+  assert.match(error.message, /ECONNREFUSED/)
 })
 
-test('the signal ends a look', async (t) => {
+test('the signal ends a lookup', async (t) => {
   const { promise: asked, resolve } = Promise.withResolvers<void>()
   const { look, ended } = await setUp(t, () => resolve())
   const looked = look()
@@ -370,7 +370,7 @@ sourceContract({
       { code: 'unreachable' },
     ),
     'a port where nobody listens': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
-    'no answer in time': async (t) => {
+    'no response in time': async (t) => {
       const { url } = await serveLoopback(t, () => undefined)
       return { options: { url, timeout: '50ms' }, code: 'timeout' }
     },
@@ -379,7 +379,7 @@ sourceContract({
   floods: fixture(flooding('{"members":['), { code: 'bad_answer' }),
 })
 
-test('a person who looks learns that the node cannot register, and nothing is registered', async (t) => {
+test('rollcall look reports that the node cannot register, and nothing is registered', async (t) => {
   const token = 'a-token-of-this-test'
   const sha256 = createHash('sha256').update(token).digest('hex')
   const log = createFakeLog()

@@ -35,7 +35,7 @@ async function keep(register: () => Promise<{ ttlMs: number }>) {
 
 test('a refused registration is repeated not before the registry wants it', async () => {
   const { waits, log } = await keep(() =>
-    Promise.reject(new AnyCodeError('busy', '[test] slow down', { retryAfterMs: 7_000 })),
+    Promise.reject(new AnyCodeError('busy', 'Slow down.', { retryAfterMs: 7_000 })),
   )
   assert.ok(waits.length > 2 && waits.every((ms) => ms >= 7_000), waits.join())
   assert.equal(log.lines.length, 1, log.lines.join('\n'))

@@ -22,9 +22,9 @@ export interface ScriptedFunction {
   release(): void
   /** Closes the connections of the waiting requests. */
   cut(): void
-  /** Additional headers for each answer to a GET. */
+  /** Additional headers for each response to a GET. */
   readonly headers: Record<string, string>
-  /** Can replace the answer to a PUT or DELETE. If it returns undefined, the function answers. */
+  /** Can replace the response to a PUT or DELETE. If it returns undefined, the function answers. */
   refuse: (request: Request) => { status: number; code: string; headers?: Record<string, string> } | undefined
   /**
    * Whether requests may wait.
@@ -34,7 +34,7 @@ export interface ScriptedFunction {
   ttlMs: number
 }
 
-/** Starts the function on a free port. It ends with the test. All its answers have the age 0. */
+/** Starts the function on a free port. It ends with the test. All its responses have the age 0. */
 export async function startFunction(t: TestContext, members: readonly Member[] = []): Promise<ScriptedFunction> {
   const requests: Request[] = []
   const counted: { count: number; resolve: () => void }[] = []

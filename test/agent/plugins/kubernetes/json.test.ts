@@ -36,6 +36,6 @@ test('JSON may be 64 deep, and brackets in a text do not count', () => {
     assert.deepEqual(parseBoundedJson(text), JSON.parse(text))
   }
   for (const text of [nested(65), `["\\\\",${nested(64)}]`, `["\\"",${nested(64)}]`]) {
-    assert.throws(() => parseBoundedJson(text), { code: 'bad_answer', message: /at most 64 deep/ })
+    assert.throws(() => parseBoundedJson(text), { code: 'bad_answer', message: /more than 64 levels/ })
   }
 })

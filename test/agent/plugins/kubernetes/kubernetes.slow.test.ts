@@ -182,7 +182,7 @@ async function folder(t: TestContext): Promise<string> {
 }
 
 /** A server that answers no packet: its process stands still, and its queue of connections is full. */
-async function deafServer(t: TestContext): Promise<string> {
+async function unresponsiveServer(t: TestContext): Promise<string> {
   const program = `require('net').createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, function () { console.log(this.address().port) })`
   const child = spawn(process.execPath, ['-e', program], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.after(() => child.kill('SIGKILL'))
@@ -292,7 +292,7 @@ sourceContract({
       options: { service: 'app', namespace: 'web', server: await closedPort() },
       code: 'unreachable',
     }),
-    'a folder without a token': () => ({
+    'a directory without a token': () => ({
       options: { service: 'app', namespace: 'web', server: 'https://127.0.0.1:1' },
       code: 'token_unreadable',
     }),
@@ -301,7 +301,7 @@ sourceContract({
   floods: fixture({ fault: endless, code: 'bad_answer' }),
 })
 
-describe('a look', limits, () => {
+describe('a lookup', limits, () => {
   test('lists the endpoints of the service, with the time of the query', async (t) => {
     const { look, server, clock } = await setUp(t)
     assert.deepEqual(await look(), {
@@ -391,7 +391,7 @@ describe('a look', limits, () => {
     server.fault((_request, response) => {
       response.writeHead(200, gzip).end(gzipSync(listOf(slice('app-a', [5]))).subarray(0, 60))
     })
-    assert.match((await errorOf(look())).message, /got Z_BUF_ERROR/)
+    assert.match((await errorOf(look())).message, /Z_BUF_ERROR/)
     server.fault(
       (_request, response) => void response.writeHead(200, gzip).end(gzipSync(Buffer.alloc(33 * 1024 * 1024))),
     )
@@ -452,7 +452,7 @@ describe('a look', limits, () => {
     assert.equal(outline(await look()), 'complete 1 2')
     assert.deepEqual(server.asked[0]?.query, { fieldSelector: 'metadata.name=app', limit: '100' })
     await look()
-    // Once, not at each look.
+    // Once, not at each lookup.
     assert.deepEqual(log.lines.length, 1)
     assert.match(log.lines.join(), /^warn leaving_hidden .* use resource: endpointslices$/)
   })
@@ -470,7 +470,7 @@ describe('a look', limits, () => {
     assert.equal(server.asked[0]?.path, '/api/v1/namespaces/web/pods')
   })
 
-  test('fails with timeout if the server does not answer', async (t) => {
+  test('fails with timeout if the server does not respond', async (t) => {
     const { look, server, clock } = await setUp(t)
     server.fault(silence)
     const looked = look()
@@ -484,13 +484,13 @@ describe('a look', limits, () => {
     server.fault((request) => void request.socket.destroy())
     const { code, message } = await errorOf(look())
     assert.equal(code, 'unreachable')
-    assert.match(message, /^\[kubernetes\] expected an answer of http.+, got ECONNRESET: check server/)
+    assert.match(message, /http.+ECONNRESET.*Check server/)
   })
 
   test('fails soon if packets get lost on the way, so that the end of an outage is noticed', async (t) => {
-    const { look } = await setUp(t, { options: { server: await deafServer(t) } })
+    const { look } = await setUp(t, { options: { server: await unresponsiveServer(t) } })
     // The limit for connecting ends the lookup with ETIMEDOUT. The limit of the whole lookup has the code `timeout`.
-    assert.match((await errorOf(look())).message, /got ETIMEDOUT/)
+    assert.match((await errorOf(look())).message, /ETIMEDOUT/)
   })
 
   test('ends with its signal, and leaves nothing open', async (t) => {
@@ -504,16 +504,16 @@ describe('a look', limits, () => {
   })
 })
 
-describe('a refusal', limits, () => {
+describe('an error response', limits, () => {
   const cases: [number, string, RegExp][] = [
-    [400, 'http_400', /check selector/],
-    [401, 'http_401', /the token is not accepted: check tokenFile/],
-    [403, 'http_403', /the Role lacks the verb list on endpointslices\.discovery\.k8s\.io in namespace web/],
+    [400, 'http_400', /Check selector/],
+    [401, 'http_401', /Check tokenFile/],
+    [403, 'http_403', /Role lacks the verb list on endpointslices\.discovery\.k8s\.io in namespace web/],
     [404, 'http_404', /no \/apis\/discovery\.k8s\.io\/v1/],
-    [429, 'http_429', /raise interval/],
-    [500, 'http_500', /has a fault/],
-    [503, 'http_503', /has a fault/],
-    [302, 'http_302', /check url/],
+    [429, 'http_429', /Raise interval/],
+    [500, 'http_500', /will retry/],
+    [503, 'http_503', /will retry/],
+    [302, 'http_302', /Check url/],
   ]
   for (const [status, code, advice] of cases) {
     test(`with ${status} is ${code}, and has the message of the server and advice`, async (t) => {
@@ -521,7 +521,7 @@ describe('a refusal', limits, () => {
       server.fault(refusing(status, 'what the server says'))
       const error = await errorOf(look())
       assert.equal(error.code, code)
-      assert.match(error.message, /^\[kubernetes\] expected 200 from http.+ got \d+ "what the server says"/)
+      assert.match(error.message, new RegExp(`^http.+ ${status} "what the server says"`))
       assert.match(error.message, advice)
     })
   }
@@ -534,7 +534,7 @@ describe('a refusal', limits, () => {
     assert.match(message, /cannot list resource/)
   })
 
-  test('to watch is no failure: the list is read at each interval, and a person who looks is told', async (t) => {
+  test('to watch is not a failure: the list is read at each interval, and rollcall look reports it', async (t) => {
     const { look, watch, server, pass, log, context } = await setUp(t)
     context.listenOnly = true
     const tried = await look()
@@ -552,7 +552,7 @@ describe('a refusal', limits, () => {
     }
     assert.ok(told.every(({ outcome }) => outcome === 'complete'))
     const refusal =
-      /lacks the verb watch on endpointslices\.discovery\.k8s\.io in namespace web: .*at each interval instead$/
+      /lacks the verb watch on endpointslices\.discovery\.k8s\.io in namespace web .*polls at each interval/
     assert.match(log.lines.join('\n'), refusal)
     assert.equal(log.lines.length, 1)
     const { reason } = (await look()) as { reason?: string }
@@ -653,7 +653,7 @@ describe('a watch', limits, () => {
     }
   })
 
-  test('starts with a new list if the API server has forgotten its position, and the 200 before it is no answer', async (t) => {
+  test('starts with a new list if the API server has forgotten its position, and the 200 before it is not a response', async (t) => {
     const { watch, server, clock, pass } = await setUp(t)
     const { hears, told } = watch()
     await hears('complete 1 2')
@@ -739,10 +739,10 @@ describe('a watch', limits, () => {
     await server.requests(2)
     await hears('complete 1 2')
     server.say(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 500, message: 'etcd' } })}\n`)
-    assert.match((await errorOf(await hears(/^failed/))).message, /got an error 500: "etcd"/)
+    assert.match((await errorOf(await hears(/^failed/))).message, /500: "etcd"/)
   })
 
-  test('that becomes silent is noticed and starts with a new list, and the silence is no answer', async (t) => {
+  test('that becomes silent is noticed and starts with a new list, and the silence is not a response', async (t) => {
     const { watch, server, clock, pass } = await setUp(t)
     const dead: Fault = (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'application/json' }).flushHeaders()
@@ -873,7 +873,7 @@ describe('a watch', limits, () => {
     await server.requests(2)
     for (let count = 0; count < 100; count++) server.put(slice('app-b', [3 + (count % 2)]))
     server.put(slice('app-c', [9]))
-    // The answer to another request shows that the source has read everything up to here.
+    // The response to another request shows that the source has read everything up to here.
     const other = await observe(source, options, context)
     assert.equal(outline(other), 'complete 1 2 4 9')
     const { value } = await stream.next()
@@ -980,7 +980,7 @@ const bad: Record<string, string> = {
   'an empty list': '[]',
 }
 
-describe('an invalid answer', limits, () => {
+describe('an invalid response', limits, () => {
   for (const [what, body] of Object.entries(bad)) {
     test(`fails with bad_answer: ${what}`, async (t) => {
       const { look, server } = await setUp(t)
@@ -994,12 +994,12 @@ describe('an invalid answer', limits, () => {
     server.fault(answering('{}', { 'Content-Type': 'text/html' }))
     const { code, message } = await errorOf(look())
     assert.equal(code, 'bad_answer')
-    assert.match(message, /got text\/html/)
+    assert.match(message, /text\/html instead of JSON/)
   })
 
   for (const [what, head] of Object.entries({
     'a status that there is not': 'HTTP/1.1 999 Odd\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}',
-    'an answer without a body': 'HTTP/1.1 204 No Content\r\n\r\n',
+    'a response without a body': 'HTTP/1.1 204 No Content\r\n\r\n',
     'another protocol': 'SSH-2.0-OpenSSH_9.2\r\n',
     'headers without end': `HTTP/1.1 200 OK\r\nX: ${'x'.repeat(100_000)}`,
   })) {
@@ -1080,21 +1080,18 @@ describe('an invalid answer', limits, () => {
     await watch().hears('failed bad_answer')
   })
 
-  test('is skipped if it is one entry of many: the answer is partial, and says which', async (t) => {
+  test('is skipped if it is one entry of many: the response is partial, and says which', async (t) => {
     const { look, server } = await setUp(t)
     server.put({ ...slice('app-b', [3]), endpoints: [{ addresses: ['\0'] }, 5, { addresses: ['10.0.0.4'] }] })
     server.put({ ...slice('app-c', []), endpoints: 'none' })
     const observation = await look()
     assert.equal(outline(observation), 'partial 1 2 4')
-    assert.match(
-      observation.outcome === 'partial' ? observation.reason : '',
-      /"app-b": an address has "\\u0000", which is no IP/,
-    )
+    assert.match(observation.outcome === 'partial' ? observation.reason : '', /"app-b".*"\\u0000".*IP/)
   })
 })
 
 describe('the credentials', limits, () => {
-  /** Creates the folder with the service account of a pod, with this token. */
+  /** Creates the directory with the service account of a pod, with this token. */
   async function serviceAccount(t: TestContext, files: Record<string, string>): Promise<string> {
     const path = await folder(t)
     for (const [name, content] of Object.entries(files)) await writeFile(join(path, name), content)
@@ -1145,7 +1142,7 @@ describe('the credentials', limits, () => {
   })
 
   const missing: [string, Record<string, string>, Record<string, string>, string, RegExp][] = [
-    ['a server', {}, {}, 'not_in_cluster', /set server, http:\/\/127\.0\.0\.1:8001 beside a kubectl proxy/],
+    ['a server', {}, {}, 'not_in_cluster', /Set server.*http:\/\/127\.0\.0\.1:8001.*kubectl proxy/],
     [
       'a token',
       { 'ca.crt': '-----BEGIN CERTIFICATE-----' },
@@ -1158,15 +1155,15 @@ describe('the credentials', limits, () => {
       { token: ' ', 'ca.crt': '-----BEGIN CERTIFICATE-----' },
       { server: 'https://127.0.0.1:1' },
       'token_unreadable',
-      /got something else/,
+      /valid token/,
     ],
-    ['a CA file', { token: 't' }, { server: 'https://127.0.0.1:1' }, 'ca_unreadable', /got ENOENT: set caFile/],
+    ['a CA file', { token: 't' }, { server: 'https://127.0.0.1:1' }, 'ca_unreadable', /ENOENT.*Set caFile/],
     [
       'a certificate in the CA file',
       { token: 't', 'ca.crt': '' },
       { server: 'https://127.0.0.1:1' },
       'ca_unreadable',
-      /got none/,
+      /no certificate/,
     ],
   ]
   for (const [what, files, options, code, advice] of missing) {
@@ -1183,7 +1180,7 @@ describe('the credentials', limits, () => {
     const { look } = await setUp(t, { options: { namespace: undefined } })
     const error = await errorOf(look())
     assert.equal(error.code, 'namespace_unknown')
-    assert.match(error.message, /ENOENT: set namespace/)
+    assert.match(error.message, /ENOENT.*Set namespace/)
   })
 })
 
@@ -1240,7 +1237,7 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
     await server.idle()
   })
 
-  test('is read by the page, and closed after a look', async (t) => {
+  test('is read by the page, and closed after a lookup', async (t) => {
     const { tls, inCluster } = await certificates(t)
     const { look, server } = await setUp(t, { server: { tls }, inCluster })
     for (let index = 0; index < 150; index++) server.put(slice(`app-${index}`, [3]))
@@ -1269,7 +1266,7 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
     const { look, server } = await setUp(t, { server: { tls }, inCluster })
     const error = await errorOf(look())
     assert.equal(error.code, 'tls_untrusted')
-    assert.match(error.message, /set caFile/)
+    assert.match(error.message, /Set caFile/)
     assert.deepEqual(server.asked, [])
   })
 
@@ -1294,20 +1291,16 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
   })
 })
 
-describe('an answer that libcluster reads as an empty mesh removes no node here', limits, () => {
+describe('a response that libcluster reads as an empty mesh removes no node here', limits, () => {
   const empty = (items: unknown) =>
     JSON.stringify({ kind: 'EndpointSliceList', metadata: { resourceVersion: '1' }, items })
   const stranger = { ...slice('app-a', [1, 2]), endpoints: [{ addresses: ['10.0.0.2'] }] }
   const cases: [string, Fault, RegExp][] = [
-    [
-      '403',
-      refusing(403, 'endpointslices is forbidden'),
-      /^source_failed .*the Role lacks the verb list.*\(http_403\)/,
-    ],
-    ['an empty list', answering(empty([])), /^source_doubted it lists no other node/],
-    ['items: null', answering(empty(null)), /^source_doubted it lists no other node/],
-    ['invalid JSON', answering('{"kind":'), /^source_failed .*\(bad_answer\)/],
-    ['an address without a reference', answering(empty([stranger])), /^member_listed listed$/],
+    ['403', refusing(403, 'endpointslices is forbidden'), /^source_failed (?=.*http_403).*Role lacks the verb list/],
+    ['an empty list', answering(empty([])), /^source_doubted /],
+    ['items: null', answering(empty(null)), /^source_doubted /],
+    ['invalid JSON', answering('{"kind":'), /^source_failed .*bad_answer/],
+    ['an address without a reference', answering(empty([stranger])), /^member_listed /],
   ]
   for (const [what, fault, said] of cases) {
     test(`${what}, for twenty minutes`, async (t) => {

@@ -14,7 +14,7 @@ export interface Way {
   readonly withEdns: boolean
 }
 
-/** A packet whose id is that of the query, its bytes after the question, or no answer at all. */
+/** A packet whose id is that of the query, its bytes after the question, or no response at all. */
 export type Reply = Packet | Buffer | 'silent'
 
 type Zone = (question: Question, way: Way) => Reply
@@ -29,7 +29,7 @@ export interface ResolverCase {
   readonly zone: Zone
   /** A nameserver before the one with the zone. */
   readonly first?: Zone
-  /** TCP port 53 of the first nameserver, if it does not answer: connections are refused, or never get an answer. */
+  /** TCP port 53 of the first nameserver, if it does not respond: connections are refused, or never get a response. */
   readonly tcp?: 'closed' | 'silent'
   /** The addresses that are wanted, and the own name of the node that asks. @default 4 */
   readonly family?: 4 | 6
@@ -51,7 +51,7 @@ const HOST = 'search corp.example\noptions timeout:1'
 const SERVICE = 'app-headless.default.svc.cluster.local'
 const STRANGER = '198.51.100.7'
 
-/** An answer with the addresses that have the type of the question. */
+/** A response with the addresses that have the type of the question. */
 function records(name: string, ...addresses: string[]): Zone {
   return ({ type }) => ({
     flags: RA,
@@ -100,7 +100,7 @@ export const cases: readonly ResolverCase[] = [
       ['the upstream of the cluster works', NXDOMAIN],
       ['the upstream answers SERVFAIL', SERVFAIL],
       ['the upstream answers REFUSED', REFUSED],
-      ['the upstream does not answer', 'silent'],
+      ['the upstream does not respond', 'silent'],
     ] as const
   ).map(
     ([name, upstream]): ResolverCase => ({
@@ -128,10 +128,10 @@ export const cases: readonly ResolverCase[] = [
     zone: cluster(wildcard, () => NXDOMAIN),
     finds: 'none: dns_nxdomain',
     questions: 1,
-    why: 'The address of the wildcard is no node.',
+    why: 'The address of the wildcard is not a node.',
   },
   {
-    name: 'a short name in a pod; the upstream does not answer',
+    name: 'a short name in a pod; the upstream does not respond',
     conf: POD,
     query: 'app-headless',
     zone: cluster('silent'),
@@ -139,7 +139,7 @@ export const cases: readonly ResolverCase[] = [
     questions: 1,
   },
   {
-    name: 'a short name with its namespace in a pod; the upstream does not answer',
+    name: 'a short name with its namespace in a pod; the upstream does not respond',
     conf: POD,
     query: 'app-headless.default',
     zone: cluster('silent'),
@@ -181,7 +181,7 @@ export const cases: readonly ResolverCase[] = [
     why: 'The name exists, so it is no short form of another one. While a service has no addresses, a wildcard must not answer for it.',
   },
   {
-    name: 'the first nameserver does not answer',
+    name: 'the first nameserver does not respond',
     conf: HOST,
     query: 'web.internal',
     first: () => 'silent',
@@ -254,7 +254,7 @@ export const cases: readonly ResolverCase[] = [
       tcp,
       finds: 'partial: 48 addresses',
       questions: 1,
-      why: 'The addresses that fit into UDP are nodes. The answer is partial, so no other node is removed because of it.',
+      why: 'The addresses that fit into UDP are nodes. The response is partial, so no other node is removed because of it.',
     }),
   ),
   {
@@ -268,7 +268,7 @@ export const cases: readonly ResolverCase[] = [
     questions: 1,
   },
   {
-    name: 'UDP port 53 does not answer, and resolv.conf has use-vc',
+    name: 'UDP port 53 does not respond, and resolv.conf has use-vc',
     conf: `${HOST} use-vc`,
     query: 'web.internal',
     zone: (question, way) => (way.overTcp ? web(question, way) : 'silent'),
@@ -277,7 +277,7 @@ export const cases: readonly ResolverCase[] = [
     why: 'glibc and Go also use TCP then.',
   },
   {
-    name: 'an answer with records of another name only',
+    name: 'a response with records of another name only',
     conf: HOST,
     query: 'web.internal',
     zone: records('other.internal', STRANGER),
@@ -294,7 +294,7 @@ export const cases: readonly ResolverCase[] = [
     questions: 2,
   },
   {
-    name: 'an answer with three bytes after its last record',
+    name: 'a response with three bytes after its last record',
     conf: HOST,
     query: 'web.internal',
     zone: () => Buffer.of(0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 5, 0, 4, 10, 0, 0, 1, 9, 9, 9),

@@ -1,4 +1,4 @@
-// Looks up each case with rollcall's `dns` source, and prints one observation a line: look-up.ts FILE…, one resolv.conf for each case.
+// Looks up each case with rollcall's `dns` source, and prints one observation a line: lookup.ts FILE…, one resolv.conf for each case.
 import { readFile } from 'node:fs/promises'
 import { dnsSource } from '../../../../sources/dns/source.ts'
 import { exchange } from '../../../../runtime/dns/exchange.ts'

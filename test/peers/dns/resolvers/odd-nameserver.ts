@@ -49,7 +49,7 @@ function answerTo(query: DecodedPacket, reply: Packet | Buffer, { overTcp, withE
   const [opt] = query.additionals ?? []
   const most = withEdns && opt?.type === 'OPT' ? opt.udpPayloadSize : PLAIN_BYTES
   const answers = [...(reply.answers ?? [])]
-  // OTP drops an answer that does not repeat this flag of the question (RFC 1035, section 4.1.1).
+  // OTP drops a response that does not repeat this flag of the question (RFC 1035, section 4.1.1).
   const flags = (reply.flags ?? 0) | ((query.flags ?? 0) & RECURSION_DESIRED)
   let bytes = encode({ ...head, ...reply, answers, flags })
   if (overTcp) return bytes

@@ -15,7 +15,7 @@ interface SdkError {
 // Three default intervals. All calls of an account share one token bucket, which refills in a few seconds without calls.
 const THROTTLED_MS = 15_000
 
-// The names of errors in the AWS services. They have several names for the same error.
+// AWS services use several names for the same error.
 const CODES: readonly [code: ErrorCode, pattern: RegExp, advice: string][] = [
   ['throttled', /^ProvisionedThroughput/, "Raise the table's capacity, or switch it to on-demand."],
   [
@@ -44,17 +44,18 @@ const STATUS_ADVICE = 'This is an error at AWS, and rollcall will retry.'
 const PROXY_ADVICE = "Check the proxy's user and password."
 
 /**
- * Makes an error with a stable code from what the SDK threw: `throttled` (with the time to wait), `no_credentials`, `credentials_refused`,
- * `forbidden` or `no_service`; `http_<status>` for another refusal, and `bad_answer` for an answer that the SDK could not read.
+ * Creates an error with a stable code from what the SDK threw: `throttled` (with the time to wait), `no_credentials`, `credentials_refused`,
+ * `forbidden` or `no_service`; `http_<status>` for another error status, and `bad_answer` for a response that the SDK could not parse.
+ * `call` names the call in the message: `DescribeInstances in eu-west-1`.
  */
-export function explain(thrown: unknown, { call, now }: { call: string; now: number }): RollcallError {
+export function explainAwsError(thrown: unknown, { call, now }: { call: string; now: number }): RollcallError {
   const error = (thrown ?? {}) as SdkError
   const status = error.$metadata?.httpStatusCode
   const name = error.name ?? ''
   const wantedMs = retryAfter(error.$response?.headers?.['retry-after'] ?? null, now)
   const [code, , advice] = CODES.find(([, pattern]) => pattern.test(name)) ?? []
   if (code !== undefined) {
-    // Leave out the message of AWS: it may hold the time of the request, and the same failure must have the same text.
+    // Omit AWS's message: it may contain the time of the request, and the same failure must have the same text.
     const retryAfterMs = code === 'throttled' ? (wantedMs ?? THROTTLED_MS) : undefined
     return new RollcallError(code, `${call} failed (${name}). ${advice}`, { cause: thrown, retryAfterMs })
   }

@@ -30,7 +30,7 @@ async function look(source: Source<unknown>, listenMs?: number): Promise<Observa
   return await opened.look(new AbortController().signal)
 }
 
-describe('a look at a source that can only be listened to', () => {
+describe('a lookup of a watch-only source', () => {
   it('gives the last nodes that it heard in its time', async () => {
     const { members } = await look(hearing('a@h', 'b@h'), 20)
     assert.deepEqual(
@@ -47,7 +47,7 @@ describe('a look at a source that can only be listened to', () => {
     )
   })
 
-  it('fails if it hears nothing, because silence is no answer', async () => {
+  it('fails if it hears nothing, because silence is not a response', async () => {
     const observation = await look(hearing(), 20)
     assert.equal(observation.outcome, 'failed')
     assert.equal(observation.outcome === 'failed' && observation.error.code, 'nothing_heard')
