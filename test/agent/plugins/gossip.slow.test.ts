@@ -356,7 +356,7 @@ describe('gossip', () => {
       heartbeatOf('nonode@nohost'),
       /nonode@nohost.*start it with a name/,
     ],
-    ['one of rollcall in a cluster of libcluster', { wire: 'libcluster' }, datagramOf('b@h'), /other wire/],
+    ['one of rollcall among libcluster nodes', { wire: 'libcluster' }, datagramOf('b@h'), /other wire/],
     ['one of a later version', {}, Buffer.from('rollcall\x02\x00{}'), /another version/],
     [
       'one with a secret whose clock is 6 minutes ahead',

@@ -198,7 +198,7 @@ function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Res
 async function eventOf(request: Request, front: Front): Promise<object> {
   const { host, pathname, searchParams, search } = new URL(request.url)
   const body = Buffer.from(await request.arrayBuffer())
-  // Compressed bytes are not a string, so every front encodes them.
+  // Compressed bytes are not text, so every front encodes them.
   const isBinary = front === 'http-api' || request.headers.has('content-encoding')
   const isBase64Encoded = isBinary && body.length > 0
   return {

@@ -9,7 +9,7 @@ import { cases } from './cases.ts'
 import { nameserversOf } from './odd-nameserver.ts'
 
 const GO = new URL('./lookup.go', import.meta.url).pathname
-const ROLLCALL = new URL('./look-up.ts', import.meta.url).pathname
+const ROLLCALL = new URL('./lookup.ts', import.meta.url).pathname
 const run = promisify(execFile)
 
 // glibc waits for ever for a TCP server that does not respond.
