@@ -130,7 +130,10 @@ describe('the http source', () => {
   })
 
   it('fails if there are entries but none is a node, since the options may be wrong', async (t) => {
-    assert.match(messageOf(await look(t, says([A, B]), { up: { state: 'running' } })) ?? '', /^bad_answer .*check up/i)
+    assert.match(
+      messageOf(await look(t, says([A, B]), { up: { state: 'running' } })) ?? '',
+      /^bad_answer .*a map with ip, state.*\bup\b/,
+    )
     const none = await look(t, says({ all: [A] }), { items: 'all[state=off]' })
     assert.match(messageOf(none) ?? '', /^bad_answer (?=.*all\[state=off\])(?=.*a map with all).*items/)
   })

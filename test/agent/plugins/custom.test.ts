@@ -328,7 +328,7 @@ describe('a mistake with a custom source gives one sentence', () => {
   for (const [what, entry, expected] of [
     ['options that are not a map', { './a.ts': 5 }, /sources\[0\]\["\.\/a\.ts"\]: .*options/],
     ['a name that is not a string', { './a.ts': { name: 5 } }, /sources\[0\]\["\.\/a\.ts"\]: .*\bname\b/],
-    ['two in one entry', { './a.ts': {}, './b.ts': {} }, /sources\[0\]\["\.\/a\.ts"\]: .*\bone\b/],
+    ['two in one entry', { './a.ts': {}, './b.ts': {} }, /sources\[0\]\["\.\/a\.ts"\]: .*(one path|own list entry)/],
     ['a path without ./', { 'a.ts': {} }, /unknown source "a\.ts".* "?\.\/a\.ts/],
     ['a kind that is misspelt', { statik: { nodes: [] } }, /sources\[0\]\.statik: unknown source .*\bstatic\b/],
   ] as const) {

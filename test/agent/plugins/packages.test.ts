@@ -136,8 +136,7 @@ describe('the name of a plugin package', () => {
       ' [{ @canary/x: {} }]',
     ]) {
       assert.throws(() => parseYaml(`topologies:\n  web:\n    sources:${sources}\n`, 'rollcall.yaml'), {
-        message:
-          /^(?!.*canary).*line [34], column \d+: YAML reserves @ at the start of a key or value\. Put it in quotes/,
+        message: /^(?!.*canary).*line [34], column \d+: .*YAML reserves @.*quotes/,
       })
     }
   })

@@ -1086,7 +1086,7 @@ describe('an invalid response', limits, () => {
     server.put({ ...slice('app-c', []), endpoints: 'none' })
     const observation = await look()
     assert.equal(outline(observation), 'partial 1 2 4')
-    assert.match(observation.outcome === 'partial' ? observation.reason : '', /"app-b".*"\\u0000".*IP/)
+    assert.match(observation.outcome === 'partial' ? observation.reason : '', /"app-b"(?=.*\bIP\b).*"\\u0000"/)
   })
 })
 
