@@ -42,7 +42,7 @@ export interface SourceContractOptions {
   /** Returns the source, with new state for each test. Called after its options have been parsed. @default clock systemClock */
   readonly load: (clock?: Clock) => Source<unknown> | Promise<Source<unknown>>
   /** The methods that the source must have, and no others. */
-  readonly ways?: readonly Way[]
+  readonly methods?: readonly SourceMethod[]
   /** The source can only listen. Without a message it knows nothing, so it never reports `complete`. */
   readonly listens?: boolean
   /** This node's own name. The fixtures list it like any other node. */
@@ -59,9 +59,9 @@ export interface SourceContractOptions {
   /** Gives a valid response with this node and at least one other. Lists one of them twice if the format allows it. */
   readonly lists: OpenFixture
   /** Explicitly reports that there are no nodes; absent if the source has no such response. */
-  readonly nobody?: OpenFixture
+  readonly empty?: OpenFixture
   /** One invalid entry among valid ones, by what is wrong with it; `nodes` are the valid ones. Empty if no entry can be invalid. */
-  readonly flawed: Record<string, OpenFixture>
+  readonly invalidEntries: Record<string, OpenFixture>
   /** Each way in which the fixture can fail, by name. Empty if it cannot fail. */
   readonly failing: Record<string, OpenFixture>
   /** Never answers; absent if the source waits for nothing. */
@@ -72,7 +72,7 @@ export interface SourceContractOptions {
   readonly http?: HttpOptions
 }
 
-type Way = 'look' | 'watch'
+type SourceMethod = 'look' | 'watch'
 
 const SELF = 'app@10.0.0.1'
 // A time limit for each test, so that a test that hangs does not stop the whole run.
@@ -88,11 +88,11 @@ const MAX_GROWTH_BYTES = 192 * 1024 * 1024
  * and a `complete` response without it would count as its absence.
  */
 export function sourceContract(options: SourceContractOptions): void {
-  const { name, kind, load, good, bad, self = SELF, listens = false, ways = ['look'] } = options
+  const { name, kind, load, good, bad, self = SELF, listens = false, methods = ['look'] } = options
   const parse = options.parse ?? (async (given) => parseOptions(kind, given))
 
   /** A source with its fixture. A test can ask it once or more often. */
-  async function enter(t: TestContext, opens: OpenFixture, { isPatient = false } = {}) {
+  async function setUp(t: TestContext, opens: OpenFixture, { isPatient = false } = {}) {
     const fixture = await opens(t)
     const ended = new AbortController()
     t.after(() => ended.abort())
@@ -116,20 +116,26 @@ export function sourceContract(options: SourceContractOptions): void {
     }
 
     /** The first observation that matches. Also returns a failed observation, and throws if the source does. */
-    async function ask(way: Way, isWanted: (observation: Observation) => boolean = () => true): Promise<Observation> {
-      if (way === 'look') return (await source.look?.(given, context)) ?? assert.fail('expected a source with look')
+    async function query(
+      method: SourceMethod,
+      isWanted: (observation: Observation) => boolean = () => true,
+    ): Promise<Observation> {
+      if (method === 'look') return (await source.look?.(given, context)) ?? assert.fail('expected a source with look')
       for await (const observation of watch()) {
         if (isWanted(observation) || observation.outcome === 'failed') return observation
       }
       return assert.fail('expected the watch to go on until it is wanted no more, got its end')
     }
-    return { ...fixture, ended, lines, ask, watch }
+    return { ...fixture, ended, lines, query, watch }
   }
 
-  /** Like {@link ask}, for a fixture with known nodes. A source that listens reports them one after the other. */
-  async function namesIn(way: Way, { ask, nodes = [] }: Awaited<ReturnType<typeof enter>>): Promise<Observation> {
+  /** Like {@link query}, for a fixture with known nodes. A source that listens reports them one after the other. */
+  async function namesIn(
+    method: SourceMethod,
+    { query, nodes = [] }: Awaited<ReturnType<typeof setUp>>,
+  ): Promise<Observation> {
     const isWhole = ({ members = [] }: Observation) => !listens || members.length >= nodes.length
-    const observation = await soon('the nodes', ask(way, isWhole))
+    const observation = await soon('the nodes', query(method, isWhole))
     assert.deepEqual(sortedNames(observation), [...nodes].sort())
     return observation
   }
@@ -153,31 +159,31 @@ export function sourceContract(options: SourceContractOptions): void {
       await parse(good)
       const source = await load()
       assert.deepEqual(
-        (['look', 'watch'] as const).filter((way) => source[way] !== undefined),
-        ways,
+        (['look', 'watch'] as const).filter((method) => source[method] !== undefined),
+        methods,
       )
     })
 
-    for (const way of ways) {
-      it(`lists the nodes, self included, each once and with the current time, when queried by ${way}`, {
+    for (const method of methods) {
+      it(`lists the nodes, self included, each once and with the current time, when queried by ${method}`, {
         timeout: TIMEOUT_MS,
       }, async (t) => {
-        const entered = await enter(t, options.lists)
-        assert.ok(entered.nodes?.includes(self) && entered.nodes.length > 1, 'expected a fixture with self and others')
-        const observation = await namesIn(way, entered)
+        const subject = await setUp(t, options.lists)
+        assert.ok(subject.nodes?.includes(self) && subject.nodes.length > 1, 'expected a fixture with self and others')
+        const observation = await namesIn(method, subject)
         assert.equal(observation.outcome, listens ? 'partial' : 'complete')
         assert.equal(observation.source, 'contract')
         assert.equal(observation.at, CONTRACT_NOW)
         for (const { status } of observation.members ?? []) assert.equal(status, 'up')
       })
 
-      const { nobody } = options
-      if (nobody !== undefined) {
-        it(`is complete without members only if the response says so, by ${way}`, {
+      const { empty } = options
+      if (empty !== undefined) {
+        it(`is complete without members only if the response says so, by ${method}`, {
           timeout: TIMEOUT_MS,
         }, async (t) => {
-          const { ask } = await enter(t, nobody)
-          const observation = await ask(way)
+          const { query } = await setUp(t, empty)
+          const observation = await query(method)
           const { outcome, members } = observation
           assert.deepEqual([outcome, members], ['complete', []])
           assert.match(
@@ -188,59 +194,59 @@ export function sourceContract(options: SourceContractOptions): void {
         })
       }
 
-      for (const [flaw, opens] of Object.entries(options.flawed)) {
-        it(`skips ${flaw}, keeps the rest and says so, by ${way}`, { timeout: TIMEOUT_MS }, async (t) => {
-          const entered = await enter(t, opens)
-          assert.ok(entered.nodes !== undefined && entered.nodes.length > 0, 'expected a fixture with good entries too')
-          const observation = await namesIn(way, entered)
+      for (const [problem, opens] of Object.entries(options.invalidEntries)) {
+        it(`skips ${problem}, keeps the rest and says so, by ${method}`, { timeout: TIMEOUT_MS }, async (t) => {
+          const subject = await setUp(t, opens)
+          assert.ok(subject.nodes !== undefined && subject.nodes.length > 0, 'expected a fixture with good entries too')
+          const observation = await namesIn(method, subject)
           assert.equal(observation.outcome, 'partial')
-          if (listens) return assert.notDeepEqual(entered.lines, [])
+          if (listens) return assert.notDeepEqual(subject.lines, [])
           assert.match(observation.outcome === 'partial' ? observation.reason : '', /\S/)
         })
       }
 
       for (const [failure, opens] of Object.entries(options.failing)) {
-        it(`fails with a code and without members at ${failure}, by ${way}`, { timeout: TIMEOUT_MS }, async (t) => {
-          const { ask, code } = await enter(t, opens)
-          assertFailure(await outcomeOf(ask(way)), code)
+        it(`fails with a code and without members at ${failure}, by ${method}`, { timeout: TIMEOUT_MS }, async (t) => {
+          const { query, code } = await setUp(t, opens)
+          assertFailure(await outcomeOf(query(method)), code)
         })
       }
 
       const { hangs, floods } = options
       if (hangs !== undefined) {
-        it(`ends at once when its signal aborts, and leaves nothing open, by ${way}`, {
+        it(`ends at once when its signal aborts, and leaves nothing open, by ${method}`, {
           timeout: TIMEOUT_MS,
         }, async (t) => {
-          const { ask, asked, ended } = await enter(t, hangs, { isPatient: true })
+          const { query, asked, ended } = await setUp(t, hangs, { isPatient: true })
           const before = resources()
-          const outcome = outcomeOf(ask(way))
+          const outcome = outcomeOf(query(method))
           await asked
           ended.abort(new Error('enough'))
           const isOver = await within(AT_ONCE_MS, outcome)
-          assert.ok(isOver, `expected the ${way} to end at once, got no end within ${AT_ONCE_MS} ms`)
+          assert.ok(isOver, `expected the ${method} to end at once, got no end within ${AT_ONCE_MS} ms`)
           const { observation } = await outcome
           assert.ok(observation === undefined || observation.outcome === 'failed', JSON.stringify(observation))
           await assertNothingLeft(before)
         })
 
-        it(`sends no request after its signal has aborted, by ${way}`, { timeout: TIMEOUT_MS }, async (t) => {
-          const { ask, ended } = await enter(t, hangs, { isPatient: true })
+        it(`sends no request after its signal has aborted, by ${method}`, { timeout: TIMEOUT_MS }, async (t) => {
+          const { query, ended } = await setUp(t, hangs, { isPatient: true })
           const before = resources()
           ended.abort(new Error('enough'))
-          const { observation } = await outcomeOf(ask(way))
+          const { observation } = await outcomeOf(query(method))
           assert.ok(observation === undefined || observation.outcome === 'failed', JSON.stringify(observation))
           await assertNothingLeft(before)
         })
       }
 
       if (floods !== undefined) {
-        it(`stops reading an endless response before it fills the memory, by ${way}`, {
+        it(`stops reading an endless response before it fills the memory, by ${method}`, {
           timeout: TIMEOUT_MS,
         }, async (t) => {
-          const { ask, code } = await enter(t, floods)
+          const { query, code } = await setUp(t, floods)
           const before = resources()
           const watched = watchMemory()
-          const outcome = await outcomeOf(ask(way))
+          const outcome = await outcomeOf(query(method))
           const growth = watched.end()
           assertFailure(outcome, code)
           assert.ok(growth < MAX_GROWTH_BYTES, `grew by ${Math.round(growth / 1e6)} MB`)
@@ -249,9 +255,9 @@ export function sourceContract(options: SourceContractOptions): void {
       }
     }
 
-    if (ways.includes('watch')) {
+    if (methods.includes('watch')) {
       it('ends at once while it waits for more, and leaves nothing open', { timeout: TIMEOUT_MS }, async (t) => {
-        const { watch, ended } = await enter(t, options.lists)
+        const { watch, ended } = await setUp(t, options.lists)
         const before = resources()
         const iterator = watch()[Symbol.asyncIterator]()
         assert.equal((await iterator.next()).done, false)
@@ -296,8 +302,8 @@ export function sourceContract(options: SourceContractOptions): void {
         assert.doesNotMatch(caller ?? '', /^(?!.*node_modules).*\/(agent|functions|core)\//, 'a source read Date.now')
         return CONTRACT_NOW
       })
-      const entered = await enter(t, options.lists)
-      await namesIn(ways[0] ?? 'look', entered)
+      const subject = await setUp(t, options.lists)
+      await namesIn(methods[0] ?? 'look', subject)
     })
   })
 }

@@ -16,9 +16,9 @@ const configOf = (source: object) => ({ topologies: { web: { sources: [source] }
 
 /** Opens the first source of a config that stands beside the files of the guide. */
 async function open(t: TestContext, raw: unknown) {
-  const folder = await temporaryFolder(await readPluginGuide())
-  t.after(() => folder.remove())
-  const { web } = parseConfig(raw, { file: join(folder.path, 'rollcall.yaml'), env }).topologies
+  const directory = await temporaryFolder(await readPluginGuide())
+  t.after(() => directory.remove())
+  const { web } = parseConfig(raw, { file: join(directory.path, 'rollcall.yaml'), env }).topologies
   return await openSource(web?.sources[0] ?? assert.fail(), {
     topology: 'web',
     intervalMs: 5_000,

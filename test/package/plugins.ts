@@ -12,9 +12,9 @@ import { run } from './installed.ts'
 export async function runPackedPlugin(t: TestContext, { program, env }: Command): Promise<void> {
   const { packageConfig, 'package.json': manifest, 'inventory-watch.mjs': code } = await readPluginGuide()
   const inventory = await serveInventory(t, ['127.0.0.1'])
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
-  const top = folder.path
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
+  const top = directory.path
   await writeTree(top, {
     'plugin/package.json': manifest,
     'plugin/inventory-watch.mjs': code,

@@ -10,13 +10,13 @@ import { temporaryFolder } from '../support/cli-process.ts'
 import { certificateFiles, serveTls, withoutTls } from '../support/tls-servers.ts'
 
 async function setUp(t: TestContext) {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
   const files = certificateFiles()
   const [ca, other, key] = await Promise.all(
     [files.ca, files.certificates.elsewhere, files.key].map((file) => readFile(file, 'utf8')),
   )
-  const file = join(folder.path, 'saved.pem')
+  const file = join(directory.path, 'saved.pem')
   return { ca, other, key, saved: (text: string | Buffer) => writeFile(file, text).then(() => file) }
 }
 

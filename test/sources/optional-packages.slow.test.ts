@@ -28,9 +28,9 @@ test('a bundle of the sources loads only the named parts of each optional packag
 })
 
 test('a missing package is named with its command, and a broken one keeps its own error', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-optional-'))
-  t.after(() => rm(folder, { recursive: true }))
-  const [outfile, broken] = [join(folder, 'packages.mjs'), join(folder, 'broken.mjs')]
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-optional-'))
+  t.after(() => rm(directory, { recursive: true }))
+  const [outfile, broken] = [join(directory, 'packages.mjs'), join(directory, 'broken.mjs')]
   await writeFile(broken, "throw new Error('broken')")
   await build({ ...OPTIONS, outfile, tsconfigRaw: '{}', alias: { '@aws-sdk/client-ec2': broken } })
   const packages = await import(pathToFileURL(outfile).href)

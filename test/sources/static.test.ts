@@ -55,8 +55,8 @@ sourceContract({
   good: { nodes: [A, { node: B, id: '7', address: { host: '10.0.0.2', port: 4370 } }], name: 'fixed' },
   bad: { nodes: A, name: 5 },
   lists: () => ({ options: { nodes: [A, B, { node: A }] }, nodes: [A, B] }),
-  nobody: () => ({ options: { nodes: [] } }),
+  empty: () => ({ options: { nodes: [] } }),
   // Mistakes in the config are already refused at the start.
-  flawed: {},
+  invalidEntries: {},
   failing: {},
 })

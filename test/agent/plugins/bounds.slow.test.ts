@@ -34,12 +34,12 @@ const cases: [SourceKind, (url: string) => Record<string, unknown>, object, numb
 for (const [kind, optionsOf, document, bytes] of cases) {
   test(`${kind} reads a response of ${bytes / MIB} MiB, and refuses one with a byte more`, async (t) => {
     let size = bytes
-    const answer: RequestListener = (_request, response) => {
+    const reply: RequestListener = (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'application/json' })
       // Spaces around JSON change nothing.
       response.end(Buffer.from(JSON.stringify(document).padEnd(size)))
     }
-    const { url } = await serveLoopback(t, answer)
+    const { url } = await serveLoopback(t, reply)
     const config = { id: kind, kind, options: parseOptions(kind, optionsOf(url)) }
     const options = { topology: 'web', intervalMs: 0, self: 'app@10.0.0.1', log: createFakeLog() } as const
     const { signal } = new AbortController()

@@ -19,7 +19,7 @@ const INTERVAL_MS = 5_000
 // The wait that the source requests with an interval of 5 s and a random value of 1. Consul may add a 16th to it.
 const WAIT_MS = 4_705
 
-const says =
+const responds =
   (body: string, status = 200): RequestListener =>
   (_request, response) =>
     void response.writeHead(status).end(body)
@@ -45,7 +45,7 @@ sourceContract({
   kind: 'consul',
   load: (clock) => createConsulSource(clock),
   http: { key: 'url', options: { service: 'web', timeout: '5s' } },
-  ways: ['look', 'watch'],
+  methods: ['look', 'watch'],
   self: SELF,
   good: {
     service: 'web',
@@ -76,8 +76,8 @@ sourceContract({
     timeout: 'soon',
   },
   lists: agent({ datacenters: { dc1: ['10.0.0.1', '10.0.0.2', '10.0.0.2'] } }, { nodes: [SELF, 'app@10.0.0.2'] }),
-  nobody: agent({ datacenters: { dc1: [] } }),
-  flawed: {
+  empty: agent({ datacenters: { dc1: [] } }),
+  invalidEntries: {
     'an instance whose address cannot be in a name': agent(
       { datacenters: { dc1: ['10.0.0.1', 'a b'] } },
       { nodes: [SELF] },
@@ -91,8 +91,8 @@ sourceContract({
     ),
   },
   failing: {
-    'a 500 for want of a leader': fixture(says('No cluster leader', 500), { code: 'http_500' }),
-    'a 429': fixture(says('Too many', 429), { code: 'http_429' }),
+    'a 500 for want of a leader': fixture(responds('No cluster leader', 500), { code: 'http_500' }),
+    'a 429': fixture(responds('Too many', 429), { code: 'http_429' }),
     'an unknown token': agent({ acl: acl('deny') }, { code: 'http_403' }, { token: 'another' }),
     'a token that may see nothing': agent({ acl: acl('deny') }, { code: 'acl_filtered' }, { token: TOKEN }),
     'no token where one is needed': agent({ acl: acl('deny') }, { code: 'acl_filtered' }),
@@ -100,12 +100,12 @@ sourceContract({
     'a redirect': fixture((_request, response) => void response.writeHead(301, { Location: '/' }).end(), {
       code: 'http_301',
     }),
-    'a port where nobody listens': async () => ({
+    'a port with no listener': async () => ({
       options: { url: await nowhere(), service: 'web' },
       code: 'unreachable',
     }),
     ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(says(body), { code: 'bad_answer' })]),
+      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(responds(body), { code: 'bad_answer' })]),
     ),
   },
   hangs: fixture(() => undefined),

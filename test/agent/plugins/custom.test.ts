@@ -16,24 +16,24 @@ const [A, B] = ['app@10.0.0.1', 'app@10.0.0.2'] as const
 const MINI = import.meta.resolve('zod/mini')
 const signal = new AbortController().signal
 
-let folder: string
+let directory: string
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rollcall-own-'))
+  directory = await mkdtemp(join(tmpdir(), 'rollcall-own-'))
 })
-after(() => rm(folder, { recursive: true }))
+after(() => rm(directory, { recursive: true }))
 
 let count = 0
 
 /** Writes a file next to the config, and returns its name as in the config. */
 async function write(text: string, ending = 'ts'): Promise<string> {
   const name = `source-${++count}.${ending}`
-  await writeFile(join(folder, name), text)
+  await writeFile(join(directory, name), text)
   return `./${name}`
 }
 
 function parse(path: string, options: unknown): Config {
   const raw = { topologies: { web: { sources: ['none', { [path]: options }] } } }
-  return parseConfig(raw, { file: join(folder, 'rollcall.yaml'), env: { TOKEN: 'hidden' } })
+  return parseConfig(raw, { file: join(directory, 'rollcall.yaml'), env: { TOKEN: 'hidden' } })
 }
 
 function sourceIn({ topologies }: Config) {
@@ -53,7 +53,7 @@ async function mistake(path: string, options: unknown = null): Promise<string> {
     assert.ok(error instanceof RollcallError, String(error))
     assert.equal(error.code, 'config')
     assert.doesNotMatch(error.message, /\n/)
-    const location = `${folder}/rollcall.yaml: topologies.web.sources[1]["${path}"]`
+    const location = `${directory}/rollcall.yaml: topologies.web.sources[1]["${path}"]`
     assert.ok(error.message.includes(location), error.message)
     return error.message.slice(error.message.indexOf(location) + location.length).replace(/^: /, '')
   }
@@ -79,9 +79,9 @@ describe('a custom source', () => {
   it('shows no credentials of an address, wherever they occur', async () => {
     const path = await write(TALKS)
     for (const outcome of ['throws', 'failed', 'partial', 'complete']) {
-      const told = JSON.stringify(await (await open(path, { outcome })).look(signal))
-      assert.match(told, /the API at https:\/\/…@api\.test is down/)
-      assert.doesNotMatch(told, /hunter2/)
+      const observed = JSON.stringify(await (await open(path, { outcome })).look(signal))
+      assert.match(observed, /the API at https:\/\/…@api\.test is down/)
+      assert.doesNotMatch(observed, /hunter2/)
     }
   })
 
@@ -89,8 +89,8 @@ describe('a custom source', () => {
     const path = await write(
       TALKS.replace('{ outcome }', '{ outcome, token }').replace(/'the API.*'/, '`refused ${token}`'),
     )
-    const told = await (await open(path, { outcome: 'partial', token: 'hunter2' })).look(signal)
-    assert.equal(told.outcome === 'partial' && told.reason, 'refused ***')
+    const observed = await (await open(path, { outcome: 'partial', token: 'hunter2' })).look(signal)
+    assert.equal(observed.outcome === 'partial' && observed.reason, 'refused ***')
   })
 
   it('is a file beside the config, in TypeScript or JavaScript, and has its path or its name as id', async () => {
@@ -125,7 +125,7 @@ describe('a custom source', () => {
   it('may be used twice in a topology, with different names', async () => {
     const path = await write(LISTS)
     const raw = (second: object) => ({ topologies: { web: { sources: [{ [path]: {} }, { [path]: second }] } } })
-    const origin = { file: join(folder, 'rollcall.yaml'), env: {} }
+    const origin = { file: join(directory, 'rollcall.yaml'), env: {} }
     assert.throws(() => parseConfig(raw({}), origin), /sources\[1\].*: .*\bname\b/)
     const { web } = parseConfig(raw({ name: 'second' }), origin).topologies
     assert.deepEqual(
@@ -172,9 +172,9 @@ describe('a custom source', () => {
       ),
     )
     const observation = await source.look(signal)
-    const told = observation.outcome === 'failed' ? observation.error : assert.fail(observation.outcome)
-    assert.equal(told.code, 'bad_observation')
-    assert.ok(told.message.includes(`${source.id} returned no valid node`), told.message)
+    const observed = observation.outcome === 'failed' ? observation.error : assert.fail(observation.outcome)
+    assert.equal(observed.code, 'bad_observation')
+    assert.ok(observed.message.includes(`${source.id} returned no valid node`), observed.message)
   })
 
   it('may fail with members, which are checked too', async () => {
@@ -291,7 +291,7 @@ describe('a mistake with a custom source gives one sentence', () => {
   }
 
   it('a file that is missing', async () => {
-    assert.ok((await mistake('./missing.ts')).endsWith(`${folder}/missing.ts (ENOENT)`))
+    assert.ok((await mistake('./missing.ts')).endsWith(`${directory}/missing.ts (ENOENT)`))
   })
 
   it('a secret of its options is not shown', async () => {
@@ -312,7 +312,7 @@ describe('a mistake with a custom source gives one sentence', () => {
     )
     const raw = { topologies: { web: { sources: [{ [path]: { nodes: '${NODES}', port: '${PORT}' } }] } } }
     const opened = async (PORT: string) => {
-      const origin = { file: join(folder, 'rollcall.yaml'), env: { NODES: `${A},${B}`, PORT } }
+      const origin = { file: join(directory, 'rollcall.yaml'), env: { NODES: `${A},${B}`, PORT } }
       const [source] = parseConfig(raw, origin).topologies['web']?.sources ?? []
       assert.ok(source)
       return await openSource(source, { topology: 'web', intervalMs: 5_000, log: createFakeLog() })
@@ -376,17 +376,17 @@ sourceContract({
   kind: './source.ts',
   load: () => own,
   async parse(options) {
-    await writeFile(join(folder, 'fixtures.ts'), FIXTURES)
+    await writeFile(join(directory, 'fixtures.ts'), FIXTURES)
     const raw = { topologies: { web: { sources: [{ './fixtures.ts': options }] } } }
     // The file itself parses its options, before the source is used.
-    own = await loadCustomSource(sourceIn(parseConfig(raw, { file: join(folder, 'rollcall.yaml'), env: {} })))
+    own = await loadCustomSource(sourceIn(parseConfig(raw, { file: join(directory, 'rollcall.yaml'), env: {} })))
     return {}
   },
   good: { does: 'list', entries: [], name: 'mine' },
   bad: { does: 5, entries: 'all' },
   lists: fixture('list', [up(B), up(A), up(B)], { nodes: [A, B] }),
-  nobody: fixture('list', []),
-  flawed: {
+  empty: fixture('list', []),
+  invalidEntries: {
     'a name without host': fixture('list', [up(A), up('app@')], { nodes: [A] }),
     'a member of a wrong type': fixture('list', [up(A), null, 5, [[]]], { nodes: [A] }),
   },

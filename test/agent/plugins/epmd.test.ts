@@ -14,16 +14,16 @@ import { createFakeLog } from '../../support/fakes.ts'
 const SELF = 'app@127.0.0.1'
 
 /** Raw bytes, the registered names, or no response. */
-type Answer = Buffer | string | string[] | undefined
+type EpmdReply = Buffer | string | string[] | undefined
 
 /** An epmd on one loopback address that gives the same response to every request. */
-async function startEpmd(t: TestContext, answer: Answer, { host = '127.0.0.1', port = 0 } = {}) {
+async function startEpmd(t: TestContext, reply: EpmdReply, { host = '127.0.0.1', port = 0 } = {}) {
   const { promise: asked, resolve } = Promise.withResolvers<void>()
   const server: Server = createServer((socket) => {
     socket.on('error', () => undefined)
     socket.once('data', () => {
       resolve()
-      if (answer !== undefined) socket.end(bytesOf(answer))
+      if (reply !== undefined) socket.end(bytesOf(reply))
     })
   })
   t.after(() => void server.close())
@@ -34,16 +34,16 @@ async function startEpmd(t: TestContext, answer: Answer, { host = '127.0.0.1', p
   return { port: bound.port, asked, close: () => new Promise<void>((closed) => void server.close(() => closed())) }
 }
 
-function bytesOf(answer: Buffer | string | string[]): Buffer | string {
-  if (!Array.isArray(answer)) return answer
-  const lines = answer.map((name, index) => `name ${name} at port ${4_000 + index}\n`)
+function bytesOf(reply: Buffer | string | string[]): Buffer | string {
+  if (!Array.isArray(reply)) return reply
+  const lines = reply.map((name, index) => `name ${name} at port ${4_000 + index}\n`)
   return Buffer.concat([Buffer.from([0, 0, 17, 17]), Buffer.from(lines.join(''), 'utf8')])
 }
 
 const fixture =
-  (answer: Answer, rest: object = {}) =>
+  (reply: EpmdReply, rest: object = {}) =>
   async (t: TestContext) => {
-    const { port, asked } = await startEpmd(t, answer)
+    const { port, asked } = await startEpmd(t, reply)
     return { options: { hosts: '127.0.0.1', port }, asked, ...rest }
   }
 
@@ -55,8 +55,8 @@ sourceContract({
   good: { hosts: ['localhost', 'fd00::1'], hostsFile: '.hosts.erlang', match: ['app*'], port: 4369, timeout: '2s' },
   bad: { hosts: 'a b', hostsFile: '', match: [], port: 70_000, timeout: 'soon' },
   lists: fixture(['app', 'db', 'db'], { nodes: [SELF, 'db@127.0.0.1'] }),
-  nobody: fixture([]),
-  flawed: {
+  empty: fixture([]),
+  invalidEntries: {
     'a name with an @': fixture(['app', 'a@b'], { nodes: [SELF] }),
     'a name with a blank': fixture(['app', 'a b'], { nodes: [SELF] }),
     'a name with a NUL byte': fixture(['app', 'a\0'], { nodes: [SELF] }),
@@ -69,7 +69,7 @@ sourceContract({
     'an HTTP server': fixture('HTTP/1.1 400 Bad Request\r\n\r\n', { code: 'epmd_garbled' }),
     'a name that breaks its line': fixture(['app', 'a\nb'], { code: 'epmd_garbled' }),
     'nothing but bad names': fixture(['a@b'], { code: 'bad_answer' }),
-    'a port where nobody listens': async (t) => {
+    'a port with no listener': async (t) => {
       const { port, close } = await startEpmd(t, undefined)
       await close()
       return { options: { hosts: '127.0.0.1', port }, code: 'epmd_unreachable' }

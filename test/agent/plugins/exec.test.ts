@@ -72,7 +72,7 @@ test('the arguments do not go through a shell', async () => {
 })
 
 test('a program that ignores SIGTERM is killed on abort, with the processes that it started', async (t) => {
-  const file = join(await createFolder(t), 'pids')
+  const file = join(await createDirectory(t), 'pids')
   const ended = new AbortController()
   const looked = look(`trap '' TERM; sleep 30 & echo $$ $! >${file}; wait`, { signal: ended.signal })
   const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
@@ -87,7 +87,7 @@ test('a program that ignores SIGTERM is killed on abort, with the processes that
 test('a process that left the group of the program, and holds its pipes, delays nothing', {
   skip: missingPrograms('setsid'),
 }, async (t) => {
-  const file = join(await createFolder(t), 'pid')
+  const file = join(await createDirectory(t), 'pid')
   const ended = new AbortController()
   const looked = look(`setsid sh -c 'echo $$ >${file}; exec sleep 60' & wait`, { signal: ended.signal })
   const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
@@ -138,10 +138,10 @@ const table: [what: string, text: string, expected: unknown][] = [
 ]
 for (const [what, text, expected] of table) {
   test(`${what} can be read`, () => {
-    const answer = parseOutput(text)
-    assert.equal(answer.outcome, 'complete')
+    const reply = parseOutput(text)
+    assert.equal(reply.outcome, 'complete')
     assert.deepEqual(
-      answer.members.map(({ node }) => node),
+      reply.members.map(({ node }) => node),
       expected,
     )
   })
@@ -154,9 +154,9 @@ test('JSON members keep all their fields', () => {
 
 test('an invalid entry makes the response partial, and the rest is kept', () => {
   for (const text of [`${B}\nwarning: one is down\n`, `["${B}", {"name":"x"}]`, `["${B}", null]`]) {
-    const answer = parseOutput(text)
-    assert.equal(answer.outcome, 'partial', text)
-    assert.deepEqual(answer.members, [{ node: B, status: 'up' }])
+    const reply = parseOutput(text)
+    assert.equal(reply.outcome, 'partial', text)
+    assert.deepEqual(reply.members, [{ node: B, status: 'up' }])
   }
 })
 
@@ -199,28 +199,28 @@ for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"membe
   })
 }
 
-async function createFolder(t: TestContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
-  t.after(() => rm(folder, { recursive: true }))
-  return folder
+async function createDirectory(t: TestContext): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
+  t.after(() => rm(directory, { recursive: true }))
+  return directory
 }
 
 /** A fixture in which the program prints this text. */
 const prints =
   (text: string, more: Omit<Fixture, 'options'> = {}): OpenFixture =>
   async (t) => {
-    const file = join(await createFolder(t), 'output')
+    const file = join(await createDirectory(t), 'output')
     await writeFile(file, text)
     return { options: { command: ['cat', file] }, ...more }
   }
 
 /** A fixture with a program that hangs, and that reports when it has started. */
 async function hanging(t: TestContext): Promise<Fixture> {
-  const folder = await createFolder(t)
+  const directory = await createDirectory(t)
   const ended = new AbortController()
   t.after(() => ended.abort())
-  const changes = watch(folder, { signal: ended.signal })
-  const command = ['sh', '-c', 'touch "$0"; exec sleep 10', join(folder, 'asked')]
+  const changes = watch(directory, { signal: ended.signal })
+  const command = ['sh', '-c', 'touch "$0"; exec sleep 10', join(directory, 'asked')]
   return { options: { command }, asked: changes.next().catch(() => undefined) }
 }
 
@@ -232,8 +232,8 @@ sourceContract({
   good: { command: ['true'], timeout: '5s', name: 'members' },
   bad: { command: 'ls -l', timeout: 'soon', name: 5 },
   lists: prints(`${C}\n${B}\n${C}\n`, { nodes: [B, C] }),
-  nobody: () => ({ options: { command: ['true'] } }),
-  flawed: {
+  empty: () => ({ options: { command: ['true'] } }),
+  invalidEntries: {
     'a line that is not a name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
     'a name without host': prints(`["${B}", "c@"]`, { nodes: [B] }),
     'a member of a wrong type': prints(`["${B}", {"node":7}, null, [[]]]`, { nodes: [B] }),

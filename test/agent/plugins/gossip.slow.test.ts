@@ -109,18 +109,18 @@ const naming =
     names(observation).join() === nodes.join()
 
 /** Sends the datagrams as soon as the tested source has sent its first one. */
-async function answering(
+async function responding(
   t: TestContext,
   datagrams: readonly Uint8Array[],
   rest: Partial<Fixture> = {},
 ): Promise<Fixture> {
   const group = await joinGroup(t)
   const asked = group.receive()
-  const answer = async () => {
+  const reply = async () => {
     await asked
     for (const datagram of datagrams) await group.send(datagram)
   }
-  void answer()
+  void reply()
   return {
     options: { ...interfaceOnly, port: group.port },
     // The source does not list itself. So it gets another name here, and the fixtures' usual node is one of the others.
@@ -142,7 +142,7 @@ sourceContract({
   name: 'gossip',
   kind: 'gossip',
   load: () => createGossipSource(),
-  ways: ['watch'],
+  methods: ['watch'],
   listens: true,
   good: { port: 45_893, group: '239.1.1.1', interface: 'eth0', secret: SECRET, cluster: 'blue', heartbeat: '1s' },
   bad: {
@@ -156,11 +156,11 @@ sourceContract({
     heartbeat: '0s',
     wire: 'serf',
   },
-  lists: (t) => answering(t, good),
-  flawed: {
-    'a datagram of another program': (t) => answering(t, [Buffer.from('M-SEARCH * HTTP/1.1'), ...good]),
-    'a name that is none': (t) => answering(t, [datagramOf('app', { at }), ...good]),
-    'a datagram of 60,000 bytes': (t) => answering(t, [Buffer.alloc(60_000), ...good]),
+  lists: (t) => responding(t, good),
+  invalidEntries: {
+    'a datagram of another program': (t) => responding(t, [Buffer.from('M-SEARCH * HTTP/1.1'), ...good]),
+    'a name that is none': (t) => responding(t, [datagramOf('app', { at }), ...good]),
+    'a datagram of 60,000 bytes': (t) => responding(t, [Buffer.alloc(60_000), ...good]),
   },
   failing: {
     'an interface that is not there': () => ({ options: { interface: 'none0' }, code: 'gossip_interface' }),
@@ -177,7 +177,7 @@ sourceContract({
       return { options: { ...fast, port, bind: '127.0.0.1' }, code: 'gossip_deaf' }
     },
   },
-  hangs: (t) => answering(t, []),
+  hangs: (t) => responding(t, []),
 })
 
 describe('gossip', () => {
@@ -324,8 +324,8 @@ describe('gossip', () => {
     const source = listen(t, { options: { ...fast, port: group.port }, self: 'a@h' })
     await group.receive()
     const now = Date.now()
-    const said = Buffer.from(datagramOf('b@h', { at: now + 299_000 })).toString()
-    const forged = Buffer.from(said.replace('"up"', '"leaving"'))
+    const details = Buffer.from(datagramOf('b@h', { at: now + 299_000 })).toString()
+    const forged = Buffer.from(details.replace('"up"', '"leaving"'))
     await group.send(datagramOf('b@h', { at: now - 3_600_000 }))
     await source.until(naming('b@h'))
     await group.send(forged)

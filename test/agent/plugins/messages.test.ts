@@ -18,17 +18,17 @@ const WORD = /^w-\d{4}-w$/
 const LONG = Array.from({ length: 500 }, (_, index) => `w-${String(index).padStart(4, '0')}-w`).join(' ')
 const JSON_TYPE = { 'Content-Type': 'application/json' }
 
-let folder: string
+let directory: string
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rollcall-messages-'))
-  await writeFile(join(folder, 'own.js'), `export default { async look() { throw new Error('${LONG}') } }`)
+  directory = await mkdtemp(join(tmpdir(), 'rollcall-messages-'))
+  await writeFile(join(directory, 'own.js'), `export default { async look() { throw new Error('${LONG}') } }`)
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' })
 })
-after(() => rm(folder, { recursive: true }))
+after(() => rm(directory, { recursive: true }))
 
 async function look(source: object): Promise<Observation> {
   const raw = { topologies: { web: { sources: [source] } } }
-  const { web } = parseConfig(raw, { file: join(folder, 'rollcall.yaml'), env: {} }).topologies
+  const { web } = parseConfig(raw, { file: join(directory, 'rollcall.yaml'), env: {} }).topologies
   const [config] = web?.sources ?? []
   assert.ok(config)
   const opened = await openSource(config, { topology: 'web', intervalMs: 5_000, self: SELF, log: createFakeLog() })
@@ -51,8 +51,8 @@ function assertSentence(message: string): void {
 
 /** A server with the same response to every request. */
 async function serve(t: TestContext, status: number, body: string): Promise<string> {
-  const answer = (_request: unknown, response: ServerResponse) => void response.writeHead(status, JSON_TYPE).end(body)
-  return (await serveLoopback(t, answer)).url
+  const reply = (_request: unknown, response: ServerResponse) => void response.writeHead(status, JSON_TYPE).end(body)
+  return (await serveLoopback(t, reply)).url
 }
 
 describe('the message about a failure with a cause is one line of whole words', () => {
@@ -122,9 +122,9 @@ describe('the message about a failure with a cause is one line of whole words', 
       { source: 'two', ...failed },
     ]
     const url = await serve(t, 200, JSON.stringify({ ...members, outcome: 'failed', stale: true, sources }))
-    const told = messageOf(await look({ function: { url } }))
-    assert.match(told, /one failed \(dns_timeout, Timed out querying w-0000-w [^.]*\), two failed/)
-    assert.doesNotMatch(told, /reachable/)
+    const observed = messageOf(await look({ function: { url } }))
+    assert.match(observed, /one failed \(dns_timeout, Timed out querying w-0000-w [^.]*\), two failed/)
+    assert.doesNotMatch(observed, /reachable/)
   })
 })
 

@@ -149,7 +149,7 @@ const dns: Opens = async (t) => {
     if ('body' in reply) return void response.writeHead(reply.status ?? 200).end(reply.body)
     const { hosts, odd } = reply
     const targets = odd ? [...hosts.map(hostname), `${'x'.repeat(63)}.`.repeat(4).slice(0, 252)] : hosts.map(hostname)
-    answerDns(targets)(request, response)
+    respondDns(targets)(request, response)
   })
   return {
     kind: 'dns',
@@ -163,7 +163,7 @@ const dns: Opens = async (t) => {
 const hostname = (host: string) => `h${host.replaceAll('.', '-')}.test`
 
 /** Answers a query with these targets and this response code. */
-function answerDns(targets: readonly string[], rcode = 0): RequestListener {
+function respondDns(targets: readonly string[], rcode = 0): RequestListener {
   return (request, response) => {
     void (async () => {
       const { id = 0, questions = [] } = decode(await buffer(request))
@@ -177,9 +177,9 @@ function answerDns(targets: readonly string[], rcode = 0): RequestListener {
 
 /** A program that prints a file. */
 const exec: Opens = async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-faults-'))
-  t.after(() => rm(folder, { recursive: true }))
-  const file = join(folder, 'nodes')
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-faults-'))
+  t.after(() => rm(directory, { recursive: true }))
+  const file = join(directory, 'nodes')
   const say = async (reply: Reply) => {
     if (reply === 'gone') await rm(file)
     else if ('hosts' in reply)
@@ -272,7 +272,7 @@ const services: [string, Opens][] = [
 ]
 
 const DISCONNECTS = 'libcluster: disconnects everybody'
-const nobody: Reply = { hosts: [] }
+const noHosts: Reply = { hosts: [] }
 const oneOdd: Reply = { hosts: HOSTS, odd: true }
 const refuses = (status: number): Reply => ({
   status,
@@ -280,36 +280,36 @@ const refuses = (status: number): Reply => ({
 })
 
 const faults: [service: string, opens: Opens, fault: string, reply: Reply, elsewhere: string, expected: string][] = [
-  ['dns', dns, 'SERVFAIL', { handle: answerDns([], 2) }, DISCONNECTS, 'failed dns_servfail'],
-  ['dns', dns, 'REFUSED', { handle: answerDns([], 5) }, DISCONNECTS, 'failed dns_refused'],
+  ['dns', dns, 'SERVFAIL', { handle: respondDns([], 2) }, DISCONNECTS, 'failed dns_servfail'],
+  ['dns', dns, 'REFUSED', { handle: respondDns([], 5) }, DISCONNECTS, 'failed dns_refused'],
   ['dns', dns, 'a resolver that is gone', 'gone', DISCONNECTS, 'failed'],
-  ['dns', dns, 'NXDOMAIN', { handle: answerDns([], 3) }, DISCONNECTS, 'complete doubted'],
-  ['dns', dns, 'no records', nobody, DISCONNECTS, 'complete doubted'],
+  ['dns', dns, 'NXDOMAIN', { handle: respondDns([], 3) }, DISCONNECTS, 'complete doubted'],
+  ['dns', dns, 'no records', noHosts, DISCONNECTS, 'complete doubted'],
   ['dns', dns, 'one bad record', oneOdd, 'no counterpart', 'partial'],
   ['rancher', rancher, 'a 500', refuses(500), DISCONNECTS, 'failed http_500'],
   ['rancher', rancher, 'a 404', refuses(404), DISCONNECTS, 'failed http_404'],
   ['rancher', rancher, 'a service that is gone', 'gone', DISCONNECTS, 'failed unreachable'],
   ['rancher', rancher, 'an empty list', { body: '[]' }, DISCONNECTS, 'failed no_service'],
-  ['rancher', rancher, 'no containers', nobody, DISCONNECTS, 'complete doubted'],
+  ['rancher', rancher, 'no containers', noHosts, DISCONNECTS, 'complete doubted'],
   ['rancher', rancher, 'no word of containers', { body: '{}' }, DISCONNECTS, 'failed bad_answer'],
   ['rancher', rancher, 'one bad container', oneOdd, 'libcluster: crashes', 'partial'],
   ['kubernetes', kubernetes, 'a 403', refuses(403), DISCONNECTS, 'failed http_403'],
   ['kubernetes', kubernetes, 'a 401', refuses(401), 'libcluster: keeps them', 'failed http_401'],
   ['kubernetes', kubernetes, 'a 500', refuses(500), 'libcluster: keeps them', 'failed http_500'],
   ['kubernetes', kubernetes, 'a server that is gone', 'gone', 'libcluster: keeps them', 'failed unreachable'],
-  ['kubernetes', kubernetes, 'an empty list', nobody, DISCONNECTS, 'complete doubted'],
+  ['kubernetes', kubernetes, 'an empty list', noHosts, DISCONNECTS, 'complete doubted'],
   ['kubernetes', kubernetes, 'no JSON', { body: '<html>' }, 'libcluster: crashes', 'failed bad_answer'],
   ['kubernetes', kubernetes, 'one bad endpoint', oneOdd, 'libcluster: crashes', 'partial'],
   ['consul', consul, 'a 500', refuses(500), 'libcluster_consul: disconnects everybody', 'failed http_500'],
   ['consul', consul, 'an agent that is gone', 'gone', 'libcluster_consul: disconnects everybody', 'failed unreachable'],
-  ['consul', consul, 'an empty list', nobody, 'libcluster_consul: disconnects everybody', 'complete doubted'],
+  ['consul', consul, 'an empty list', noHosts, 'libcluster_consul: disconnects everybody', 'complete doubted'],
   ['consul', consul, 'one bad instance', oneOdd, 'no counterpart', 'partial'],
   ['function', rollcall, 'a 503', refuses(503), 'no counterpart', 'failed http_503'],
   ['function', rollcall, 'a function that is gone', 'gone', 'no counterpart', 'failed unreachable'],
-  ['function', rollcall, 'an empty list', nobody, 'no counterpart', 'complete doubted'],
+  ['function', rollcall, 'an empty list', noHosts, 'no counterpart', 'complete doubted'],
   ['function', rollcall, 'one bad member', oneOdd, 'no counterpart', 'partial'],
   ['exec', exec, 'an exit of 1', 'gone', 'no counterpart', 'failed program_failed'],
-  ['exec', exec, 'an empty list', nobody, 'no counterpart', 'complete doubted'],
+  ['exec', exec, 'an empty list', noHosts, 'no counterpart', 'complete doubted'],
   ['exec', exec, 'one bad line', oneOdd, 'no counterpart', 'partial'],
 ]
 
@@ -324,9 +324,9 @@ describe('a fault of a source removes no node while it lasts, and is reported', 
       const { outcome, error, doubted } = report() ?? {}
       const got = [outcome, error?.code, doubted && 'doubted'].filter(Boolean).join(' ')
       assert.ok(got.startsWith(expected), `expected ${expected}, got ${got}`)
-      const told = lines.filter((line) => line.startsWith('warn'))
-      if (outcome === 'failed') assert.match(told.join('\n'), /warn source_failed/)
-      if (doubted) assert.match(told.join('\n'), /warn source_doubted/)
+      const observed = lines.filter((line) => line.startsWith('warn'))
+      if (outcome === 'failed') assert.match(observed.join('\n'), /warn source_failed/)
+      if (doubted) assert.match(observed.join('\n'), /warn source_doubted/)
       await asked.say({ hosts: HOSTS })
       await pass(60_000)
       assertWhole()
@@ -370,9 +370,9 @@ describe('whatever arrives from outside, the agent does not throw and removes no
         await pass(60_000)
         assertWhole()
         // An empty output of a program means that there are no nodes. Everything else is a failure.
-        const isNobody = name === 'exec' && body === ''
-        assert.equal(report()?.outcome, isNobody ? 'complete' : 'failed', what)
-        if (isNobody) assert.equal(report()?.doubted, true)
+        const isEmpty = name === 'exec' && body === ''
+        assert.equal(report()?.outcome, isEmpty ? 'complete' : 'failed', what)
+        if (isEmpty) assert.equal(report()?.doubted, true)
         else assert.match(report()?.error?.code ?? '', /^(?!internal$)[a-z][a-z0-9_]*$/, what)
       }
       assert.ok(!events.includes('plan_failed'))

@@ -35,7 +35,7 @@ function web(...containers: Container[]): RequestListener {
   })
 }
 
-const says =
+const responds =
   (body: string, status = 200): RequestListener =>
   (_request, response) =>
     void response.writeHead(status).end(body)
@@ -56,27 +56,27 @@ sourceContract({
   good: { url: 'http://rancher-metadata', stack: 'mesh', service: 'web', basename: 'app', timeout: '2s' },
   bad: { url: 'ftp://rancher-metadata', stack: 5, service: [], basename: '', timeout: 'soon' },
   lists: fixture(web(A, B, B), { nodes: [SELF, 'app@10.42.0.2'] }),
-  nobody: fixture(
+  empty: fixture(
     metadataService({
       stacks: [{ name: 's', services: [{ name: 'web', containers: null }] }],
       self: { stack: 's', service: 'web' },
     }),
   ),
-  flawed: {
+  invalidEntries: {
     'a container without addresses': fixture(web(A, { ...B, ips: [] }), { nodes: [SELF] }),
     'a container whose address is none': fixture(web(A, { ...B, ips: ['\0'] }), { nodes: [SELF] }),
   },
   failing: {
     'a 404': fixture(metadataService({ stacks: [] }), { code: 'http_404' }),
-    'a 500': fixture(says('oops', 500), { code: 'http_500' }),
+    'a 500': fixture(responds('oops', 500), { code: 'http_500' }),
     'a redirect': fixture((_request, response) => void response.writeHead(302, { Location: '/x' }).end(), {
       code: 'http_302',
     }),
-    'an empty list of services': fixture(says('[]'), { code: 'no_service' }),
-    'a service without the key containers': fixture(says('{"name":"web"}'), { code: 'bad_answer' }),
-    'a port where nobody listens': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
+    'an empty list of services': fixture(responds('[]'), { code: 'no_service' }),
+    'a service without the key containers': fixture(responds('{"name":"web"}'), { code: 'bad_answer' }),
+    'a port with no listener': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
     ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(says(body), { code: 'bad_answer' })]),
+      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(responds(body), { code: 'bad_answer' })]),
     ),
   },
   hangs: fixture(() => undefined),
@@ -122,7 +122,7 @@ describe('the rancher source', () => {
     const paths: (string | undefined)[] = []
     const { url } = await serveLoopback(t, (request, response) => {
       paths.push(request.url)
-      says('{"containers":null}')(request, response)
+      responds('{"containers":null}')(request, response)
     })
     await observe(rancherSource, parseOptions('rancher', { url: `${url}/proxy/` }), {
       source: 'rancher',
@@ -166,12 +166,12 @@ describe('the rancher source', () => {
 // The third column is the result of libcluster 3.5.0 with two known and connected nodes.
 describe('a response with which libcluster disconnects all nodes or crashes', () => {
   const table: [what: string, handle: RequestListener, libcluster: string, here: string][] = [
-    ['a 500', says('oops', 500), 'disconnects all', 'http_500'],
+    ['a 500', responds('oops', 500), 'disconnects all', 'http_500'],
     ['a 404', metadataService({ stacks: [] }), 'disconnects all', 'http_404'],
-    ['an empty list', says('[]'), 'disconnects all', 'no_service'],
-    ['no key containers', says('{"name":"web"}'), 'disconnects all', 'bad_answer'],
+    ['an empty list', responds('[]'), 'disconnects all', 'no_service'],
+    ['no key containers', responds('{"name":"web"}'), 'disconnects all', 'bad_answer'],
     ['no containers', web(), 'disconnects all', 'complete'],
-    ['a page', says('<html></html>'), 'crashes', 'bad_answer'],
+    ['a page', responds('<html></html>'), 'crashes', 'bad_answer'],
     ['a container without ips', web(A, { name: 'x', state: 'running' }), 'crashes', 'partial'],
     ['a container with no address in ips', web(A, { ...B, ips: [] }), 'crashes', 'partial'],
   ]

@@ -20,13 +20,13 @@ suite('An agent without keys in its environment finds its credentials', {
   skip: missingNamespaces() || missingPrograms('moto_server'),
   timeout: 600_000,
 }, () => {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   let network: Network
   let moto: Moto
   let services: ReturnType<typeof spawn>
 
   before(async () => {
-    folder = await temporaryFolder({ token: TOKEN })
+    directory = await temporaryFolder({ token: TOKEN })
     network = createNetwork(1)
     moto = await startMoto()
     const [program, ...enter] = enterPod()
@@ -39,7 +39,7 @@ suite('An agent without keys in its environment finds its credentials', {
     services.kill()
     await moto.kill()
     network.remove()
-    await folder.remove()
+    await directory.remove()
   })
 
   function enterPod(): [string, ...string[]] {
@@ -49,8 +49,8 @@ suite('An agent without keys in its environment finds its credentials', {
   /** Runs `rollcall look` with EC2 at this address. */
   async function look(endpoint: string, env: Record<string, string>, program?: readonly [string, ...string[]]) {
     const sources = [{ ec2: { region: 'eu-west-1', basename: 'app', endpoint, timeout: '1m' } }]
-    await writeFile(join(folder.path, 'rollcall.json'), JSON.stringify({ topologies: { web: { sources } } }))
-    const options = { cwd: folder.path, env, ...(program && { program }) }
+    await writeFile(join(directory.path, 'rollcall.json'), JSON.stringify({ topologies: { web: { sources } } }))
+    const options = { cwd: directory.path, env, ...(program && { program }) }
     const { stdout, stderr } = await runCli(['look', '--json', '--config', 'rollcall.json'], options)
     const { observations } = JSON.parse(stdout) as { observations: Observation[] }
     return { ids: observations[0]?.members?.map(({ id }) => id), output: `${stdout}${stderr}` }
@@ -69,7 +69,10 @@ suite('An agent without keys in its environment finds its credentials', {
   for (const [where, endpoint, place, key] of containers) {
     test(`in ${where}`, async () => {
       const found = Object.entries(place).map(([name, value]) => [`AWS_CONTAINER_CREDENTIALS_${name}`, value])
-      const env = { ...Object.fromEntries(found), AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: join(folder.path, 'token') }
+      const env = {
+        ...Object.fromEntries(found),
+        AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: join(directory.path, 'token'),
+      }
       const { ids, output } = await look(endpoint, env, [...enterPod(), process.execPath, CLI])
       assert.deepEqual(ids, [key], output)
     })
@@ -79,7 +82,7 @@ suite('An agent without keys in its environment finds its credentials', {
     const ec2 = await serveAws(t, () => ({ body: ec2Page([{ id: 'i-1', ip: '10.0.0.4' }]) }))
     const { ids, output } = await look(ec2.url, {
       AWS_ROLE_ARN: 'arn:aws:iam::123456789012:role/web',
-      AWS_WEB_IDENTITY_TOKEN_FILE: join(folder.path, 'token'),
+      AWS_WEB_IDENTITY_TOKEN_FILE: join(directory.path, 'token'),
       AWS_ENDPOINT_URL_STS: moto.url,
     })
     assert.deepEqual(ids, ['i-1'], output)

@@ -30,7 +30,7 @@ describe('the controller in the runtime client of Lambda', {
   skip: missingLambda() || missingPrograms('erl', 'epmd'),
 }, () => {
   let epmd: Epmd
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   let lambda: LambdaHost
   const peers: Peer[] = []
 
@@ -39,7 +39,7 @@ describe('the controller in the runtime client of Lambda', {
       distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
       topologies: { web: { sources: [source] } },
     }
-    return startHandler(folder.path, {
+    return startHandler(directory.path, {
       ROLLCALL_CONFIG: JSON.stringify(config),
       RELEASE_COOKIE: COOKIE,
       AWS_ACCESS_KEY_ID: 'test',
@@ -52,8 +52,8 @@ describe('the controller in the runtime client of Lambda', {
 
   before(async () => {
     epmd = await startEpmd()
-    folder = await temporaryFolder({ 'entry.mjs': ENTRY })
-    await bundle(folder.path, join(folder.path, 'entry.mjs'))
+    directory = await temporaryFolder({ 'entry.mjs': ENTRY })
+    await bundle(directory.path, join(directory.path, 'entry.mjs'))
     await Promise.all(
       NODES.map(async (name) => peers.push(await startErl({ name, cookie: COOKIE, epmdPort: epmd.port }))),
     )
@@ -63,7 +63,7 @@ describe('the controller in the runtime client of Lambda', {
     await lambda?.close()
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd?.stop()
-    await folder?.remove()
+    await directory?.remove()
   })
 
   it('connects five nodes without an agent in one call, and names a listed one that does not run', async (t) => {

@@ -80,8 +80,9 @@ describe('real DNS servers', { skip: missingPrograms('named', 'nsupdate', 'dnsdi
   /** The outcome, then the hosts of the members or the error code. */
   async function outline(observation: ReturnType<typeof look>): Promise<string> {
     const { outcome, ...rest } = await observation
-    const said = 'error' in rest ? [rest.error.code] : (rest.members?.map(({ node }) => node.replace('app@', '')) ?? [])
-    return [outcome, ...said].join(' ')
+    const details =
+      'error' in rest ? [rest.error.code] : (rest.members?.map(({ node }) => node.replace('app@', '')) ?? [])
+    return [outcome, ...details].join(' ')
   }
 
   const srv = { types: ['SRV'] }

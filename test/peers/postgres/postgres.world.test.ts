@@ -66,12 +66,12 @@ suite('postgres', { skip }, () => {
     name: 'postgres',
     kind: 'postgres',
     load: () => createPostgresSource(),
-    ways: ['watch'],
+    methods: ['watch'],
     listens: true,
     good: { url: 'postgres://app:secret@a:5432,b/shop?sslmode=require', channel: 'shop', heartbeat: '1s', caFile: 'c' },
     bad: { url: 'https://db', channel: 'a-b', heartbeat: '0s', caFile: '' },
     lists: (t) => notifying(t, good),
-    flawed: {
+    invalidEntries: {
       'a text that is not a name': (t) => notifying(t, flawedBy('hello')),
       'a text of 7,999 bytes': (t) => notifying(t, flawedBy('a'.repeat(7_999))),
       'a node without a name': (t) => notifying(t, flawedBy('nonode@nohost')),
@@ -263,11 +263,11 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
         continue
       }
       await Promise.all([a, b].map((each) => each.until(fails('postgres_pooler'))))
-      const folder = await temporaryFolder()
-      t.after(() => folder.remove())
+      const directory = await temporaryFolder()
+      t.after(() => directory.remove())
       const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
       const sources = [{ postgres: { url: '${DATABASE_URL}' } }]
-      await requireRow('a pooler in transaction mode is before the database', folder.path, {
+      await requireRow('a pooler in transaction mode is before the database', directory.path, {
         config: { node: 'app@127.0.0.1', distribution, topologies: { web: { sources } } },
         env: { DATABASE_URL: pooler.url },
         shown: { [new URL(pooler.url).host]: 'db.internal:6432' },

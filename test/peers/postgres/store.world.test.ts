@@ -52,11 +52,11 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
   /** Starts a function in a process of its own. */
   async function serve(t: TestContext) {
     const sources = [{ registry: { store: 'postgres', url: '${DATABASE_URL}', ttl: '10m' } }]
-    const folder = await temporaryFolder({
+    const directory = await temporaryFolder({
       'rollcall.yaml': JSON.stringify({ topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }),
     })
-    t.after(() => folder.remove())
-    const running = startCli(['serve', '--port', '0'], { cwd: folder.path, env: { DATABASE_URL: server.url } })
+    t.after(() => directory.remove())
+    const running = startCli(['serve', '--port', '0'], { cwd: directory.path, env: { DATABASE_URL: server.url } })
     t.after(() => running.child.kill('SIGKILL'))
     const [url] = await running.says(/http:\/\/127\.0\.0\.1:\d+/)
     return { ...running, members: `${url}/v1/topologies/web/members` }
@@ -152,9 +152,9 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
         isCommitting = sent.toString('latin1') === 'Q\0\0\0\vCOMMIT\0'
         upstream.write(sent)
       })
-      upstream.on('data', (answer) => {
+      upstream.on('data', (reply) => {
         if (isCommitting && commits++ === 0) socket.destroy()
-        else socket.write(answer)
+        else socket.write(reply)
       })
       socket.on('close', () => upstream.destroy())
     })

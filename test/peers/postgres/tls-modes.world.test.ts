@@ -42,12 +42,12 @@ function transportOfPsql(url: string): Promise<string> {
 
 suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', 'openssl'), timeout: 600_000 }, () => {
   let [withoutTls, both, onlyTls, onlyPlain]: Postgres[] = []
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
 
   before(async () => {
     const { key, certificates } = certificateFiles()
     const identity = { key, certificate: certificates.good }
-    folder = await temporaryFolder()
+    directory = await temporaryFolder()
     withoutTls = await startPostgres()
     both = await startPostgres(identity)
     onlyTls = await startPostgres(identity)
@@ -55,7 +55,7 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
     await onlyTls.allow('hostssl')
     await onlyPlain.allow('hostnossl')
   })
-  after(() => Promise.all([withoutTls, both, onlyTls, onlyPlain, folder].map(async (each) => await each?.remove())))
+  after(() => Promise.all([withoutTls, both, onlyTls, onlyPlain, directory].map(async (each) => await each?.remove())))
 
   const onEach = (find: (url: string) => Promise<string>, query: string) =>
     Promise.all([withoutTls, both, onlyTls, onlyPlain].map(({ url }) => find(`${url}${query}`)))
@@ -118,10 +118,10 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
   test('sslrootcert=system trusts the CAs of the system and of Node.js, and checks the host', async () => {
     const { ca } = certificateFiles()
     const config = { topologies: { web: { sources: [{ postgres: { url: '${DATABASE_URL}' } }] } } }
-    await writeFile(join(folder.path, 'rollcall.yaml'), JSON.stringify({ node: 'app@127.0.0.1', ...config }))
+    await writeFile(join(directory.path, 'rollcall.yaml'), JSON.stringify({ node: 'app@127.0.0.1', ...config }))
     const look = async (url: string, variable: string) => {
       const env = { DATABASE_URL: `${url}?sslrootcert=system`, [variable]: ca }
-      return (await runCli(['look', '--for', '3s'], { cwd: folder.path, env })).stdout
+      return (await runCli(['look', '--for', '3s'], { cwd: directory.path, env })).stdout
     }
     const [system, node, other] = await Promise.all([
       look(onlyTls.url, 'SSL_CERT_FILE'),
@@ -134,7 +134,7 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
 
   test('a client certificate and its key count without their line breaks', async () => {
     const { key, certificates } = certificateFiles()
-    const file = join(folder.path, 'client.pem')
+    const file = join(directory.path, 'client.pem')
     const pems = await Promise.all([certificates.good, key].map((each) => readFile(each, 'utf8')))
     await writeFile(file, pems.join('').replaceAll('\n', ' '))
     assert.equal(await transportOf(`${both.url}?sslmode=prefer&sslcert=${file}&sslkey=${file}`), 'tls')
@@ -142,7 +142,7 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
 
   test('a CA file counts without its line breaks, and one that cannot be used is named', async () => {
     const { ca, otherCa } = certificateFiles()
-    const file = join(folder.path, 'ca file.pem')
+    const file = join(directory.path, 'ca file.pem')
     const url = `${both.url}?sslrootcert=${encodeURIComponent(file)}`
     await assert.rejects(connect(url), { code: 'tls_file', message: /Cannot read .*ca file\.pem \(ENOENT\)/ })
     const pems = await Promise.all([otherCa, ca].map((each) => readFile(each, 'utf8')))

@@ -13,18 +13,18 @@ import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from '
 async function ask(t: TestContext, certificate: ServerCertificate, use: typeof fetch) {
   const { url, asked } = await serveTls(t, certificate, (_request, response) => void response.end('[]'))
   const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
-  const answer = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
-  return { answer, asked, url }
+  const reply = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
+  return { reply, asked, url }
 }
 
 describe('a request over https://', { skip: withoutTls }, () => {
   it('reaches a server only if a trusted CA signed its certificate, and says what to do otherwise', async (t) => {
     const { ca, otherCa } = certificateFiles()
     const trusted = await ask(t, 'good', fetchTrusting(ca))
-    assert.equal((await trusted.answer).text, '[]')
+    assert.equal((await trusted.reply).text, '[]')
     for (const use of [fetch, fetchTrusting(otherCa)]) {
-      const { answer, asked, url } = await ask(t, 'good', use)
-      await assert.rejects(answer, ({ code, message }: Error & { code: string }) => {
+      const { reply, asked, url } = await ask(t, 'good', use)
+      await assert.rejects(reply, ({ code, message }: Error & { code: string }) => {
         assert.equal(code, 'tls_untrusted')
         assert.ok(message.includes(url), message)
         assert.match(message, /not trusted: [A-Z_]+.*caFile/)
@@ -37,10 +37,10 @@ describe('a request over https://', { skip: withoutTls }, () => {
   it('is not sent to a server whose certificate has expired or is for another host', async (t) => {
     const trusting = fetchTrusting(certificateFiles().ca)
     const expired = await ask(t, 'expired', trusting)
-    await assert.rejects(expired.answer, { code: 'tls_expired', message: /expired.*Renew/ })
+    await assert.rejects(expired.reply, { code: 'tls_expired', message: /expired.*Renew/ })
     const elsewhere = await ask(t, 'elsewhere', trusting)
     const message = /is for DNS:elsewhere\.test/
-    await assert.rejects(elsewhere.answer, { code: 'tls_wrong_host', message })
+    await assert.rejects(elsewhere.reply, { code: 'tls_wrong_host', message })
     assert.deepEqual([expired.asked(), elsewhere.asked()], [0, 0])
   })
 
@@ -53,13 +53,13 @@ describe('a request over https://', { skip: withoutTls }, () => {
 
   it('trusts a new CA as soon as the file has it', async (t) => {
     const { ca, otherCa } = certificateFiles()
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-ca-'))
-    t.after(() => rm(folder, { recursive: true }))
-    const caFile = join(folder, 'ca.pem')
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-ca-'))
+    t.after(() => rm(directory, { recursive: true }))
+    const caFile = join(directory, 'ca.pem')
     const trusting = fetchTrusting(caFile)
     const code = async () => {
-      const { answer } = await ask(t, 'good', trusting)
-      return await answer.then(
+      const { reply } = await ask(t, 'good', trusting)
+      return await reply.then(
         () => 'answered',
         (error: { code: string }) => error.code,
       )

@@ -23,9 +23,9 @@ async function compare(t: TestContext, { target, credentials = '', env, ...behav
   const url = proxy.url.replace('//', `//${credentials}`)
   const variables = { http_proxy: url, https_proxy: url, NODE_EXTRA_CA_CERTS: ca, ...env }
   const config = { topologies: { web: { sources: [{ http: { url: target, node: '{name}' } }] } } }
-  const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
-  t.after(() => folder.remove())
-  const { stdout } = await runCli(['look'], { cwd: folder.path, env: variables })
+  const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+  t.after(() => directory.remove())
+  const { stdout } = await runCli(['look'], { cwd: directory.path, env: variables })
   const requests = proxy.requests.splice(0)
   const byCurl = await new Promise<string>((resolve) => {
     const options = { env: { PATH: process.env.PATH, ...variables } }

@@ -99,9 +99,9 @@ async function startProxy(t: TestContext) {
     }
     const { port, pathname, search } = new URL(incoming.url ?? '')
     const { method, headers } = incoming
-    const outgoing = request({ host: '127.0.0.1', port, path: pathname + search, method, headers }, (answer) => {
-      response.writeHead(answer.statusCode ?? 0, answer.headers)
-      answer.pipe(response)
+    const outgoing = request({ host: '127.0.0.1', port, path: pathname + search, method, headers }, (reply) => {
+      response.writeHead(reply.statusCode ?? 0, reply.headers)
+      reply.pipe(response)
     })
     incoming.pipe(outgoing)
   })

@@ -20,7 +20,7 @@ async function ask(t: TestContext, handle: RequestListener, rest: Partial<HttpRe
 
 describe('a GET of a source', () => {
   it('accepts JSON, sends its headers, and gives the whole response of any status', async (t) => {
-    const answer = await ask(
+    const reply = await ask(
       t,
       (request, response) => {
         response
@@ -29,32 +29,32 @@ describe('a GET of a source', () => {
       },
       { headers: { 'X-Wanted': 'all' } },
     )
-    assert.equal(answer.status, 503)
-    assert.equal(answer.text, 'application/json all')
-    assert.equal(answer.headers.get('x-index'), '7')
-    assert.deepEqual([answer.sentAt, answer.receivedAt], [1_000, 1_000])
+    assert.equal(reply.status, 503)
+    assert.equal(reply.text, 'application/json all')
+    assert.equal(reply.headers.get('x-index'), '7')
+    assert.deepEqual([reply.sentAt, reply.receivedAt], [1_000, 1_000])
   })
 
   it('hides its token if an error sends it back', async (t) => {
     const headers = { Authorization: 'Bearer s3cret', 'X-Consul-Token': 'other' }
-    const answer = await ask(t, (request, response) => void response.writeHead(500).end(request.rawHeaders.join()), {
+    const reply = await ask(t, (request, response) => void response.writeHead(500).end(request.rawHeaders.join()), {
       headers,
     })
-    assert.doesNotMatch(refusal(answer, { advice: {} }).message, /s3cret|other/)
-    assert.match(answer.text, /Bearer \(token\)/)
+    assert.doesNotMatch(refusal(reply, { advice: {} }).message, /s3cret|other/)
+    assert.match(reply.text, /Bearer \(token\)/)
   })
 
   it('follows no redirect, because it would take the token along', async (t) => {
     let led = 0
     const elsewhere = await serveLoopback(t, (_request, response) => void response.end(String(led++)))
-    const answer = await ask(
+    const reply = await ask(
       t,
       (_request, response) => void response.writeHead(302, { Location: elsewhere.url }).end(),
       {
         headers: { 'X-Token': 'secret' },
       },
     )
-    const error = refusal(answer, { advice: {} })
+    const error = refusal(reply, { advice: {} })
     assert.equal(error.code, 'http_302')
     assert.match(error.message, /\/list .*302 to http:.*Check url/)
     assert.equal(led, 0)
@@ -113,11 +113,11 @@ describe('a GET of a source', () => {
 describe('an HTTP response', () => {
   it('with an error status gives the message of the other side on one short line', async (t) => {
     const body = `No cluster leader\u001b[31m${'x'.repeat(500)}\nat line 2`
-    const answer = await ask(t, (_request, response) => void response.writeHead(500).end(body))
-    const { message } = refusal(answer, { advice: { 500: 'Check the leader.' } })
+    const reply = await ask(t, (_request, response) => void response.writeHead(500).end(body))
+    const { message } = refusal(reply, { advice: { 500: 'Check the leader.' } })
     assert.match(message, / 500 No cluster leader\?\[…\. Check the leader\.$/)
     assert.ok(message.length < 250)
-    assert.match(refusal(answer, { advice: {}, detail: 'no_leader' }).message, / 500 no_leader\. Check url/)
+    assert.match(refusal(reply, { advice: {}, detail: 'no_leader' }).message, / 500 no_leader\. Check url/)
   })
 
   it('that is not JSON is quoted with its beginning', async (t) => {
@@ -127,8 +127,8 @@ describe('an HTTP response', () => {
       ['\0\0', / "\\u0000\\u0000" instead of JSON/],
       ['['.repeat(60_000), / "\[{80}…" instead of JSON/],
     ] as const) {
-      const answer = await ask(t, (_request, response) => void response.end(body))
-      assert.throws(() => jsonOf(answer), { code: 'bad_answer', message: got })
+      const reply = await ask(t, (_request, response) => void response.end(body))
+      assert.throws(() => jsonOf(reply), { code: 'bad_answer', message: got })
     }
     assert.deepEqual(jsonOf(await ask(t, (_request, response) => void response.end('null'))), null)
   })

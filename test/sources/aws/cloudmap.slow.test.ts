@@ -32,14 +32,14 @@ function list(instances: readonly unknown[], revision?: number): Reply {
 }
 
 /** A fixture in which Cloud Map gives the same response to each call. */
-function answering(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
+function responding(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
   return async (t) => {
     const { url, asked } = await serveAws(t, reply)
     return { options: { ...SERVICE, endpoint: url }, nodes: NODES, asked, ...rest }
   }
 }
 
-const listing = (instances: readonly unknown[]) => answering(() => list(instances))
+const listing = (instances: readonly unknown[]) => responding(() => list(instances))
 
 sourceContract({
   name: 'cloudmap',
@@ -58,8 +58,8 @@ sourceContract({
     timeout: 'soon',
   },
   lists: listing([...INSTANCES, ...INSTANCES.slice(1)]),
-  nobody: listing([]),
-  flawed: {
+  empty: listing([]),
+  invalidEntries: {
     'an instance without an address': listing([
       ...INSTANCES,
       { InstanceId: 'task-9', Attributes: { AWS_INSTANCE_CNAME: 'a.test' } },
@@ -70,39 +70,42 @@ sourceContract({
     ]),
     'an instance without an id': listing([{ Attributes: { AWS_INSTANCE_IPV4: '10.0.0.9' } }, ...INSTANCES]),
     'entries that are not instances': listing([null, 5, 'a', [], {}, ...INSTANCES]),
-    'a response as long as there can be': answering(() =>
+    'a response as long as there can be': responding(() =>
       list(Array.from({ length: 1_000 }, (_, index) => INSTANCES[index % 3])),
     ),
   },
   failing: {
-    'a throttled call': answering(() => cloudmapError('ThrottlingException'), { code: 'throttled' }),
-    'too many requests': answering(() => cloudmapError('RequestLimitExceeded'), { code: 'throttled' }),
-    'an expired token': answering(() => cloudmapError('ExpiredTokenException'), { code: 'credentials_refused' }),
-    'unknown credentials': answering(() => cloudmapError('UnrecognizedClientException'), {
+    'a throttled call': responding(() => cloudmapError('ThrottlingException'), { code: 'throttled' }),
+    'too many requests': responding(() => cloudmapError('RequestLimitExceeded'), { code: 'throttled' }),
+    'an expired token': responding(() => cloudmapError('ExpiredTokenException'), { code: 'credentials_refused' }),
+    'unknown credentials': responding(() => cloudmapError('UnrecognizedClientException'), {
       code: 'credentials_refused',
     }),
-    'a missing permission': answering(() => cloudmapError('AccessDeniedException'), { code: 'forbidden' }),
-    'a service that there is not': answering(() => cloudmapError('ServiceNotFound'), { code: 'no_service' }),
-    'a namespace that there is not': answering(() => cloudmapError('NamespaceNotFound'), { code: 'no_service' }),
-    'an error of its own': answering(() => cloudmapError('InternalFailure', 500), { code: 'http_500' }),
-    'a 503 of something between': answering(() => ({ status: 503, body: '<html>busy</html>' }), { code: 'http_503' }),
-    'half a list': answering(() => ({ body: list(INSTANCES).body.slice(0, -40) }), { code: 'bad_answer' }),
-    'a response without a list': answering(() => ({ body: '{"InstancesRevision":5}' }), { code: 'bad_answer' }),
-    'a list that is none': answering(() => ({ body: '{"Instances":{"0":{"InstanceId":"a"}}}' }), {
+    'a missing permission': responding(() => cloudmapError('AccessDeniedException'), { code: 'forbidden' }),
+    'a service that there is not': responding(() => cloudmapError('ServiceNotFound'), { code: 'no_service' }),
+    'a namespace that there is not': responding(() => cloudmapError('NamespaceNotFound'), { code: 'no_service' }),
+    'an error of its own': responding(() => cloudmapError('InternalFailure', 500), { code: 'http_500' }),
+    'a 503 of something between': responding(() => ({ status: 503, body: '<html>busy</html>' }), { code: 'http_503' }),
+    'half a list': responding(() => ({ body: list(INSTANCES).body.slice(0, -40) }), { code: 'bad_answer' }),
+    'a response without a list': responding(() => ({ body: '{"InstancesRevision":5}' }), { code: 'bad_answer' }),
+    'a list that is none': responding(() => ({ body: '{"Instances":{"0":{"InstanceId":"a"}}}' }), {
       code: 'bad_answer',
     }),
-    'a connection that breaks': answering(() => (_, response) => response.destroy(), { code: 'unreachable' }),
+    'a connection that breaks': responding(() => (_, response) => response.destroy(), { code: 'unreachable' }),
     'a response that comes too late': async (t) => {
-      const fixture = await answering(() => () => undefined, { code: 'timeout' })(t)
+      const fixture = await responding(() => () => undefined, { code: 'timeout' })(t)
       return { ...fixture, options: { ...fixture.options, timeout: '50ms' } }
     },
-    'nobody at the endpoint': async () => ({ options: { ...SERVICE, endpoint: await nowhere() }, code: 'unreachable' }),
+    'no server at the endpoint': async () => ({
+      options: { ...SERVICE, endpoint: await nowhere() },
+      code: 'unreachable',
+    }),
     ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([name, body]) => [name, answering(() => ({ body }), { code: 'bad_answer' })]),
+      Object.entries(BAD_BODIES).map(([name, body]) => [name, responding(() => ({ body }), { code: 'bad_answer' })]),
     ),
   },
-  hangs: answering(() => () => undefined),
-  floods: answering(() => flooding('{"Instances":['), { code: 'bad_answer' }),
+  hangs: responding(() => () => undefined),
+  floods: responding(() => flooding('{"Instances":['), { code: 'bad_answer' }),
 })
 
 function lookWith(
@@ -165,8 +168,8 @@ describe('the cloudmap source', { timeout: 600_000 }, () => {
       [21_000, 7],
     ] as const) {
       revision = next
-      const { outcome, at: told, members } = await lookWith(source, server, {}, at)
-      assert.deepEqual([outcome, told], ['complete', at])
+      const { outcome, at: observed, members } = await lookWith(source, server, {}, at)
+      assert.deepEqual([outcome, observed], ['complete', at])
       counts.push(members?.length)
     }
     assert.deepEqual(counts, [1, 1, 2, 2, 1])

@@ -25,14 +25,14 @@ const env = { AWS_EC2_METADATA_DISABLED: 'true' }
 withCredentials()
 
 /** A fixture in which EC2 gives the same response to each call. */
-function answering(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
+function responding(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
   return async (t) => {
     const { url, asked } = await serveAws(t, reply)
     return { options: { region: 'eu-west-1', endpoint: url }, nodes: NODES, asked, ...rest }
   }
 }
 
-const listing = (instances: readonly Instance[]) => answering(() => ({ body: ec2Page(instances) }))
+const listing = (instances: readonly Instance[]) => responding(() => ({ body: ec2Page(instances) }))
 
 sourceContract({
   name: 'ec2',
@@ -49,8 +49,8 @@ sourceContract({
     timeout: 'soon',
   },
   lists: listing([...INSTANCES, ...INSTANCES.slice(1)]),
-  nobody: listing([]),
-  flawed: {
+  empty: listing([]),
+  invalidEntries: {
     'an instance without an address': listing([...INSTANCES, { id: 'i-09' }]),
     'an instance without an id': listing([{ ip: '10.0.0.9' }, ...INSTANCES]),
     'an instance in a state that nobody knows': listing([
@@ -58,43 +58,43 @@ sourceContract({
       { id: 'i-09', ip: '10.0.0.9', state: 'dreaming' },
     ]),
     'an instance with a broken address': listing([...INSTANCES, { id: 'i-09', ip: '10.0.0.900' }]),
-    'a second page that is refused': answering((_, index) =>
+    'a second page that is refused': responding((_, index) =>
       index === 0 ? { body: ec2Page(INSTANCES, 'page-2') } : ec2Error('InternalError', 500),
     ),
-    'a second page that breaks off': answering((_, index) =>
+    'a second page that breaks off': responding((_, index) =>
       index === 0 ? { body: ec2Page(INSTANCES, 'page-2') } : { body: ec2Page(INSTANCES).slice(0, -200) },
     ),
-    'pages without an end': answering(() => ({ body: ec2Page(INSTANCES, 'again') })),
+    'pages without an end': responding(() => ({ body: ec2Page(INSTANCES, 'again') })),
   },
   failing: {
-    'a throttled second page': answering(
+    'a throttled second page': responding(
       (_, index) => (index === 0 ? { body: ec2Page(INSTANCES, 'page-2') } : ec2Error('RequestLimitExceeded', 503)),
       { code: 'throttled' },
     ),
-    'a throttled call': answering(() => ec2Error('RequestLimitExceeded', 503), { code: 'throttled' }),
-    'an error of its own': answering(() => ec2Error('Unavailable', 503), { code: 'http_503' }),
-    'a 503 of something between': answering(() => ({ status: 503, body: '<html>busy</html>' }), { code: 'http_503' }),
-    'a 502 without a body': answering(() => ({ status: 502, body: '' }), { code: 'http_502' }),
-    'expired credentials': answering(() => ec2Error('RequestExpired', 400), { code: 'credentials_refused' }),
-    'an expired token': answering(() => ec2Error('ExpiredToken', 400), { code: 'credentials_refused' }),
-    'unknown credentials': answering(() => ec2Error('AuthFailure', 401), { code: 'credentials_refused' }),
-    'a missing permission': answering(() => ec2Error('UnauthorizedOperation', 403), { code: 'forbidden' }),
-    'a redirect': answering(() => ({ status: 302, headers: { location: 'http://127.0.0.1:9/' }, body: '' }), {
+    'a throttled call': responding(() => ec2Error('RequestLimitExceeded', 503), { code: 'throttled' }),
+    'an error of its own': responding(() => ec2Error('Unavailable', 503), { code: 'http_503' }),
+    'a 503 of something between': responding(() => ({ status: 503, body: '<html>busy</html>' }), { code: 'http_503' }),
+    'a 502 without a body': responding(() => ({ status: 502, body: '' }), { code: 'http_502' }),
+    'expired credentials': responding(() => ec2Error('RequestExpired', 400), { code: 'credentials_refused' }),
+    'an expired token': responding(() => ec2Error('ExpiredToken', 400), { code: 'credentials_refused' }),
+    'unknown credentials': responding(() => ec2Error('AuthFailure', 401), { code: 'credentials_refused' }),
+    'a missing permission': responding(() => ec2Error('UnauthorizedOperation', 403), { code: 'forbidden' }),
+    'a redirect': responding(() => ({ status: 302, headers: { location: 'http://127.0.0.1:9/' }, body: '' }), {
       code: 'http_302',
     }),
-    'half a page': answering(() => ({ body: ec2Page(INSTANCES).slice(0, -200) }), { code: 'bad_answer' }),
-    'a page cut before its last tag': answering(
+    'half a page': responding(() => ({ body: ec2Page(INSTANCES).slice(0, -200) }), { code: 'bad_answer' }),
+    'a page cut before its last tag': responding(
       () => ({ body: ec2Page(INSTANCES).replace('</DescribeInstancesResponse>', '') }),
       { code: 'bad_answer' },
     ),
-    'a response without reservations': answering(
+    'a response without reservations': responding(
       () => ({ body: ec2Page([]).replace('<reservationSet></reservationSet>', '') }),
       { code: 'bad_answer' },
     ),
-    'a deep nesting of XML': answering(() => ({ body: '<a>'.repeat(100_000) }), { code: 'bad_answer' }),
-    'nothing but flaws': answering(() => ({ body: ec2Page([{ id: 'i-09' }]) }), { code: 'bad_answer' }),
-    'a connection that breaks': answering(() => (_, response) => response.destroy(), { code: 'unreachable' }),
-    'a body that breaks off': answering(
+    'a deep nesting of XML': responding(() => ({ body: '<a>'.repeat(100_000) }), { code: 'bad_answer' }),
+    'nothing but flaws': responding(() => ({ body: ec2Page([{ id: 'i-09' }]) }), { code: 'bad_answer' }),
+    'a connection that breaks': responding(() => (_, response) => response.destroy(), { code: 'unreachable' }),
+    'a body that breaks off': responding(
       () => (_, response) => {
         response.writeHead(200, { 'content-length': '100000' })
         response.write(ec2Page(INSTANCES).slice(0, 200), () => response.destroy())
@@ -102,10 +102,10 @@ sourceContract({
       { code: 'unreachable' },
     ),
     'a response that comes too late': async (t) => {
-      const fixture = await answering(() => () => undefined, { code: 'timeout' })(t)
+      const fixture = await responding(() => () => undefined, { code: 'timeout' })(t)
       return { ...fixture, options: { ...fixture.options, timeout: '50ms' } }
     },
-    'nobody at the endpoint': async () => ({
+    'no server at the endpoint': async () => ({
       options: { region: 'eu-west-1', endpoint: await nowhere() },
       code: 'unreachable',
     }),
@@ -118,11 +118,11 @@ sourceContract({
       return { options: { region: 'eu-west-1', endpoint: url, tags: { cluster: null } }, code: 'no_metadata' }
     },
     ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([name, body]) => [name, answering(() => ({ body }), { code: 'bad_answer' })]),
+      Object.entries(BAD_BODIES).map(([name, body]) => [name, responding(() => ({ body }), { code: 'bad_answer' })]),
     ),
   },
-  hangs: answering(() => () => undefined),
-  floods: answering(() => flooding('<DescribeInstancesResponse><reservationSet>'), { code: 'bad_answer' }),
+  hangs: responding(() => () => undefined),
+  floods: responding(() => flooding('<DescribeInstancesResponse><reservationSet>'), { code: 'bad_answer' }),
 })
 
 /** Queries the source once, without a node of its own. */

@@ -16,8 +16,8 @@ async function listedAndMost(query: string[], kept: number) {
   }
   async function ask(question: DnsQuestion) {
     const answers = Array.from({ length: 8 }, (_, index) => ({ ...question, class: 'IN', data: `10.0.0.${index}` }))
-    const answer = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')
-    return { ...answer, hosts: answer.hosts.slice(0, kept) }
+    const reply = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')
+    return { ...reply, hosts: reply.hosts.slice(0, kept) }
   }
   const { members, most } = await lookUp(dnsOptionsSchema.parse({ query }), context, async () => ({ ask }))
   return [members?.length, most]

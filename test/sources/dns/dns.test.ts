@@ -35,8 +35,8 @@ function look(options: object, context: Partial<SourceContext> = {}) {
 /** An observation as one line: the outcome, then the names or the error code. */
 async function outline(observation: ReturnType<typeof look>): Promise<string> {
   const { outcome, ...rest } = await observation
-  const said = 'error' in rest ? [rest.error.code] : (rest.members?.map(({ node }) => node) ?? [])
-  return [outcome, ...said].join(' ')
+  const details = 'error' in rest ? [rest.error.code] : (rest.members?.map(({ node }) => node) ?? [])
+  return [outcome, ...details].join(' ')
 }
 
 const a = (name: string, data: string): Answer => ({ type: 'A', name, data })
@@ -57,7 +57,7 @@ const OPT = {
 } satisfies Answer
 
 /** The encoded answer to a query. */
-function answerTo({ id = 0, questions = [] }: Packet, { flags = AA, ...rest }: Packet): Buffer {
+function responseTo({ id = 0, questions = [] }: Packet, { flags = AA, ...rest }: Packet): Buffer {
   return encode({ type: 'response', id, questions, flags, ...rest })
 }
 
@@ -84,7 +84,7 @@ function zone(replies: Record<string, Reply>, onSilence = () => {}) {
       }
       await Promise.resolve()
       underWay--
-      return answerTo(query, reply as Packet)
+      return responseTo(query, reply as Packet)
     },
   }
 }
@@ -142,14 +142,14 @@ describe('a lookup that finds no node', () => {
   ]
   for (const [behaviour, options, replies, code, reason] of cases) {
     test(behaviour, async () => {
-      const { holdsMs: _ttl, ...said } = await look({ server, ...options }, { exchange: zone(replies).exchange })
-      assert.deepEqual(said, { source: 'dns', at: 1_000, outcome: 'complete', members: [], code, reason })
+      const { holdsMs: _ttl, ...details } = await look({ server, ...options }, { exchange: zone(replies).exchange })
+      assert.deepEqual(details, { source: 'dns', at: 1_000, outcome: 'complete', members: [], code, reason })
     })
   }
 
   test('gives the reason over HTTPS too, if there are no sockets', async () => {
     const fetch = async (_url: unknown, init?: RequestInit) => {
-      const body = new Uint8Array(answerTo(decode(Buffer.from(init?.body as Uint8Array)), NXDOMAIN))
+      const body = new Uint8Array(responseTo(decode(Buffer.from(init?.body as Uint8Array)), NXDOMAIN))
       return new Response(body, { headers: { 'content-type': 'application/dns-message' } })
     }
     const options = edgeDnsSource.options.parse({ query: 'web.test', basename: 'app' })
@@ -290,7 +290,7 @@ describe('a lookup', () => {
     ],
     ['fails at REFUSED', { query: 'web.test', types: ['A'] }, { 'A web.test': { flags: 5 } }, 'failed dns_refused'],
     [
-      'fails when nobody answers in time',
+      'fails when no server responds in time',
       { query: 'web.test', timeout: '20ms' },
       { 'A web.test': 'silent', 'AAAA web.test': 'silent' },
       'failed dns_timeout',
@@ -660,7 +660,7 @@ describe('without a server', () => {
       ['udp://[fd00::53]:53 A web.test'],
     ],
     [
-      'the local machine is asked when resolv.conf names nobody',
+      'the local machine is asked when resolv.conf has no nameserver',
       '',
       { 'A web.test': found('web.test') },
       'complete app@10.0.0.1',
@@ -867,7 +867,7 @@ function https(
     requests.push(request.clone())
     const query = decode(Buffer.from(await request.arrayBuffer()))
     const [question] = query.questions ?? []
-    const answer = answerTo(query, replies[`${question?.type} ${question?.name}`] ?? {})
+    const answer = responseTo(query, replies[`${question?.type} ${question?.name}`] ?? {})
     const headers = { 'content-type': 'application/dns-message' }
     return new Response(body?.(answer) ?? new Uint8Array(answer), { headers, ...init })
   }
@@ -978,8 +978,8 @@ describe('on a socket', () => {
   test('a response with another id is ignored', async () => {
     const server = await serve({
       udp: (query, send) => {
-        send(answerTo({ ...query, id: ((query.id ?? 0) + 1) % 65_536 }, forged))
-        send(answerTo(query, answer))
+        send(responseTo({ ...query, id: ((query.id ?? 0) + 1) % 65_536 }, forged))
+        send(responseTo(query, answer))
       },
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
@@ -988,10 +988,10 @@ describe('on a socket', () => {
   test('a response to another question is ignored', async () => {
     const server = await serve({
       udp: (query, send) => {
-        send(answerTo({ ...query, questions: [{ type: 'A', name: 'wob.test' }] }, forged))
-        send(answerTo({ ...query, questions: [{ type: 'AAAA', name: 'web.test' }] }, forged))
-        send(answerTo({ ...query, questions: [] }, forged))
-        send(answerTo(query, answer))
+        send(responseTo({ ...query, questions: [{ type: 'A', name: 'wob.test' }] }, forged))
+        send(responseTo({ ...query, questions: [{ type: 'AAAA', name: 'web.test' }] }, forged))
+        send(responseTo({ ...query, questions: [] }, forged))
+        send(responseTo(query, answer))
       },
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
@@ -1003,7 +1003,7 @@ describe('on a socket', () => {
         send(encode({ ...query, type: 'query' }))
         send(Buffer.from('garbage'))
         send(new Uint8Array(0))
-        send(answerTo(query, answer))
+        send(responseTo(query, answer))
       },
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
@@ -1017,8 +1017,8 @@ describe('on a socket', () => {
     closers.push(closing(socket))
     socket.on('message', (bytes, { port: asker }) => {
       const query = decode(bytes)
-      stranger.send(answerTo(query, forged), asker, '127.0.0.1', () =>
-        socket.send(answerTo(query, answer), asker, '127.0.0.1'),
+      stranger.send(responseTo(query, forged), asker, '127.0.0.1', () =>
+        socket.send(responseTo(query, answer), asker, '127.0.0.1'),
       )
     })
     socket.bind(port, '127.0.0.1')
@@ -1031,13 +1031,13 @@ describe('on a socket', () => {
 
   test('a response may have the name in another letter case', async () => {
     const server = await serve({
-      udp: (query, send) => send(answerTo({ ...query, questions: [{ type: 'A', name: 'WeB.TesT' }] }, answer)),
+      udp: (query, send) => send(responseTo({ ...query, questions: [{ type: 'A', name: 'WeB.TesT' }] }, answer)),
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
   })
 
   test('a response with the right question and half a record is malformed', async () => {
-    const server = await serve({ udp: (query, send) => send(answerTo(query, answer).subarray(0, -6)) })
+    const server = await serve({ udp: (query, send) => send(responseTo(query, answer).subarray(0, -6)) })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_malformed')
   })
 
@@ -1061,7 +1061,7 @@ describe('on a socket', () => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let heard = 0
     const server = await serve({
-      udp: (query, send) => (heard++ === 0 ? t.mock.timers.tick(200) : send(answerTo(query, answer))),
+      udp: (query, send) => (heard++ === 0 ? t.mock.timers.tick(200) : send(responseTo(query, answer))),
     })
     assert.equal(await outline(look({ ...options, server, timeout: '400ms' }, { exchange })), 'complete app@10.0.0.1')
     assert.equal(heard, 2)
@@ -1074,7 +1074,7 @@ describe('on a socket', () => {
     closers.push(closing(socket))
     socket.on('message', (bytes, from) => {
       ports.add(from.port)
-      socket.send(answerTo(decode(bytes), answer), from.port, from.address)
+      socket.send(responseTo(decode(bytes), answer), from.port, from.address)
     })
     socket.bind(port, '127.0.0.1')
     await once(socket, 'listening')
@@ -1086,9 +1086,9 @@ describe('on a socket', () => {
   test('a truncated response is queried again over TCP, and may arrive in any number of parts', async () => {
     const answers = Array.from({ length: 300 }, (_, index) => a('web.test', `10.1.${index >> 8}.${index & 255}`))
     const server = await serve({
-      udp: (query, send) => send(answerTo(query, { flags: AA | TC })),
+      udp: (query, send) => send(responseTo(query, { flags: AA | TC })),
       tcp: (query, send) => {
-        const bytes = framed(answerTo(query, { answers }))
+        const bytes = framed(responseTo(query, { answers }))
         for (const [from, to] of [
           [0, 1],
           [1, 3],
@@ -1104,8 +1104,8 @@ describe('on a socket', () => {
 
   test('a response that stays truncated is partial', async () => {
     const server = await serve({
-      udp: (query, send) => send(answerTo(query, { flags: AA | TC })),
-      tcp: (query, send) => send(framed(answerTo(query, { ...answer, flags: AA | TC }))),
+      udp: (query, send) => send(responseTo(query, { flags: AA | TC })),
+      tcp: (query, send) => send(framed(responseTo(query, { ...answer, flags: AA | TC }))),
     })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'partial app@10.0.0.1')
   })
@@ -1119,7 +1119,7 @@ describe('on a socket', () => {
   ]
   for (const [behaviour, tcp] of noTcp) {
     test(`of a truncated response the records count if TCP ${behaviour}, and the reason names the port`, async () => {
-      const udp: Heard = (query, send) => send(answerTo(query, cut))
+      const udp: Heard = (query, send) => send(responseTo(query, cut))
       const server = await serve({ udp, ...(tcp && { tcp }) })
       const observation = await look({ ...options, server, timeout: '400ms' }, { exchange })
       assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 70])
@@ -1130,25 +1130,25 @@ describe('on a socket', () => {
   }
 
   test('the next nameserver is asked if the first one truncates its response and TCP is closed', async () => {
-    const udp: Heard = (query, send) => send(answerTo(query, cut))
+    const udp: Heard = (query, send) => send(responseTo(query, cut))
     const servers = [
       await serve({ udp }),
-      await serve({ udp, tcp: (query, send) => send(framed(answerTo(query, answer))) }),
+      await serve({ udp, tcp: (query, send) => send(framed(responseTo(query, answer))) }),
     ]
     const resolvConf = async () => ({ ...systemResolver(parseResolvConf('')), servers })
     assert.equal(await outline(look(options, { exchange, resolvConf })), 'complete app@10.0.0.1')
   })
 
   test('a truncated response without records is a failure if TCP is closed', async () => {
-    const server = await serve({ udp: (query, send) => send(answerTo(query, { flags: AA | TC })) })
+    const server = await serve({ udp: (query, send) => send(responseTo(query, { flags: AA | TC })) })
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_truncated')
   })
 
   const withoutEdns: [string, (query: DecodedPacket) => Uint8Array | undefined][] = [
-    ['answers FORMERR to EDNS', (query) => answerTo(query, { flags: 1 })],
-    ['answers EDNS with a header alone', (query) => answerTo({ ...query, questions: [] }, { flags: 1 })],
-    ['answers NOTIMP to EDNS', (query) => answerTo(query, { flags: 4 })],
-    ['answers BADVERS to EDNS', (query) => answerTo(query, { additionals: [{ ...OPT, extendedRcode: 1 }] })],
+    ['answers FORMERR to EDNS', (query) => responseTo(query, { flags: 1 })],
+    ['answers EDNS with a header alone', (query) => responseTo({ ...query, questions: [] }, { flags: 1 })],
+    ['answers NOTIMP to EDNS', (query) => responseTo(query, { flags: 4 })],
+    ['answers BADVERS to EDNS', (query) => responseTo(query, { additionals: [{ ...OPT, extendedRcode: 1 }] })],
     ['drops questions with EDNS', () => undefined],
   ]
   for (const [behaviour, refusal] of withoutEdns) {
@@ -1158,7 +1158,7 @@ describe('on a socket', () => {
       const server = await serve({
         udp: (query, send) => {
           asked.push(query.additionals?.length ?? 0)
-          const reply = query.additionals?.length === 0 ? answerTo(query, answer) : refusal(query)
+          const reply = query.additionals?.length === 0 ? responseTo(query, answer) : refusal(query)
           if (reply !== undefined) send(reply)
           // A datagram without the question is ignored, so it is like silence.
           if (reply === undefined || decode(Buffer.from(reply)).questions?.length === 0) t.mock.timers.tick(200)
@@ -1174,7 +1174,7 @@ describe('on a socket', () => {
   const withRecord =
     (length: number, more = 0): Heard =>
     (query, send) => {
-      const bytes = answerTo(query, {})
+      const bytes = responseTo(query, {})
       bytes.writeUInt16BE(1, 6)
       const record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, length]
       send(Buffer.concat([bytes, Buffer.from(record), Buffer.alloc(length + more, 10)]))
@@ -1199,7 +1199,7 @@ describe('on a socket', () => {
 
   test('the response to another question by TCP is malformed', async () => {
     const server = await serve({
-      tcp: (query, send) => send(framed(answerTo({ ...query, id: (query.id ?? 0) ^ 1 }, forged))),
+      tcp: (query, send) => send(framed(responseTo({ ...query, id: (query.id ?? 0) ^ 1 }, forged))),
     })
     const stream = server.replace('udp', 'tcp')
     assert.equal(await outline(look({ ...options, server: stream }, { exchange })), 'failed dns_malformed')
@@ -1295,7 +1295,7 @@ describe('any bytes in a response', () => {
       // Half of the mutations do not change the header and the question, so that they reach the records.
       const from = round % 2 === 0 ? 0 : 12 + name.length + 6
       const mutating: SourceContext['exchange'] = (_, bytes) =>
-        Promise.resolve(mutate(answerTo(decode(Buffer.from(bytes)), packet), from, pick))
+        Promise.resolve(mutate(responseTo(decode(Buffer.from(bytes)), packet), from, pick))
       const observation = await look({ server: 'tcp://10.0.0.53:53', ...options }, { exchange: mutating, signal })
       outcomes[observation.outcome]++
       if (observation.outcome === 'failed') assert.match(observation.error.code, /^dns_/)
@@ -1361,7 +1361,7 @@ const udp =
   async (t) => {
     const { server, asked } = await nameserver(
       t,
-      typeof reply === 'function' ? reply : (query) => answerTo(query, reply),
+      typeof reply === 'function' ? reply : (query) => responseTo(query, reply),
     )
     const options = { query: 'web.test', types: ['A'], server, timeout }
     const nodes = hosts.map((host) => `app@${host}`)
@@ -1398,19 +1398,19 @@ sourceContract({
   },
   bad: { query: 'a..b', types: ['MX'], host: 'name', server: '10.0.0.53', timeout: 'soon', basename: 5 },
   lists: udp(listed('10.0.0.2', '10.0.0.1', '10.0.0.2'), { hosts: ['10.0.0.1', '10.0.0.2'] }),
-  nobody: udp(NXDOMAIN),
-  flawed: {
+  empty: udp(NXDOMAIN),
+  invalidEntries: {
     'a target that makes no name': async (t) => {
       const answers = [srv('web.test', 'b.test'), srv('web.test', `${'x'.repeat(63)}.`.repeat(4).slice(0, 252))]
-      const { server } = await nameserver(t, (query) => answerTo(query, { answers }))
+      const { server } = await nameserver(t, (query) => responseTo(query, { answers }))
       return { options: { query: 'web.test', types: ['SRV'], server, basename: 'app' }, nodes: ['app@b.test'] }
     },
     'a target that does not resolve': async (t) => {
       const { server } = await nameserver(t, (query) => {
         const [question] = query.questions ?? []
         if (question?.type === 'SRV')
-          return answerTo(query, { answers: [srv('web.test', 'b.test'), srv('web.test', 'c.test')] })
-        return answerTo(
+          return responseTo(query, { answers: [srv('web.test', 'b.test'), srv('web.test', 'c.test')] })
+        return responseTo(
           query,
           question?.name === 'b.test' && question.type === 'A' ? { answers: [a('b.test', '10.0.0.2')] } : SERVFAIL,
         )
@@ -1421,7 +1421,7 @@ sourceContract({
   failing: {
     SERVFAIL: udp(SERVFAIL, { code: 'dns_servfail' }),
     REFUSED: udp({ flags: 5 }, { code: 'dns_refused' }),
-    'a header alone': udp((query) => answerTo(query, listed('10.0.0.2')).subarray(0, 12), {
+    'a header alone': udp((query) => responseTo(query, listed('10.0.0.2')).subarray(0, 12), {
       code: 'dns_timeout',
       timeout: '50ms',
     }),

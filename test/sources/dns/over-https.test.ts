@@ -8,8 +8,8 @@ import { queryOverHttps } from '../../../sources/dns/over-https.ts'
 
 const QUESTION = { name: 'web.test', type: 'A' } as const
 
-async function serve(t: TestContext, answer: RequestListener): Promise<string> {
-  const server = createServer(answer).listen(0, '127.0.0.1')
+async function serve(t: TestContext, reply: RequestListener): Promise<string> {
+  const server = createServer(reply).listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.after(() => {
     server.close()
@@ -19,7 +19,7 @@ async function serve(t: TestContext, answer: RequestListener): Promise<string> {
 }
 
 /** Answers with a DNS message. */
-function answering(packet: Packet, headers: Record<string, string> = {}): RequestListener {
+function responding(packet: Packet, headers: Record<string, string> = {}): RequestListener {
   const message = encode({ type: 'response', id: 0, flags: RECURSION_AVAILABLE, questions: [QUESTION], ...packet })
   return (_request, response) =>
     void response.writeHead(200, { 'content-type': 'application/dns-message', ...headers }).end(message)
@@ -31,7 +31,7 @@ test('DNS over HTTPS sends no question to the target of a redirect', async (t) =
   let questions = 0
   const other = await serve(t, (request, response) => {
     questions++
-    answering({ answers: [web(5)] })(request, response)
+    responding({ answers: [web(5)] })(request, response)
   })
   const { signal } = new AbortController()
   assert.equal((await queryOverHttps(other, QUESTION, { fetch, now: Date.now, signal })).hosts.length, 1)
@@ -49,7 +49,7 @@ test('a response over HTTPS has at most 65,535 bytes, as over TCP', async (t) =>
       additionals: [{ type: 'NULL', name: '.', data: Buffer.alloc(bytes) }],
     })
     const unpadded = encode({ type: 'response', questions: [QUESTION], ...padding(0) }).length
-    answering(padding(size - unpadded))(request, response)
+    responding(padding(size - unpadded))(request, response)
   })
   const { signal } = new AbortController()
   assert.deepEqual((await queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal })).hosts, [])
@@ -65,7 +65,7 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
     const requests: (string | undefined)[] = []
     const server = await serve(t, (request, response) => {
       requests.push(request.url, request.headers.authorization)
-      answering({ answers: [web(5)] })(request, response)
+      responding({ answers: [web(5)] })(request, response)
     })
     assert.deepEqual((await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })).hosts, [
       '10.0.0.1',
@@ -77,12 +77,12 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
   const answers: [string, RequestListener][] = [
     ['status 403', (_request, response) => void response.writeHead(403).end()],
     ['a page', (_request, response) => void response.writeHead(200, { 'content-type': 'text/html' }).end()],
-    ['no DNS message', answering({ type: 'query' })],
-    ['SERVFAIL', answering({ flags: 2 })],
+    ['no DNS message', responding({ type: 'query' })],
+    ['SERVFAIL', responding({ flags: 2 })],
     ['a closed connection', (_request, response) => void response.destroy()],
   ]
-  for (const [answer, handle] of answers) {
-    test(`is in the error without them after ${answer}`, async (t) => {
+  for (const [reply, handle] of answers) {
+    test(`is in the error without them after ${reply}`, async (t) => {
       const server = await serve(t, handle)
       await assert.rejects(
         queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal }),
@@ -96,7 +96,7 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
   }
 
   test('is in the reason of an empty response without them', async (t) => {
-    const server = await serve(t, answering({ flags: 3 }))
+    const server = await serve(t, responding({ flags: 3 }))
     const { nobody } = await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
     assert.deepEqual(nobody, [{ code: 'dns_nxdomain', reason: `NXDOMAIN for A web.test from ${server}` }])
   })
@@ -146,7 +146,7 @@ describe('a response over HTTPS', () => {
   ]
   for (const [behaviour, ttl, headers, seconds] of cases) {
     test(behaviour, async (t) => {
-      const server = await serve(t, answering({ answers: [web(ttl)] }, headers))
+      const server = await serve(t, responding({ answers: [web(ttl)] }, headers))
       const { signal } = new AbortController()
       const { holdsMs } = await queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal })
       assert.equal(holdsMs, 1_000 * seconds)

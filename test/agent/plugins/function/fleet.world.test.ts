@@ -25,7 +25,7 @@ interface Fleet {
 }
 
 interface Held {
-  readonly answer: () => void
+  readonly reply: () => void
   readonly cut: () => void
 }
 
@@ -58,7 +58,7 @@ async function startFleet(
       }),
   }
 
-  function answer(status: number, headers: Record<string, string>, body: object | null): Response {
+  function reply(status: number, headers: Record<string, string>, body: object | null): Response {
     const common = { 'Content-Type': 'application/json', ETag: 'W/"r"', 'Rollcall-Age-Ms': '0', Age: '0' }
     return new Response(body && JSON.stringify(body), { status, headers: { ...common, ...headers } })
   }
@@ -67,20 +67,20 @@ async function startFleet(
     const second = Math.floor(time.now() / SECOND)
     counts[second] = (counts[second] ?? 0) + 1
     if (state === 'refuses connections') throw new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })
-    if (state === 'asks to wait') return answer(429, { 'Retry-After': '1' }, { code: 'too_many_requests', detail: '' })
+    if (state === 'asks to wait') return reply(429, { 'Retry-After': '1' }, { code: 'too_many_requests', detail: '' })
     const document = { topology: 'web', revision: 'r', outcome: 'complete', ageMs: 0, stale: false, members: [] }
     const list = { ...document, sources: [{ source: 'registry', outcome: 'complete', ageMs: 0 }] }
     if (method === 'PUT')
-      return answer(200, { 'Preference-Applied': 'return=representation' }, { ...list, ttlMs: 30_000 })
-    if ((headers as Record<string, string>)['If-None-Match'] === undefined) return answer(200, {}, list)
+      return reply(200, { 'Preference-Applied': 'return=representation' }, { ...list, ttlMs: 30_000 })
+    if ((headers as Record<string, string>)['If-None-Match'] === undefined) return reply(200, {}, list)
     const [, waitMs = '0'] = /wait=(\d+)ms/.exec(url) ?? []
     if (canWait) await hold(Number(waitMs), signal ?? ended.signal)
-    return answer(304, canWait ? {} : { 'Rollcall-Wait': 'no' }, null)
+    return reply(304, canWait ? {} : { 'Rollcall-Wait': 'no' }, null)
   }
 
   function hold(ms: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-      const cancel = time.after(ms, () => waiting.answer())
+      const cancel = time.after(ms, () => waiting.reply())
       const end = (settle: () => void) => () => {
         cancel()
         held.delete(waiting)
@@ -88,7 +88,7 @@ async function startFleet(
         settle()
       }
       const cut = end(() => reject(new TypeError('fetch failed', { cause: { code: 'ECONNRESET' } })))
-      const waiting: Held = { answer: end(resolve), cut }
+      const waiting: Held = { reply: end(resolve), cut }
       held.add(waiting)
       signal.addEventListener('abort', waiting.cut)
     })

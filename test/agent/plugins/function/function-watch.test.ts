@@ -254,10 +254,10 @@ describe('a node that registers by its function', () => {
     const prepare = (remote: ScriptedFunction) => void (remote.ttlMs = 3_000)
     const { remote, clock, log, next, puts } = await watch(t, { register: true, prepare })
     await next()
-    const told = next()
+    const observed = next()
     await remote.came(2)
     remote.list([{ ...up(SELF), id: 'another' }, up(OTHER)])
-    await told
+    await observed
     const gone = next()
     await clock.advance(INTERVAL_MS)
     await remote.came(3)

@@ -58,12 +58,12 @@ async function setUp(t: TestContext, handler: Handler, options: { token?: string
     clock,
     ended,
     look: () => observe(source, given, context),
-    answer: (next: Handler) => void (handle = next),
+    reply: (next: Handler) => void (handle = next),
   }
 }
 
 /** Answers as a function does, with the revision and age of the document. */
-function answering(changes: Partial<MembersDocument> = {}, headers: Record<string, string> = {}): Handler {
+function responding(changes: Partial<MembersDocument> = {}, headers: Record<string, string> = {}): Handler {
   const document = documentOf(changes)
   return (request, response) => {
     const etag = `W/"${document.revision}"`
@@ -90,7 +90,7 @@ async function errorOf(looked: ReturnType<typeof observe>) {
 }
 
 test('it queries the topology with its token, and gives the members with the time of the query', async (t) => {
-  const { look, requests } = await setUp(t, answering({ ageMs: 1_234 }), { token: 'secret' })
+  const { look, requests } = await setUp(t, responding({ ageMs: 1_234 }), { token: 'secret' })
   assert.deepEqual(await look(), {
     source: 'function',
     at: START - 1_234,
@@ -102,100 +102,100 @@ test('it queries the topology with its token, and gives the members with the tim
 })
 
 test('without a token it sends none', async (t) => {
-  const { look, requests } = await setUp(t, answering())
+  const { look, requests } = await setUp(t, responding())
   await look()
   assert.equal('authorization' in (requests[0]?.headers ?? {}), false)
 })
 
 test('a 304 whose age shows no new query is the same observation', async (t) => {
-  const { look, answer, clock, requests } = await setUp(t, answering({ ageMs: 1_000 }))
+  const { look, reply, clock, requests } = await setUp(t, responding({ ageMs: 1_000 }))
   const first = await look()
   clock.now += 2_000
-  answer(answering({ ageMs: 3_000 }))
+  reply(responding({ ageMs: 3_000 }))
   const second = await look()
   assert.equal(requests[1]?.headers['if-none-match'], 'W/"r1"')
   assert.deepEqual(second, first)
 })
 
 test('a 304 whose age shows a new query is the same list at a new time', async (t) => {
-  const { look, answer, clock } = await setUp(t, answering({ ageMs: 1_000 }))
+  const { look, reply, clock } = await setUp(t, responding({ ageMs: 1_000 }))
   const first = await look()
   clock.now += 5_000
-  answer(answering({ ageMs: 500 }))
+  reply(responding({ ageMs: 500 }))
   assert.deepEqual(await look(), { ...first, at: START + 4_500 })
 })
 
 test('the same revision in a full response counts once too', async (t) => {
   const ignoring: Handler = (request, response) => {
     delete request.headers['if-none-match']
-    answering({ ageMs: 1_000 })(request, response)
+    responding({ ageMs: 1_000 })(request, response)
   }
   const { look } = await setUp(t, ignoring)
   assert.deepEqual(await look(), await look())
 })
 
 test('another revision with the same age is new: one of several sources was queried again', async (t) => {
-  const { look, answer, clock } = await setUp(t, answering({ ageMs: 1_000 }))
+  const { look, reply, clock } = await setUp(t, responding({ ageMs: 1_000 }))
   const first = await look()
   clock.now += 1_000
-  answer(answering({ revision: 'r2', ageMs: 2_000, members: [] }))
+  reply(responding({ revision: 'r2', ageMs: 2_000, members: [] }))
   const second = await look()
   assert.equal(second.at, first.at + 1)
   assert.deepEqual(second.members, [])
 })
 
 test('an older response of another instance keeps its older time', async (t) => {
-  const { look, answer, clock } = await setUp(t, answering({ ageMs: 0 }))
+  const { look, reply, clock } = await setUp(t, responding({ ageMs: 0 }))
   const first = await look()
   clock.now += 1_000
-  answer(answering({ revision: 'r0', ageMs: 4_000 }))
+  reply(responding({ revision: 'r0', ageMs: 4_000 }))
   assert.ok((await look()).at < first.at)
 })
 
 test('an older response of another instance adds the nodes that registered there, and none whose lease has ended', async (t) => {
   const [kept, ended, added] = [B, 'c@10.0.0.3', 'd@10.0.0.4'].map((node) => ({ node, status: 'up' as const }))
-  const { look, answer, clock } = await setUp(t, answering({ members: [kept, ended] }))
+  const { look, reply, clock } = await setUp(t, responding({ members: [kept, ended] }))
   await look()
   clock.now += 5_000
-  answer(answering({ revision: 'r2', members: [kept] }))
+  reply(responding({ revision: 'r2', members: [kept] }))
   await look()
-  answer(answering({ revision: 'r3', members: [kept, ended, added], ageMs: 3_000 }))
+  reply(responding({ revision: 'r3', members: [kept, ended, added], ageMs: 3_000 }))
   assert.deepEqual((await look()).updates, [{ at: clock.now, member: added }])
 })
 
 test('the time that a cache on the way adds to Age counts', async (t) => {
-  const { look } = await setUp(t, answering({ ageMs: 500 }, { Age: '7' }))
+  const { look } = await setUp(t, responding({ ageMs: 500 }, { Age: '7' }))
   const { at } = await look()
   assert.ok(at <= START - 7_000 && at >= START - 8_000, `${START - at} ms ago`)
 })
 
 test('a partial response stays partial, and says which source is the cause', async (t) => {
   const sources = [{ source: 'dns', outcome: 'partial' as const, ageMs: 0 }]
-  const { look } = await setUp(t, answering({ outcome: 'partial', sources }))
+  const { look } = await setUp(t, responding({ outcome: 'partial', sources }))
   const observation = await look()
   assert.equal(observation.outcome === 'partial' && observation.reason, 'dns is partial')
 })
 
 test('the reason for an empty list there is the reason here', async (t) => {
-  const said = { reason: 'NXDOMAIN for A web.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
-  const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...said }]
-  const { look } = await setUp(t, answering({ members: [], sources }))
+  const details = { reason: 'NXDOMAIN for A web.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
+  const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...details }]
+  const { look } = await setUp(t, responding({ members: [], sources }))
   const { at: _at, ...observation } = await look()
-  const reason = `the discovery function reports ${said.reason} (source dns)`
-  assert.deepEqual(observation, { source: 'function', outcome: 'complete', members: [], ...said, reason })
+  const reason = `the discovery function reports ${details.reason} (source dns)`
+  assert.deepEqual(observation, { source: 'function', outcome: 'complete', members: [], ...details, reason })
 })
 
 test('a stale response is a failure with members, and recovers', async (t) => {
   const sources = [
     { source: 'dns', outcome: 'failed' as const, ageMs: 90_000, error: { code: 'timeout', message: '' } },
   ]
-  const { look, answer, clock } = await setUp(t, answering({ stale: true, ageMs: 90_000, sources, revision: 'r2' }))
+  const { look, reply, clock } = await setUp(t, responding({ stale: true, ageMs: 90_000, sources, revision: 'r2' }))
   const observation = await look()
   assert.equal(observation.outcome, 'failed')
   assert.deepEqual(observation.members, [{ node: B, status: 'up' }])
   assert.match((await errorOf(look())).message, /stale \(90 s old\): dns failed \(timeout\)/)
   clock.now += 5_000
-  answer(answering({ ageMs: 100 }))
+  reply(responding({ ageMs: 100 }))
   const { members } = observation
   assert.deepEqual(await look(), { source: 'function', at: clock.now - 100, outcome: 'complete', members })
 })
@@ -217,11 +217,11 @@ for (const [status, code, advice] of [
 }
 
 test('Retry-After is passed on, in seconds or as a date', async (t) => {
-  const { look, answer } = await setUp(t, refusing(503, 'no_answer_yet', { 'Retry-After': '7' }))
+  const { look, reply } = await setUp(t, refusing(503, 'no_answer_yet', { 'Retry-After': '7' }))
   assert.equal((await errorOf(look())).retryAfterMs, 7_000)
-  answer(refusing(503, 'no_answer_yet', { 'Retry-After': new Date(START + 30_000).toUTCString() }))
+  reply(refusing(503, 'no_answer_yet', { 'Retry-After': new Date(START + 30_000).toUTCString() }))
   assert.equal((await errorOf(look())).retryAfterMs, 30_000)
-  answer(refusing(503, 'no_answer_yet', { 'Retry-After': 'soon' }))
+  reply(refusing(503, 'no_answer_yet', { 'Retry-After': 'soon' }))
   assert.equal((await errorOf(look())).retryAfterMs, undefined)
 })
 
@@ -257,9 +257,9 @@ test('an endless body is not read to its end', async (t) => {
 })
 
 test('a response that does not come, or does not end, fails with timeout', async (t) => {
-  const { look, answer } = await setUp(t, () => undefined, { timeout: 50 })
+  const { look, reply } = await setUp(t, () => undefined, { timeout: 50 })
   assert.equal((await errorOf(look())).code, 'timeout')
-  answer((_request, response) => void response.write('{'))
+  reply((_request, response) => void response.write('{'))
   assert.equal((await errorOf(look())).code, 'timeout')
 })
 
@@ -318,7 +318,7 @@ const fixture =
   }
 // Closes each connection, because a kept-alive connection would look like one that the source left open.
 const answeringMembers = (...members: unknown[]) =>
-  answering({ members: members as MembersDocument['members'] }, { Connection: 'close' })
+  responding({ members: members as MembersDocument['members'] }, { Connection: 'close' })
 const [UP, OTHER] = [
   { node: B, status: 'up' },
   { node: 'c@10.0.0.3', status: 'up' },
@@ -329,7 +329,7 @@ sourceContract({
   kind: 'function',
   load: (clock) => createFunctionSource({ ...(clock && { clock }) }),
   http: { key: 'url', options: { timeout: '5s' } },
-  ways: ['look', 'watch'],
+  methods: ['look', 'watch'],
   self: B,
   good: {
     url: 'https://discovery.example.com',
@@ -341,8 +341,8 @@ sourceContract({
   },
   bad: { url: 'discovery.example.com', topology: 5, token: true, register: { ttl: '1ms' }, timeout: 'soon' },
   lists: fixture(answeringMembers(OTHER, UP, OTHER), { nodes: [B, 'c@10.0.0.3'] }),
-  nobody: fixture(answeringMembers()),
-  flawed: {
+  empty: fixture(answeringMembers()),
+  invalidEntries: {
     'a member without a host': fixture(answeringMembers(UP, { node: 'c@', status: 'up' }), { nodes: [B] }),
     'a member of another status': fixture(answeringMembers(UP, { node: 'c@10.0.0.3', status: 'gone' }), { nodes: [B] }),
     'a member of a wrong type': fixture(answeringMembers(null, UP, 7, [[]]), { nodes: [B] }),
@@ -369,7 +369,7 @@ sourceContract({
         void response.writeHead(200, { 'Content-Length': 99 }).write('{', () => response.destroy()),
       { code: 'unreachable' },
     ),
-    'a port where nobody listens': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
+    'a port with no listener': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
     'no response in time': async (t) => {
       const { url } = await serveLoopback(t, () => undefined)
       return { options: { url, timeout: '50ms' }, code: 'timeout' }
@@ -403,9 +403,9 @@ test('rollcall look reports that the node cannot register, and nothing is regist
 })
 
 test('a new token in tokenFile counts from the next request on, also as Windows saves it', async (t) => {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
-  const [tokenFile, log] = [`${folder.path}/token`, createFakeLog()]
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
+  const [tokenFile, log] = [`${directory.path}/token`, createFakeLog()]
   const auth = [{ name: 'agents', sha256: createHash('sha256').update('the-new-one').digest('hex') }]
   const raw = { topologies: { web: { sources: [{ static: { nodes: [B] } }] } }, auth }
   const { url, close } = await serve({ config: parseConfig(raw, { file: 'test', env: {} }), log, port: 0 })

@@ -49,12 +49,12 @@ export async function startFunction(t: TestContext, members: readonly Member[] =
     const { method = '', url = '', headers } = message
     const text = (await message.toArray()).join('')
     const request = { method, url, headers, body: text === '' ? {} : JSON.parse(text) }
-    answer(request, response)
+    reply(request, response)
     requests.push(request)
     for (const { count, resolve } of counted) if (requests.length >= count) resolve()
   }
 
-  function answer(request: Request, response: ServerResponse): void {
+  function reply(request: Request, response: ServerResponse): void {
     const refused = made.refuse(request)
     if (refused !== undefined) {
       const { status, code, headers } = refused

@@ -63,13 +63,13 @@ function endpointOf(host: number, pod: string, conditions: object = { ready: tru
 
 /** An observation as one line: the outcome, then the last numbers of the hosts or the error code. */
 function outline(observation: Observation): string {
-  const said =
+  const details =
     observation.outcome === 'failed'
       ? [observation.error.code]
       : observation.members.map(
           ({ node, status }) => `${node.replace(/^app@10\.0\.0\./, '')}${status === 'up' ? '' : ' leaving'}`,
         )
-  return [observation.outcome, ...said].join(' ')
+  return [observation.outcome, ...details].join(' ')
 }
 
 interface SetUp {
@@ -115,14 +115,14 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
 /** A clock that separates the source's pauses from its deadlines, so that a test can let only a pause end. */
 function createPauses(clock: ManualClock) {
   const begun: number[] = []
-  let news = Promise.withResolvers<void>()
+  let changed = Promise.withResolvers<void>()
   return {
     clock: {
       ...clock,
       sleep(ms: number, signal: AbortSignal) {
         const slept = clock.sleep(ms, signal)
         if (ms > 0 && ms <= MAX_PAUSE_MS && ms !== DEADLINE_MS) begun.push(ms)
-        news.resolve()
+        changed.resolve()
         return slept
       },
     },
@@ -134,8 +134,8 @@ function createPauses(clock: ManualClock) {
           await clock.advance(ms)
           return ms
         }
-        await news.promise
-        news = Promise.withResolvers()
+        await changed.promise
+        changed = Promise.withResolvers()
       }
     },
   }
@@ -143,30 +143,30 @@ function createPauses(clock: ManualClock) {
 
 /** Reads a stream. A test can wait for its observations. */
 function listen(stream: AsyncIterable<Observation>) {
-  const told: Observation[] = []
-  let news = Promise.withResolvers<void>()
+  const observed: Observation[] = []
+  let changed = Promise.withResolvers<void>()
   let from = 0
   const done = (async () => {
     for await (const observation of stream) {
-      told.push(observation)
-      news.resolve()
+      observed.push(observation)
+      changed.resolve()
     }
-    news.resolve()
+    changed.resolve()
   })()
   /** The next observation with this outline. Earlier ones are skipped, later ones are for the next call. */
-  async function hears(line: string | RegExp): Promise<Observation> {
+  async function waitFor(line: string | RegExp): Promise<Observation> {
     for (;;) {
-      for (const observation of told.slice(from)) {
+      for (const observation of observed.slice(from)) {
         from++
-        const said = outline(observation)
-        if (typeof line === 'string' ? said === line : line.test(said)) return observation
+        const details = outline(observation)
+        if (typeof line === 'string' ? details === line : line.test(details)) return observation
       }
-      await news.promise
-      news = Promise.withResolvers()
+      await changed.promise
+      changed = Promise.withResolvers()
     }
   }
 
-  return { told, done, hears, forget: () => void (from = told.length = 0) }
+  return { observed, done, waitFor, forget: () => void (from = observed.length = 0) }
 }
 
 async function errorOf(looked: Promise<Observation> | Observation) {
@@ -175,7 +175,7 @@ async function errorOf(looked: Promise<Observation> | Observation) {
   return observation.outcome === 'failed' ? observation.error : assert.fail()
 }
 
-async function folder(t: TestContext): Promise<string> {
+async function directory(t: TestContext): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'rollcall-kubernetes-'))
   t.after(() => rm(path, { recursive: true }))
   return path
@@ -198,7 +198,7 @@ async function unresponsiveServer(t: TestContext): Promise<string> {
   return `http://127.0.0.1:${port}`
 }
 
-const answering =
+const responding =
   (body: string, headers: Record<string, string> = { 'Content-Type': 'application/json' }): Fault =>
   (_request, response) =>
     void response.writeHead(200, headers).end(body)
@@ -238,7 +238,7 @@ sourceContract({
   kind: 'kubernetes',
   load: (clock = systemClock) => createKubernetesSource({ clock }),
   http: { key: 'server', options: { service: 'app', namespace: 'web', tokenFile } },
-  ways: ['look', 'watch'],
+  methods: ['look', 'watch'],
   self: SELF,
   good: { service: 'app', namespace: 'web', server: 'https://10.0.0.1:6443', tokenFile: '/token', caFile: '/ca' },
   bad: {
@@ -259,8 +259,8 @@ sourceContract({
     slices: [slice('app-a', [1, 2]), slice('app-b', [2, 3])],
     nodes: [SELF, 'app@10.0.0.2', 'app@10.0.0.3'],
   }),
-  nobody: fixture({}),
-  flawed: {
+  empty: fixture({}),
+  invalidEntries: {
     'an endpoint without an address': fixture({
       slices: [slice('app-a', [1]), { ...slice('app-b', []), endpoints: [{ addresses: [] }] }],
       nodes: [SELF],
@@ -274,7 +274,7 @@ sourceContract({
       nodes: [SELF],
     }),
     'an object without a name': fixture({
-      fault: answering(listOf(slice('app-a', [1]), { endpoints: [] })),
+      fault: responding(listOf(slice('app-a', [1]), { endpoints: [] })),
       nodes: [SELF],
     }),
     'two pods under one name': fixture({
@@ -284,7 +284,10 @@ sourceContract({
   },
   failing: {
     ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture({ fault: answering(body), code: 'bad_answer' })]),
+      Object.entries(BAD_BODIES).map(([what, body]) => [
+        what,
+        fixture({ fault: responding(body), code: 'bad_answer' }),
+      ]),
     ),
     'a 403': fixture({ fault: refusing(403), code: 'http_403' }),
     'a 500': fixture({ fault: refusing(500), code: 'http_500' }),
@@ -381,7 +384,7 @@ describe('a lookup', limits, () => {
       encodings.push(request.headers['accept-encoding'])
       refuse(response, 500, 'no')
     })
-    await watch().hears('failed http_500')
+    await watch().waitFor('failed http_500')
     assert.deepEqual(encodings, ['gzip', 'gzip', undefined])
   })
 
@@ -402,7 +405,7 @@ describe('a lookup', limits, () => {
     const { look, server } = await setUp(t)
     const metadata = { resourceVersion: '1', continue: 'again' }
     const page = JSON.stringify({ kind: 'EndpointSliceList', metadata, items: [] })
-    server.fault(...Array.from({ length: 600 }, () => answering(page)))
+    server.fault(...Array.from({ length: 600 }, () => responding(page)))
     assert.equal((await errorOf(look())).code, 'bad_answer')
     assert.equal(server.asked.length, 500)
   })
@@ -545,12 +548,12 @@ describe('an error response', limits, () => {
     )
     context.listenOnly = false
     server.forbid('watch')
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     for (const _round of [1, 2, 3]) {
-      await hears('complete 1 2')
+      await waitFor('complete 1 2')
       assert.equal(await pass(), INTERVAL_MS)
     }
-    assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+    assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
     const refusal =
       /lacks the verb watch on endpointslices\.discovery\.k8s\.io in namespace web .*polls at each interval/
     assert.match(log.lines.join('\n'), refusal)
@@ -582,24 +585,24 @@ describe('an error response', limits, () => {
 describe('a watch', limits, () => {
   test('gives the list, then the changes', async (t) => {
     const { watch, server } = await setUp(t)
-    const { hears } = watch()
-    await hears('complete 1 2')
+    const { waitFor } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     server.put(slice('app-b', [3]))
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     server.put(slice('app-b', [4]))
-    await hears('complete 1 2 4')
+    await waitFor('complete 1 2 4')
     server.put(slice('app-b', [4], { ready: false, terminating: true }))
-    await hears('complete 1 2 4 leaving')
+    await waitFor('complete 1 2 4 leaving')
     server.delete('app-b')
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 
   test('starts where the list ended, and asks for bookmarks and for an end after minutes', async (t) => {
     const { watch, server } = await setUp(t)
     const version = String(server.version())
-    const { hears } = watch()
-    await hears('complete 1 2')
+    const { waitFor } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     assert.deepEqual(server.asked[1]?.query, {
       labelSelector: 'kubernetes.io/service-name=app',
@@ -619,14 +622,14 @@ describe('a watch', limits, () => {
 
   test('repeats its list at each bookmark and never without one, and continues from the last', async (t) => {
     const { watch, server, clock } = await setUp(t)
-    const { hears, told } = watch()
-    const listed = await hears('complete 1 2')
+    const { waitFor, observed } = watch()
+    const listed = await waitFor('complete 1 2')
     await server.requests(2)
     server.touch()
     await clock.advance(59_000)
-    assert.deepEqual(told, [listed])
+    assert.deepEqual(observed, [listed])
     await clock.advance(1_000)
-    assert.deepEqual(await hears('complete 1 2'), { ...listed, at: listed.at + 60_000 })
+    assert.deepEqual(await waitFor('complete 1 2'), { ...listed, at: listed.at + 60_000 })
     assert.equal(listed.holdsMs, 75_000)
     for (let minute = 1; minute < 5; minute++) {
       server.touch()
@@ -640,23 +643,23 @@ describe('a watch', limits, () => {
   test('makes at most one request a minute at rest, whether or not anything else changes in the cluster', async (t) => {
     for (const isBusy of [true, false]) {
       const { watch, server, clock } = await setUp(t)
-      const { told } = watch()
+      const { observed } = watch()
       await server.requests(2)
       for (let minute = 0; minute < 60; minute++) {
         if (isBusy) server.touch()
         await clock.advance(60_000)
       }
       assert.ok(server.asked.length <= 62, `${server.asked.length} requests`)
-      const gaps = told.slice(1).map(({ at }, index) => at - (told[index]?.at ?? 0))
+      const gaps = observed.slice(1).map(({ at }, index) => at - (observed[index]?.at ?? 0))
       assert.ok(Math.max(...gaps) <= (isBusy ? 62_000 : 160_000), `${gaps.join()} ms`)
-      assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+      assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
     }
   })
 
   test('starts with a new list if the API server has forgotten its position, and the 200 before it is not a response', async (t) => {
     const { watch, server, clock, pass } = await setUp(t)
-    const { hears, told } = watch()
-    await hears('complete 1 2')
+    const { waitFor, observed } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     await clock.advance(3_000)
     server.compact()
@@ -671,75 +674,75 @@ describe('a watch', limits, () => {
       server.asked.slice(2, 4).map(({ verb }) => verb),
       ['watch', 'list'],
     )
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     assert.equal(server.asked[3]?.query.resourceVersion, undefined)
-    assert.deepEqual(told.map(outline), ['complete 1 2', 'complete 1 2 3'])
+    assert.deepEqual(observed.map(outline), ['complete 1 2', 'complete 1 2 3'])
   })
 
   test('drops the list of an API server that was restored from a backup, and lists again', async (t) => {
     const { watch, server, log, pass } = await setUp(t)
     const backup = server.backup()
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     await server.requests(2)
     server.put(slice('app-b', [3]))
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     server.fault((request) => void request.socket.destroy())
     server.restore(backup)
     await pass()
-    await hears('failed unreachable')
+    await waitFor('failed unreachable')
     await pass()
     await server.requests(4)
     await pass()
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
     const verbs = server.asked.map(({ verb }) => verb).slice(0, 5)
     assert.deepEqual(verbs, ['list', 'watch', 'watch', 'list', 'list'])
-    assert.deepEqual(told.map(outline), ['complete 1 2', 'complete 1 2 3', 'failed unreachable', 'complete 1 2'])
+    assert.deepEqual(observed.map(outline), ['complete 1 2', 'complete 1 2 3', 'failed unreachable', 'complete 1 2'])
     assert.match(log.lines.join('\n'), /^warn source_went_back .*older data \(1001\) than before \(1002\)/m)
   })
 
   test('from a version ahead of the server is silent, and its list is not repeated but read again', async (t) => {
     const { watch, server, clock, pass } = await setUp(t)
     const backup = server.backup()
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     await server.requests(2)
     for (const host of [3, 4, 5]) server.put(slice('app-b', [host]))
-    await hears('complete 1 2 5')
+    await waitFor('complete 1 2 5')
     // The watch worked, so it continues at once: from a version that this server does not have yet.
     await clock.advance(3_000)
     server.restore(backup)
     await server.requests(3)
     assert.equal(server.asked[2]?.verb, 'watch')
     server.put(slice('app-b', [6]))
-    const before = told.length
+    const before = observed.length
     await clock.advance(146_000)
-    assert.equal(told.length, before)
+    assert.equal(observed.length, before)
     await clock.advance(1_000)
     await pass()
     await server.requests(4)
     await pass()
-    await hears('complete 1 2 6')
+    await waitFor('complete 1 2 6')
   })
 
   test('starts with a new list if an event says that the position is too old', async (t) => {
     const { watch, server, pass } = await setUp(t)
-    const { hears, told } = watch()
-    await hears('complete 1 2')
+    const { waitFor, observed } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     server.say(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 410, reason: 'Expired' } })}\n`)
     await pass()
     await server.requests(3)
     assert.equal(server.asked[2]?.verb, 'list')
-    await hears('complete 1 2')
-    assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+    await waitFor('complete 1 2')
+    assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
   })
 
   test('fails if an event reports another error', async (t) => {
     const { watch, server } = await setUp(t)
-    const { hears } = watch()
+    const { waitFor } = watch()
     await server.requests(2)
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
     server.say(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 500, message: 'etcd' } })}\n`)
-    assert.match((await errorOf(await hears(/^failed/))).message, /500: "etcd"/)
+    assert.match((await errorOf(await waitFor(/^failed/))).message, /500: "etcd"/)
   })
 
   test('that becomes silent is noticed and starts with a new list, and the silence is not a response', async (t) => {
@@ -749,39 +752,39 @@ describe('a watch', limits, () => {
     }
     server.fault((request, response) => {
       server.fault(dead)
-      answering(listOf())(request, response)
+      responding(listOf())(request, response)
     })
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     await server.requests(2)
-    await hears('complete')
+    await waitFor('complete')
     await clock.advance(149_000)
-    assert.equal(told.length, 1)
+    assert.equal(observed.length, 1)
     await clock.advance(1_000)
     await pass()
     await server.requests(3)
     assert.equal(server.asked[2]?.verb, 'list')
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 
   test('fails if it does not begin', async (t) => {
     const { watch, server, clock } = await setUp(t)
     server.fault((request, response) => {
       server.fault(silence)
-      answering(listOf())(request, response)
+      responding(listOf())(request, response)
     })
-    const { hears } = watch()
+    const { waitFor } = watch()
     await server.requests(2)
     await clock.advance(15_000)
-    await hears('failed timeout')
+    await waitFor('failed timeout')
   })
 
   test('that is cut in the middle of a line continues where it was', async (t) => {
     const { watch, server, pass } = await setUp(t)
-    const { hears, told } = watch()
-    await hears('complete 1 2')
+    const { waitFor, observed } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     server.put(slice('app-b', [3]))
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     const version = String(server.version())
     server.say('{"type":"ADDED","object":{"metadata":{"na')
     server.cut()
@@ -789,21 +792,21 @@ describe('a watch', limits, () => {
     await pass()
     await server.requests(3)
     assert.deepEqual([server.asked[2]?.verb, server.asked[2]?.query.resourceVersion], ['watch', version])
-    await hears('complete 1 2 3 4')
-    assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+    await waitFor('complete 1 2 3 4')
+    assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
   })
 
   test('whose idle connection is closed on the way continues', async (t) => {
     const { watch, server, clock } = await setUp(t)
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     await server.requests(2)
     await clock.advance(30_000)
     server.cut()
     server.put(slice('app-b', [3]))
     await server.requests(3)
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     assert.equal(server.asked[2]?.verb, 'watch')
-    assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+    assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
   })
 
   test('that always ends at once fails, and starts again after waits that grow', async (t) => {
@@ -815,43 +818,43 @@ describe('a watch', limits, () => {
       metadata: { resourceVersion: '1001' },
       items: [slice('a', [7])],
     })
-    for (let round = 0; round < 4; round++) server.fault(answering(list), atOnce)
-    const { hears } = watch()
+    for (let round = 0; round < 4; round++) server.fault(responding(list), atOnce)
+    const { waitFor } = watch()
     const waits: number[] = []
     for (let round = 0; round < 4; round++) {
-      await hears('failed watch_ended')
+      await waitFor('failed watch_ended')
       waits.push(await pass())
     }
     assert.deepEqual(waits, [1_000, 2_000, 4_000, 8_000])
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 
   test('fails while the list fails, and tries again every 4 s or as late as the server asks', async (t) => {
     const { watch, server, pass } = await setUp(t)
     server.fault(refusing(500), refusing(403), refusing(429, 'busy', { 'Retry-After': '20' }), refusing(401))
-    const { hears } = watch()
+    const { waitFor } = watch()
     const waits: number[] = []
     for (let count = 0; count < 4; count++) {
-      await hears(/^failed/)
+      await waitFor(/^failed/)
       waits.push(await pass())
     }
     // The server asks all callers to wait equally long, so each adds a part of the interval.
     assert.deepEqual(waits, [1_000, 2_000, 24_000, 4_000])
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 
   test('that is refused once after an outage begins again at once', async (t) => {
     const { watch, server, pass } = await setUp(t)
-    const list = answering(listOf(slice('app-a', [1, 2])))
+    const list = responding(listOf(slice('app-a', [1, 2])))
     server.fault(...Array.from({ length: 8 }, () => refusing(503)), list, refusing(429, 'storage is initializing'))
-    const { hears } = watch()
+    const { waitFor } = watch()
     for (let count = 0; count < 8; count++) {
-      await hears('failed http_503')
+      await waitFor('failed http_503')
       await pass()
     }
-    await hears('failed http_429')
+    await waitFor('failed http_429')
     assert.equal(await pass(), 1_000)
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 
   test('gives a slow reader only the newest list', async (t) => {
@@ -891,8 +894,8 @@ describe('a watch', limits, () => {
 
   test('gives a reason if no object matches', async (t) => {
     const { watch } = await setUp(t, { options: { service: 'typo' } })
-    const { hears } = watch()
-    const observation = await hears('complete')
+    const { waitFor } = watch()
+    const observation = await waitFor('complete')
     const reason = observation.outcome === 'complete' && observation.reason
     assert.equal(reason, 'no endpointslices of service typo in namespace web')
   })
@@ -905,7 +908,7 @@ describe('a watch', limits, () => {
         async ({ server }) => {
           server.fault((request, response) => {
             server.fault(silence)
-            answering(JSON.stringify({ kind: 'EndpointSliceList', metadata: { resourceVersion: '1' }, items: null }))(
+            responding(JSON.stringify({ kind: 'EndpointSliceList', metadata: { resourceVersion: '1' }, items: null }))(
               request,
               response,
             )
@@ -940,8 +943,8 @@ describe('a watch', limits, () => {
 
   test('uses no more memory after 3,000 events than before', async (t) => {
     const { watch, server } = await setUp(t)
-    const { hears, forget } = watch()
-    await hears('complete 1 2')
+    const { waitFor, forget } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     const hosts = Array.from({ length: 20 }, (_, index) => index)
     /** Makes this number of changes, and waits until the last one was reported. */
@@ -950,7 +953,7 @@ describe('a watch', limits, () => {
         for (let index = 0; index < 49; index++) server.put(slice(`app-${index % 5}`, hosts.slice(index % 3)))
         const mark = 100 + ((sent / 50) % 100)
         server.put(slice('mark', [mark]))
-        await hears(new RegExp(` ${mark}( |$)`))
+        await waitFor(new RegExp(` ${mark}( |$)`))
         // Deletes the memory of the server and of the test, so that only that of the source is measured.
         server.compact()
         forget()
@@ -984,14 +987,14 @@ describe('an invalid response', limits, () => {
   for (const [what, body] of Object.entries(bad)) {
     test(`fails with bad_answer: ${what}`, async (t) => {
       const { look, server } = await setUp(t)
-      server.fault(answering(body))
+      server.fault(responding(body))
       assert.equal((await errorOf(look())).code, 'bad_answer')
     })
   }
 
   test('fails with bad_answer: JSON with another content type', async (t) => {
     const { look, server } = await setUp(t)
-    server.fault(answering('{}', { 'Content-Type': 'text/html' }))
+    server.fault(responding('{}', { 'Content-Type': 'text/html' }))
     const { code, message } = await errorOf(look())
     assert.equal(code, 'bad_answer')
     assert.match(message, /text\/html instead of JSON/)
@@ -1010,9 +1013,9 @@ describe('an invalid response', limits, () => {
       assert.match((await errorOf(look())).code, /^(bad_answer|unreachable|http_204)$/)
       server.fault((request, response) => {
         server.fault(odd)
-        answering(listOf(slice('app-a', [1])))(request, response)
+        responding(listOf(slice('app-a', [1])))(request, response)
       })
-      await watch().hears(/^failed (bad_answer|unreachable|http_204)$/)
+      await watch().waitFor(/^failed (bad_answer|unreachable|http_204)$/)
     })
   }
 
@@ -1031,9 +1034,9 @@ describe('an invalid response', limits, () => {
         page.writeHead(200, { 'Content-Type': 'text/html' })
         flooding()(asked, page)
       })
-      answering(listOf(slice('app-a', [1])))(request, response)
+      responding(listOf(slice('app-a', [1])))(request, response)
     })
-    await watch().hears(/^failed bad_answer$/)
+    await watch().waitFor(/^failed bad_answer$/)
     await closed
   })
 
@@ -1047,37 +1050,37 @@ describe('an invalid response', limits, () => {
   })) {
     test(`fails a watch, which starts again: ${what}`, async (t) => {
       const { watch, server, pass } = await setUp(t)
-      const { hears } = watch()
+      const { waitFor } = watch()
       await server.requests(2)
-      await hears('complete 1 2')
+      await waitFor('complete 1 2')
       server.say(line)
-      await hears('failed bad_answer')
+      await waitFor('failed bad_answer')
       await pass()
       await server.requests(3)
       assert.equal(server.asked[2]?.verb, 'list')
-      await hears('complete 1 2')
+      await waitFor('complete 1 2')
     })
   }
 
   test('fails a watch: an event of more than 4 MiB', async (t) => {
     const { watch, server } = await setUp(t)
-    const { hears } = watch()
+    const { waitFor } = watch()
     await server.requests(2)
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
     const { metadata, ...rest } = slice('app-b', [3])
     const annotations = { note: 'x'.repeat(4 * 1024 * 1024) }
     const object = { ...rest, metadata: { ...metadata, resourceVersion: '2000', annotations } }
     server.say(`${JSON.stringify({ type: 'ADDED', object })}\n`)
-    assert.equal(outline(await hears(/^failed|3/)), 'failed bad_answer')
+    assert.equal(outline(await waitFor(/^failed|3/)), 'failed bad_answer')
   })
 
   test('fails a watch: a line without end', async (t) => {
     const { watch, server } = await setUp(t)
     server.fault((request, response) => {
       server.fault(endless)
-      answering('{"kind":"EndpointSliceList","metadata":{"resourceVersion":"1"},"items":[]}')(request, response)
+      responding('{"kind":"EndpointSliceList","metadata":{"resourceVersion":"1"},"items":[]}')(request, response)
     })
-    await watch().hears('failed bad_answer')
+    await watch().waitFor('failed bad_answer')
   })
 
   test('is skipped if it is one entry of many: the response is partial, and says which', async (t) => {
@@ -1093,7 +1096,7 @@ describe('an invalid response', limits, () => {
 describe('the credentials', limits, () => {
   /** Creates the directory with the service account of a pod, with this token. */
   async function serviceAccount(t: TestContext, files: Record<string, string>): Promise<string> {
-    const path = await folder(t)
+    const path = await directory(t)
     for (const [name, content] of Object.entries(files)) await writeFile(join(path, name), content)
     return path
   }
@@ -1102,17 +1105,17 @@ describe('the credentials', limits, () => {
     const path = await serviceAccount(t, { token: 'old\n' })
     const { watch, server, pass } = await setUp(t, { options: { tokenFile: join(path, 'token') } })
     server.accept('old')
-    const { hears } = watch()
-    await hears('complete 1 2')
+    const { waitFor } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     server.accept('new')
     server.end()
     await pass()
-    assert.equal((await errorOf(await hears('failed http_401'))).code, 'http_401')
+    assert.equal((await errorOf(await waitFor('failed http_401'))).code, 'http_401')
     await writeFile(join(path, 'token'), 'new')
     server.put(slice('app-b', [3]))
     await pass()
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     assert.deepEqual(
       server.asked.slice(0, 4).map(({ token }) => token),
       ['old', 'old', 'old', 'new'],
@@ -1187,7 +1190,7 @@ describe('the credentials', limits, () => {
 describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, () => {
   /** A certificate authority, and a certificate for 127.0.0.1 that it signed. */
   async function certificates(t: TestContext) {
-    const path = await folder(t)
+    const path = await directory(t)
     const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: path, stdio: 'ignore' })
     const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
     openssl('req', '-x509', ...key, '-keyout', 'ca.key', '-out', 'ca.crt', '-days', '2', '-subj', '/CN=test authority')
@@ -1220,15 +1223,15 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
     const { tls, inCluster } = await certificates(t)
     const { watch, server, clock, ended } = await setUp(t, { server: { tls }, inCluster })
     server.accept('secret')
-    const { hears, done } = watch()
-    await hears('complete 1 2')
+    const { waitFor, done } = watch()
+    await waitFor('complete 1 2')
     await server.requests(2)
     server.put(slice('app-b', [3]))
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     for (let minute = 0; minute < 5; minute++) {
       server.touch()
       await clock.advance(60_000)
-      await hears('complete 1 2 3')
+      await waitFor('complete 1 2 3')
     }
     await server.requests(3)
     assert.equal(server.connections(), 1)
@@ -1248,17 +1251,17 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
   test('that cuts a line in the middle is watched again', async (t) => {
     const { tls, inCluster } = await certificates(t)
     const { watch, server, pass } = await setUp(t, { server: { tls }, inCluster })
-    const { hears, told } = watch()
+    const { waitFor, observed } = watch()
     await server.requests(2)
     server.put(slice('app-b', [3]))
-    await hears('complete 1 2 3')
+    await waitFor('complete 1 2 3')
     server.say('{"type":"ADD')
     server.cut()
     server.put(slice('app-c', [4]))
     await pass()
     await server.requests(3)
-    await hears('complete 1 2 3 4')
-    assert.ok(told.every(({ outcome }) => outcome === 'complete'))
+    await waitFor('complete 1 2 3 4')
+    assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
   })
 
   test('with a certificate of another CA gets no request', async (t) => {
@@ -1283,11 +1286,11 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
   test('with a new certificate is trusted after the CA file has changed', async (t) => {
     const [old, fresh] = [await certificates(t), await certificates(t)]
     const { watch, pass } = await setUp(t, { server: { tls: fresh.tls }, inCluster: old.inCluster })
-    const { hears } = watch()
-    await hears('failed tls_untrusted')
+    const { waitFor } = watch()
+    await waitFor('failed tls_untrusted')
     await writeFile(join(old.path, 'ca.crt'), await readFile(join(fresh.path, 'ca.crt')))
     await pass()
-    await hears('complete 1 2')
+    await waitFor('complete 1 2')
   })
 })
 
@@ -1297,12 +1300,12 @@ describe('a response that libcluster reads as an empty mesh removes no node here
   const stranger = { ...slice('app-a', [1, 2]), endpoints: [{ addresses: ['10.0.0.2'] }] }
   const cases: [string, Fault, RegExp][] = [
     ['403', refusing(403, 'endpointslices is forbidden'), /^source_failed (?=.*http_403).*Role lacks the verb list/],
-    ['an empty list', answering(empty([])), /^source_doubted /],
-    ['items: null', answering(empty(null)), /^source_doubted /],
-    ['invalid JSON', answering('{"kind":'), /^source_failed .*bad_answer/],
-    ['an address without a reference', answering(empty([stranger])), /^member_listed /],
+    ['an empty list', responding(empty([])), /^source_doubted /],
+    ['items: null', responding(empty(null)), /^source_doubted /],
+    ['invalid JSON', responding('{"kind":'), /^source_failed .*bad_answer/],
+    ['an address without a reference', responding(empty([stranger])), /^member_listed /],
   ]
-  for (const [what, fault, said] of cases) {
+  for (const [what, fault, details] of cases) {
     test(`${what}, for twenty minutes`, async (t) => {
       const { look, server, clock } = await setUp(t)
       const events: string[] = []
@@ -1334,7 +1337,7 @@ describe('a response that libcluster reads as an empty mesh removes no node here
       }
       assert.deepEqual(cut, [])
       assert.ok(
-        events.some((event) => said.test(event)),
+        events.some((event) => details.test(event)),
         events.join('\n'),
       )
       assert.ok(events.length < 10, 'expected events on change only')
@@ -1360,8 +1363,8 @@ test('an agent polls it with watch: false, and watches it otherwise', limits, as
         load: async () => createKubernetesSource({ clock, inCluster: nowhere }),
       },
     )
-    const { hears } = listen(opened.watch(ended.signal))
-    await hears('complete 1 2')
+    const { waitFor } = listen(opened.watch(ended.signal))
+    await waitFor('complete 1 2')
     await server.requests(1)
     if (!watch) await clock.advance(INTERVAL_MS)
     await server.requests(2)
