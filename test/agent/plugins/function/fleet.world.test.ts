@@ -119,7 +119,7 @@ async function startFleet(
     },
     become(next, how) {
       state = next
-      if (next !== 'up') for (const waiting of held) waiting[how ?? 'answer']()
+      if (next !== 'up') for (const waiting of held) waiting[how ?? 'reply']()
     },
   }
 }

@@ -120,7 +120,7 @@ describe('the watch of a function', () => {
     await waiting
     waiting = next()
     await remote.came(5)
-    assert.match(last().url, /wait=25000ms$/, 'nobody was left out')
+    assert.match(last().url, /wait=25000ms$/, 'no node was missing')
     remote.list([up(SELF), up(OTHER)])
     await waiting
     void next().catch(() => undefined)
