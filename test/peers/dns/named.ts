@@ -180,7 +180,7 @@ function configText({ folder, address, port, origins, broken, config }: ConfigTe
   const zone = (origin: string) =>
     broken.has(origin)
       ? `zone "${origin}" { type secondary; primaries port 1 { 127.0.0.1; }; };`
-      : `zone "${origin}" { type primary; file "${join(directory, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
+      : `zone "${origin}" { type primary; file "${join(folder, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
   const [own, other] = isIPv6(address) ? ['listen-on-v6', 'listen-on'] : ['listen-on', 'listen-on-v6']
   return `options {
   directory "${folder}"; pid-file "${folder}/named.pid"; session-keyfile "${folder}/session.key";
