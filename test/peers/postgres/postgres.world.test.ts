@@ -270,7 +270,8 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
       await requireRow('a pooler in transaction mode is before the database', directory.path, {
         config: { node: 'app@127.0.0.1', distribution, topologies: { web: { sources } } },
         env: { DATABASE_URL: pooler.url },
-        shown: { [new URL(pooler.url).host]: 'db.internal:6432' },
+        finding: 'sources × postgres_pooler',
+        facts: [new URL(pooler.url).host, 'pool_mode=session'],
       })
     }
   })
