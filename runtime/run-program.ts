@@ -5,19 +5,19 @@ import { secretsOf, withoutSecrets } from '../core/schema/redact.ts'
 import { decodeText } from './decode.ts'
 import { isOverdue, withTimeout } from './with-timeout.ts'
 
-/** How long a program may run, and who runs it. */
+/** The limits of one run. */
 export interface ProgramOptions {
-  /** The part of rollcall that runs the program, for messages. */
-  part: string
+  /** @deprecated Unused: messages name the program. */
+  part?: string
   /** Kills the program; `runProgram` then rejects with the signal's reason. */
   signal: AbortSignal
   /** After this time the program is killed, in ms. */
   timeoutMs: number
-  /** The command as it is in the config, if names of nodes were filled in: messages may show those. */
+  /** The command as configured, if node names were substituted into it. Its arguments are redacted from messages, and the names are not. */
   template?: readonly string[]
 }
 
-// A list of 10,000 members as JSON is below 2 MB. A program that prints more prints something else.
+// A list of 10,000 members as JSON is below 2 MB. A program that prints more is not printing a node list.
 const MAX_OUTPUT_BYTES = 8 * 1024 * 1024
 const MAX_STDERR_BYTES = 4 * 1024
 // Between SIGTERM and SIGKILL.
@@ -36,7 +36,7 @@ export async function runProgram(command: readonly string[], options: ProgramOpt
 
 async function run(
   command: readonly string[],
-  { part, signal, timeoutMs, template = command }: ProgramOptions,
+  { signal, timeoutMs, template = command }: ProgramOptions,
 ): Promise<string> {
   const [file = '', ...args] = command
   const { promise, resolve, reject } = Promise.withResolvers<string>()
@@ -45,14 +45,14 @@ async function run(
   child.once('error', (cause: NodeJS.ErrnoException) => {
     const missing = cause.code === 'ENOENT' || cause.code === 'EACCES'
     const advice = missing
-      ? 'give its full path, and check that this user may run it'
-      : 'this machine cannot start another process'
-    const message = `[${part}] expected to run ${file}, got ${cause.code}: ${advice}`
+      ? 'Use its full path, and check that this user may execute it.'
+      : 'Check the limits on processes, open files and memory.'
+    const message = `Cannot run ${file} (${cause.code}). ${advice}`
     reject(new RollcallError(missing ? 'program_not_found' : 'program_failed', message, { cause }))
   })
   const output: Buffer[] = []
   let bytes = 0
-  let complaint = ''
+  let errorOutput = ''
   let reason: unknown
   let force: NodeJS.Timeout | undefined
 
@@ -66,30 +66,25 @@ async function run(
     child.stderr?.destroy()
   }
 
-  const overdue = `[${part}] expected ${file} to end within ${timeoutMs} ms, got no end`
-  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', overdue) : signal.reason)
+  const timedOut = `${file} did not exit within ${timeoutMs} ms.`
+  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', timedOut) : signal.reason)
   signal.addEventListener('abort', abort, { once: true })
 
   // A process that could not start (no file descriptors left) has no streams.
   child.stdout?.on('data', (chunk: Buffer) => {
     bytes += chunk.length
     if (bytes <= MAX_OUTPUT_BYTES) output.push(chunk)
-    else
-      end(
-        new RollcallError(
-          'program_output',
-          `[${part}] expected at most ${MAX_OUTPUT_BYTES} bytes of ${file}, got more`,
-        ),
-      )
+    else end(new RollcallError('program_output', `${file} printed more than ${MAX_OUTPUT_BYTES} bytes.`))
   })
   child.stderr?.on('data', (chunk: Buffer) => {
-    if (complaint.length < MAX_STDERR_BYTES) complaint += chunk.toString().slice(0, MAX_STDERR_BYTES)
+    if (errorOutput.length < MAX_STDERR_BYTES) errorOutput += chunk.toString().slice(0, MAX_STDERR_BYTES)
   })
   child.once('close', (code, killedBy) => {
     if (reason !== undefined) return reject(reason)
     if (code === 0) return resolve(decodeText(Buffer.concat(output)))
-    const said = firstLine(withoutSecrets(complaint, secretsOf({ command: template })))
-    const message = `[${part}] expected ${file} to exit with 0, got ${killedBy ?? code}${said ? `: ${said}` : ''}`
+    const detail = firstLine(withoutSecrets(errorOutput, secretsOf({ command: template })))
+    const ending = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`
+    const message = `${file} ${ending}${detail ? `: ${detail}` : '.'}`
     reject(new RollcallError('program_failed', message))
   })
   try {

@@ -1,15 +1,12 @@
+// The `http` source, which reads nodes from any JSON API (docs/guides/json-api.md). This file handles access tokens and pagination, and
+// `core/sources/http.ts` maps entries to members.
 import { RollcallError } from '../core/common/error.ts'
+import { excerpt } from '../core/common/excerpt.ts'
 import { isLike, pick } from '../core/sources/json-path.ts'
-import {
-  invalidResponse,
-  type HttpSourceOptions,
-  httpOptionsSchema,
-  readItems,
-  readNodes,
-} from '../core/sources/http.ts'
+import { type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
-import { namingProxy, proxyOf, through } from '../runtime/http/failure.ts'
+import { withProxyInErrors, proxyOf, viaProxy } from '../runtime/http/failure.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../runtime/http/request.ts'
 import { basenameFor } from './shared/basename.ts'
 import type { Source, SourceContext } from './source.ts'
@@ -18,43 +15,45 @@ import type { Source, SourceContext } from './source.ts'
 const MAX_BYTES = 32 * 1024 * 1024
 const MAX_PAGES = 100
 const MAX_ENTRIES = 50_000
-// A token is renewed this long before it expires, because a look takes some time.
-const EARLY_MS = 60_000
-// How many entries APIs put into a page if the request does not say it.
+// Renew a token this long before it expires, so that it outlasts the lookup.
+const TOKEN_MARGIN_MS = 60_000
+// Common default page sizes. A single page of exactly such a size may be truncated.
 const PAGE_SIZES = [20, 25, 50, 100, 200, 500]
 
-const ADVICE = { 401: 'check headers', 403: 'check headers', 429: 'raise interval' }
+const ADVICE = { 401: 'Check headers.', 403: 'Check headers.', 429: 'Raise interval.' }
 
 type Pairs = Readonly<Record<string, unknown>>
 /** A request for a page, or for an access token. */
 type PageRequest = Pick<HttpSourceOptions, 'url' | 'query' | 'headers'> & { readonly form?: Pairs | undefined }
 
 /**
- * Lists the entries of a JSON API, by its options alone. Reads all pages. If a page after the first fails without asking for a wait, or if
- * there are too many, the answer is `partial`. Only the query of a link to the next page is used, so the headers go to no other address. Throws `http_<status>`,
+ * Lists the entries of a JSON API, from all pages. The result is `partial` if there are too many, or if a later page fails without a
+ * Retry-After. Only the query string of a next-page link is used, so the headers never go to another host. Throws `http_<status>`,
  * `unreachable`, `timeout` and `bad_answer`.
  */
 export function createHttpSource(): Source<HttpSourceOptions> {
-  let kept: { readonly token: string; readonly until: number } | undefined
+  let cached: { readonly token: string; readonly until: number } | undefined
   return {
     options: httpOptionsSchema,
     async look(options, context) {
       const { token: request, url } = options
-      const node = options.node ?? `${basenameFor(options.basename, context, 'http')}@${options.host}`
+      const node = options.node ?? `${basenameFor(options.basename, context)}@${options.host}`
       const at = context.now()
       const end = at + options.timeout
       try {
-        if (request && !(kept && kept.until > at)) {
-          const body = jsonOf(await ask(request, end, context))
-          const token = namingProxy(through(proxyOf(context.fetch, request.url)), () => readToken(body, request.from))
-          kept = { token, until: at + Number(pick(body, 'expires_in')) * 1_000 - EARLY_MS }
+        if (request && !(cached && cached.until > at)) {
+          const body = jsonOf(await fetchPage(request, end, context))
+          const token = withProxyInErrors(viaProxy(proxyOf(context.fetch, request.url)), () =>
+            readToken(body, request.from),
+          )
+          cached = { token, until: at + Number(pick(body, 'expires_in')) * 1_000 - TOKEN_MARGIN_MS }
         }
-        const headers = { ...options.headers, ...(kept && { Authorization: `Bearer ${kept.token}` }) }
+        const headers = { ...options.headers, ...(cached && { Authorization: `Bearer ${cached.token}` }) }
         const { entries, warnings } = await readPages(options, context, (query) =>
-          ask({ url, headers, query }, end, context),
+          fetchPage({ url, headers, query }, end, context),
         )
         const family = ownFamily(context.self)
-        const found = namingProxy(through(proxyOf(context.fetch, url)), () =>
+        const found = withProxyInErrors(viaProxy(proxyOf(context.fetch, url)), () =>
           readNodes(entries, { node, family }, options),
         )
         const nobody = [{ reason: `an empty list from ${url}` }]
@@ -64,8 +63,8 @@ export function createHttpSource(): Source<HttpSourceOptions> {
           ...outcomeOf({ ...found, warnings: [...found.warnings, ...warnings], nobody }),
         }
       } catch (error) {
-        // The token may have been revoked, so the next look requests another one.
-        kept = undefined
+        // The token may have been revoked, so the next lookup requests another one.
+        cached = undefined
         throw error
       }
     },
@@ -75,19 +74,20 @@ export function createHttpSource(): Source<HttpSourceOptions> {
 function readToken(body: unknown, path: string): string {
   const token = pick(body, path) as string | undefined
   // An error of fetch would quote an invalid header.
-  if (!token || !/^[!-~]+$/.test(token)) throw invalidResponse(`text in ${path}`, body, 'token')
+  if (!token || !/^[!-~]+$/.test(token)) {
+    throw new RollcallError('bad_answer', `No access token at ${path} in ${excerpt(body)}. Check token.`)
+  }
   return token
 }
 
-/** Sends a request that must be answered before `end`. Throws if the answer is not 200. */
-async function ask(
+/** Sends a request that must complete before `end`. Throws if the status is not 200. */
+async function fetchPage(
   { url, query, headers, form }: PageRequest,
   end: number,
   context: SourceContext,
 ): Promise<HttpResponse> {
-  const answer = await send(
+  const response = await send(
     {
-      part: 'http',
       target: `${url}?${encode(query)}`.replace(/\?$/, ''),
       shown: url,
       headers: form ? { 'Content-Type': 'application/x-www-form-urlencoded', ...headers } : headers,
@@ -98,8 +98,8 @@ async function ask(
     },
     context,
   )
-  if (answer.status !== 200) throw refusal(answer, { advice: ADVICE })
-  return answer
+  if (response.status !== 200) throw refusal(response, { advice: ADVICE })
+  return response
 }
 
 /** Reads all pages. If not all can be read, there is a warning. */
@@ -114,31 +114,33 @@ async function readPages(
   let bytes = 0
   for (let query: HttpSourceOptions['query'] | undefined = options.query; query; ) {
     const search = encode(query)
-    if (seen.has(search)) return end('[http] expected a new page, got the same: check next')
+    if (seen.has(search)) return end('The API links to a page that was already read. Check next.')
     seen.add(search)
     try {
-      const answer = await read(query)
-      const body = jsonOf(answer)
-      bytes += answer.text.length
-      query = namingProxy(through(proxyOf(fetch, options.url)), () => {
+      const response = await read(query)
+      const body = jsonOf(response)
+      bytes += response.text.length
+      query = withProxyInErrors(viaProxy(proxyOf(fetch, options.url)), () => {
         for (const entry of readItems(body, options.items)) entries.push(entry)
-        return nextQuery(answer.headers, body, options, seen.size)
+        return nextQuery(response.headers, body, options, seen.size)
       })
     } catch (error) {
-      // An API that asks for a wait must get it, and only a failed look is followed by one.
+      // Only a failed lookup is followed by a backoff, so fail if the API sent Retry-After.
       if (seen.size === 1 || !(error instanceof RollcallError) || error.retryAfterMs) throw error
       return end(error.message)
     }
     if (entries.length > MAX_ENTRIES || (query && (seen.size === MAX_PAGES || bytes > MAX_BYTES))) {
-      return end(`[http] expected fewer entries, got over ${entries.length}: choose by query`)
+      return end(`The list is too long (stopped after ${entries.length} entries). Narrow it with query.`)
     }
   }
   const isFull = seen.size === 1 && isLike(entries.length, [...PAGE_SIZES, ...Object.values(options.query)])
   if (options.next === 'none' || !isFull) return end()
-  return end(`[http] expected a page after ${entries.length} entries: check next, or set it to none`)
+  return end(
+    `The response looks like a full page (${entries.length} entries), but names no next page. Check next, or set it to none.`,
+  )
 }
 
-/** Gives the query of the next page; undefined after the last one. A link may omit parameters, so the configured ones stay. */
+/** Returns the query of the next page; undefined after the last one. A link may omit parameters, so the configured ones stay. */
 function nextQuery(
   headers: Headers,
   body: unknown,
@@ -151,7 +153,9 @@ function nextQuery(
   if (last) value = count < Number(pick(body, last)) && count + 1
   else if (/^link$/i.test(from)) value = /<([^<>]*)>[^<,]*\brel="?next\b/i.exec(String(value))?.[1]
   if (!value) return undefined
-  if (typeof value === 'object') throw invalidResponse(`text in ${from}`, value, 'next')
+  if (typeof value === 'object') {
+    throw new RollcallError('bad_answer', `${from} is ${excerpt(value)}, not a link or a cursor. Check next.`)
+  }
   const given = key
     ? { [key]: value as string }
     : Object.fromEntries(new URLSearchParams(String(value as string | number).split(/[?#]/)[1]))

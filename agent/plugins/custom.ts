@@ -35,8 +35,8 @@ async function openSource(
   { kind, options: given }: SourceConfig,
   where: NonNullable<SourceConfig['where']>,
 ): Promise<Source<unknown>> {
-  const wrong = (sentence: string) => configError(where.file, where.path, sentence)
-  const plugin = await importPlugin(kind, dirname(where.file), wrong)
+  const fail = (sentence: string) => configError(where.file, where.path, sentence)
+  const plugin = await importPlugin(kind, dirname(where.file), fail)
   const options = parseOptions(plugin, given, where)
   return {
     options: z.unknown(),
@@ -45,9 +45,9 @@ async function openSource(
         // The list may be as old as the start of the lookup.
         const at = context.now()
         try {
-          return checked(await plugin.look?.(options, context), { source: context.source, at, given })
+          return checkResult(await plugin.look?.(options, context), { source: context.source, at, given })
         } catch (error) {
-          throw explained(error, context, given)
+          throw explainPluginError(error, context, given)
         }
       },
     }),
@@ -55,11 +55,11 @@ async function openSource(
       async *watch(_given, context) {
         try {
           for await (const result of plugin.watch?.(options, context) ?? []) {
-            yield checked(result, { source: context.source, at: context.now(), given })
+            yield checkResult(result, { source: context.source, at: context.now(), given })
           }
         } catch (error) {
           // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
-          if (!context.signal.aborted) throw explained(error, context, given)
+          if (!context.signal.aborted) throw explainPluginError(error, context, given)
         }
       },
     }),
@@ -83,7 +83,7 @@ function parseOptions(
   try {
     return schema.parse(given)
   } catch (cause) {
-    throw configError(file, path, `expected options that it takes, got ${redactedReason(cause, given)}`)
+    throw configError(file, path, `the plugin rejected its options: ${redactedReason(cause, given)}`)
   }
 }
 
@@ -93,18 +93,21 @@ function isZod(schema: object): schema is z.ZodMiniType {
 }
 
 /** Checks the members of a result. An invalid entry is skipped, and makes the result `partial`. */
-function checked(result: unknown, { source, at, given }: { source: string; at: number; given: object }): Observation {
+function checkResult(
+  result: unknown,
+  { source, at, given }: { source: string; at: number; given: object },
+): Observation {
   const observation = requireObservation(asObservation(result, source, at), source, given)
   const { members, warning } = readEntries(observation.members ?? [])
   if (observation.outcome === 'failed') {
     return observation.members === undefined ? observation : { ...observation, members }
   }
   if (warning === undefined) {
-    const isNobody = observation.outcome === 'complete' && members.length === 0
-    return { ...(isNobody && { reason: 'the plugin lists no node' }), ...observation, members }
+    const isEmpty = observation.outcome === 'complete' && members.length === 0
+    return { ...(isEmpty && { reason: 'the plugin lists no node' }), ...observation, members }
   }
   if (members.length === 0) {
-    throw new RollcallError('bad_observation', `[${source}] expected members, got others: ${warning}`)
+    throw new RollcallError('bad_observation', `Plugin ${source} returned no valid node: ${warning}`)
   }
   return { source, at: observation.at, outcome: 'partial', members, reason: warning }
 }
@@ -113,7 +116,7 @@ function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
   if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
   const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
-  throw new RollcallError('bad_observation', `[${source}] The plugin returned ${excerpt(result)}. ${advice}`)
+  throw new RollcallError('bad_observation', `Plugin ${source} returned ${excerpt(result)}. ${advice}`)
 }
 
 /** The notices of a plugin follow from its `reason`. A field of that name is its own data, and would not be checked. */
@@ -127,12 +130,12 @@ function asMember(entry: unknown): unknown {
   return { ...entry, status: (entry as { status?: unknown }).status ?? 'up' }
 }
 
-/** Makes a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
-function explained(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
+/** Creates a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
+function explainPluginError(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
   if (error instanceof RollcallError || signal.aborted) return error
   const { code } = (error ?? {}) as { code?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
-  const message = `[${source}] expected an answer, got ${redactedReason(error, options)}`
+  const message = `Plugin ${source} failed: ${redactedReason(error, options)}`
   return new AnyCodeError(known, message, { cause: error })
 }
 

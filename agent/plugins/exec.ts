@@ -1,6 +1,6 @@
 import { type ExecOptions, execOptionsSchema } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { printable } from '../../core/common/excerpt.ts'
+import { joinMessages, printable } from '../../core/common/excerpt.ts'
 import { up } from '../../core/model/member.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
@@ -9,15 +9,15 @@ import type { Source } from '../../sources/source.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 
 /**
- * Runs a program and reads the nodes that it prints: one name a line, a list of Elixir or Erlang, or JSON. The JSON is a list of names or
+ * Runs a program and reads the nodes that it prints: one name per line, an Elixir or Erlang list, or JSON. The JSON is a list of names or
  * members, or an object with such a list under `members`. Exit code 0 without output means that there is no node. Any other exit code is a failure. An
- * entry without a node name is left out, and the answer is then `partial`.
+ * entry without a node name is left out, and the result is then `partial`.
  */
 export const execSource: Source<ExecOptions> = {
   options: execOptionsSchema,
   async look({ command, timeout }, { source, signal, now }) {
     const at = now()
-    const text = await runProgram(command, { part: 'exec', signal, timeoutMs: timeout })
+    const text = await runProgram(command, { signal, timeoutMs: timeout })
     return { source, at, ...parseOutput(text) }
   },
 }
@@ -34,7 +34,10 @@ export function parseOutput(text: string): Outcome {
   const { members, warning } = readEntries(entries.map(asMember))
   if (warning === undefined)
     return outcomeOf({ members, warnings: [], nobody: [{ reason: 'the program prints no node' }] })
-  if (members.length === 0) throw badOutput(`node names, a line each, or JSON, got others: ${warning}`)
+  if (members.length === 0)
+    throw badOutput(
+      joinMessages([`The program printed no valid node: ${warning}`, 'Print one node name per line, or JSON.']),
+    )
   return { outcome: 'partial', members, reason: warning }
 }
 
@@ -45,14 +48,18 @@ function jsonEntries(text: string): unknown[] {
   } catch (cause) {
     // Elixir and Erlang print a list of atoms.
     if (/^\[[^[\]{};]*\]$/.test(text)) return readList(text)
-    throw badOutput(`valid JSON, as the output starts with [ or {, got ${printable((cause as Error).message)}`, cause)
+    throw badOutput(
+      `The program's output starts with [ or {, but is not valid JSON: ${printable((cause as Error).message)}`,
+      cause,
+    )
   }
   const entries = Array.isArray(parsed) ? parsed : (parsed as { members?: unknown }).members
-  if (!Array.isArray(entries)) throw badOutput('JSON with a list, or with one under members, got none')
+  if (!Array.isArray(entries))
+    throw badOutput('The program printed JSON without a list. Print a list, or a map with a list under members.')
   return entries
 }
 
-/** Writes an entry as rollcall does, as far as it can be understood. Many programs print null for a field that is absent. */
+/** Normalizes an entry to a member, as far as possible. Many programs print null for a field that is absent. */
 function asMember(entry: unknown): unknown {
   const name = readName(entry)
   if (name !== undefined) return up(name)
@@ -64,6 +71,6 @@ function asMember(entry: unknown): unknown {
   }
 }
 
-function badOutput(expected: string, cause?: unknown): RollcallError {
-  return new RollcallError('bad_output', `[exec] expected ${expected}`, { cause })
+function badOutput(message: string, cause?: unknown): RollcallError {
+  return new RollcallError('bad_output', message, { cause })
 }

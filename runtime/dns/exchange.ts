@@ -1,5 +1,7 @@
-// The modules of Node.js are not imported, because `rollcall/functions` must also bundle for hosts that lack them.
+// The socket transport of the `dns` source: one packet out, one packet back, over UDP or TCP. Encoding, retries and failover are in `sources/dns/`.
+// Node.js modules are loaded with `getBuiltinModule`, not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
+import type { HostPort } from '../../core/common/host-port.ts'
 import { visible } from '../../core/model/parse-name.ts'
 import { decodeText } from '../decode.ts'
 import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-conf.ts'
@@ -7,7 +9,7 @@ import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-c
 const HEADER_BYTES = 12
 
 /**
- * Sends one DNS packet to `udp://host:port` or `tcp://host:port`, and gives the bytes of the answer. The default port is 53, and an IPv6
+ * Sends one DNS packet to `udp://host:port` or `tcp://host:port`, and gives the bytes of the response. The default port is 53, and an IPv6
  * address is in brackets. Over UDP it ignores datagrams with another id or question: a forger must guess both, and the port. Throws
  * `dns_unreachable`, or the reason of `signal`.
  */
@@ -16,7 +18,7 @@ export async function exchange(server: string, packet: Uint8Array, signal: Abort
     /^(udp|tcp):\/\/(?:\[([^\]]+)\]|([^:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(server) ?? []
   const host = bracketed ?? plain
   if (host === undefined || Number(port) > 65_535) {
-    throw new RollcallError('config', `[dns] expected a server like udp://10.0.0.2:53, got ${server}`)
+    throw new RollcallError('config', `Invalid DNS server ${server}. Use the form udp://10.0.0.2:53.`)
   }
   signal.throwIfAborted()
   const target = { host, port: Number(port) }
@@ -35,19 +37,9 @@ async function readResolvConf(): Promise<string> {
     return visible(decodeText(await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')))
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
-    throw new RollcallError(
-      'config',
-      '[dns] expected to read /etc/resolv.conf: check its permissions, or set `server`',
-      {
-        cause: error,
-      },
-    )
+    const message = 'Cannot read /etc/resolv.conf. Check its permissions, or set `server`.'
+    throw new RollcallError('config', message, { cause: error })
   }
-}
-
-interface DnsServer {
-  host: string
-  port: number
 }
 
 interface DnsQuery {
@@ -56,7 +48,7 @@ interface DnsQuery {
   server: string
 }
 
-function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
+function overUdp({ host, port }: HostPort, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
   // Each packet gets a new socket, and with it another random port. A connected socket receives only from this server, and reports ICMP
   // errors.
@@ -65,7 +57,7 @@ function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery
   signal.addEventListener('abort', abort)
   socket.on('error', (error) => reject(unreachable(server, error)))
   socket.on('message', (datagram) => {
-    if (isAnswerTo(packet, datagram)) resolve(datagram)
+    if (isResponseTo(packet, datagram)) resolve(datagram)
   })
   socket.once('connect', () => socket.send(packet))
   socket.connect(port, host)
@@ -75,12 +67,12 @@ function overUdp({ host, port }: DnsServer, { packet, signal, server }: DnsQuery
   })
 }
 
-function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
+function overTcp(target: HostPort, { packet, signal, server }: DnsQuery): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
   const socket = process.getBuiltinModule('node:net').createConnection(target)
   const abort = () => reject(signal.reason)
   signal.addEventListener('abort', abort)
-  // The first two bytes are the length of the message, so an answer has at most 64 KiB (RFC 1035, section 4.2.2).
+  // The first two bytes are the length of the message, so a response has at most 64 KiB (RFC 1035, section 4.2.2).
   let received = Buffer.alloc(0)
   socket.on('data', (chunk) => {
     received = Buffer.concat([received, chunk])
@@ -89,7 +81,7 @@ function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promi
     if (received.length >= end) resolve(received.subarray(2, end))
   })
   socket.on('error', (error) => reject(unreachable(server, error)))
-  socket.once('close', () => reject(unreachable(server, new Error('the connection was closed before the answer'))))
+  socket.once('close', () => reject(unreachable(server, new Error('connection closed before the response'))))
   const length = Buffer.alloc(2)
   length.writeUInt16BE(packet.length)
   socket.write(Buffer.concat([length, packet]))
@@ -102,13 +94,13 @@ function overTcp(target: DnsServer, { packet, signal, server }: DnsQuery): Promi
 function unreachable(server: string, cause: Error): RollcallError {
   return new RollcallError(
     'dns_unreachable',
-    `[dns] expected an answer from ${server}, got ${cause.message}: is a DNS server listening there?`,
+    `Cannot reach ${server} (${cause.message}). Check that a DNS server is listening there.`,
     { cause },
   )
 }
 
 /** Whether a datagram is a response with the id and the question of this query. A server may change the letter case of the question. */
-function isAnswerTo(query: Uint8Array, datagram: Uint8Array): boolean {
+function isResponseTo(query: Uint8Array, datagram: Uint8Array): boolean {
   const [questionEnd, isResponse] = [endOfQuestion(query), (datagram[2] ?? 0) >= 0x80]
   if (!isResponse || datagram.length < questionEnd) return false
   const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -1)

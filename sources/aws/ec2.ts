@@ -1,3 +1,4 @@
+// The `ec2` source. This file makes the API calls and pages through the results, and `core/sources/ec2.ts` turns them into members.
 import { RollcallError } from '../../core/common/error.ts'
 import {
   type Ec2Filter,
@@ -37,7 +38,7 @@ export interface Ec2Seams {
 const PAGE_SIZE = 500
 // With full pages this is twice the default of `maxMembers`.
 const MAX_PAGES = 40
-// How long a tag's value from the API is kept. Without this each look would make two calls, and AWS throttles them.
+// How long a tag's value from the API is kept. Without this each lookup would make two calls, and AWS throttles them.
 const TAG_TTL_MS = 60_000
 
 /** The part of a DescribeInstances request that is used. */
@@ -50,12 +51,11 @@ interface DescribeInput {
 
 /**
  * Lists the EC2 instances of a region that have all of the tags, with DescribeInstances. If a page fails and AWS asks for no wait, the pages
- * before it make a `partial` answer. Needs the permission ec2:DescribeInstances. Throws `throttled`, `no_credentials`,
+ * before it make a `partial` result. Needs the permission ec2:DescribeInstances. Throws `throttled`, `no_credentials`,
  * `credentials_refused`, `forbidden`, `http_<status>`, `unreachable`, `timeout`, `bad_answer`, `no_region`, `no_metadata`, `no_tag`.
  */
 export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2Seams = {}): Source<Ec2Options> {
   const service = createAwsService({
-    part: 'ec2',
     variable: 'EC2',
     env,
     async open(config) {
@@ -74,7 +74,7 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     options: ec2OptionsSchema,
     async look(options, context) {
       const at = context.now()
-      const basename = basenameFor(options.basename, context, 'ec2')
+      const basename = basenameFor(options.basename, context)
       const { entries, warning } = await withTimeout(
         { ms: options.timeout, signal: context.signal },
         async (signal) => {
@@ -84,14 +84,14 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
       )
       context.signal.throwIfAborted()
       const { members, warnings } = collect(entries)
-      const tags = Object.entries(options.tags).map(([tag, value]) => `${tag}=${value ?? 'that of this instance'}`)
+      const tags = Object.entries(options.tags).map(([tag, value]) => `${tag}=${value ?? "(this instance's value)"}`)
       return {
         source: context.source,
         at,
         ...outcomeOf({
           members,
           warnings: warning === undefined ? warnings : [...warnings, warning],
-          nobody: [{ reason: `no instance that runs${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` }],
+          nobody: [{ reason: `no running instance${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` }],
         }),
       }
     },
@@ -113,11 +113,11 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     for (let page = 0; page < MAX_PAGES; page++) {
       try {
         const input = { Filters, MaxResults: pageSize, ...(token !== undefined && { NextToken: token }) }
-        const answer = await describe(input, request)
-        entries.push(...readReservations(answer, naming))
-        token = nextToken(answer)
+        const response = await describe(input, request)
+        entries.push(...readReservations(response, naming))
+        token = nextToken(response)
       } catch (error) {
-        // AWS must get a wait that it asks for, and only a failed look is followed by one.
+        // Only a failed lookup is followed by a backoff, so fail if AWS asks for one.
         if (page === 0 || !(error instanceof RollcallError) || error.retryAfterMs) throw error
         return { entries, warning: error.message }
       }
@@ -125,11 +125,11 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
     }
     return {
       entries,
-      warning: `[ec2] expected at most ${MAX_PAGES} pages of ${pageSize} instances, got more: choose by tags`,
+      warning: `EC2 returned more than ${MAX_PAGES} pages of ${pageSize} instances. Narrow the list with tags.`,
     }
   }
 
-  /** Gives each tag a value: the configured one, else that of this instance. */
+  /** Resolves each tag to its configured value, or else to this instance's value. */
   async function tagsOf(request: Ec2Request): Promise<Record<string, string>> {
     const tags: Record<string, string> = {}
     for (const [tag, value] of Object.entries(request.options.tags)) {
@@ -141,20 +141,20 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
   /** The tag's value on this instance: from the metadata, which costs no API call, or from the API if the metadata has no tags. */
   async function ownValue(tag: string, request: Ec2Request): Promise<string> {
     const { context } = request
-    const metadata = await openMetadata({ part: 'ec2', env }, context)
+    const metadata = await openMetadata(env, context)
     const found = await metadata(`tags/instance/${encodeURIComponent(tag)}`)
     if (found !== undefined) return found
     const known = ownTags.get(tag)
     const age = context.now() - (known?.at ?? 0)
     if (known !== undefined && age >= 0 && age < TAG_TTL_MS) return known.value
     const id = await metadata('instance-id')
-    if (id === undefined) throw new RollcallError('no_metadata', '[ec2] expected the id of this instance, got none')
+    if (id === undefined) throw new RollcallError('no_metadata', 'The instance metadata has no instance id.')
     const value = readTag(await describe({ InstanceIds: [id] }, request), tag)
     if (value === undefined) {
       const quoted = JSON.stringify(tag)
       throw new RollcallError(
         'no_tag',
-        `[ec2] expected the tag ${quoted} on this instance ${id}, got none: add it, or set a value`,
+        `This instance (${id}) has no tag ${quoted}. Add the tag, or set its value under tags.`,
       )
     }
     ownTags.set(tag, { value, at: context.now() })
@@ -164,6 +164,6 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
 
 interface Ec2Request {
   readonly options: Ec2Options
-  /** Its signal also ends with the timeout of the whole look. */
+  /** Its signal also ends with the timeout of the whole lookup. */
   readonly context: SourceContext
 }

@@ -1,12 +1,14 @@
+// What the AWS sources and the DynamoDB store share. The AWS SDK finds the credentials and signs the requests, but rollcall sends them with its own
+// `fetch`, so that they get the same proxy rules, timeouts and size limits as all other requests.
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, factOf } from '../../core/common/excerpt.ts'
 import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { noAnswer, proxyOf, through } from '../../runtime/http/failure.ts'
+import { networkError, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
 import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
-import { openMetadata } from './metadata.ts'
-import { explain } from './refusal.ts'
+import { type MetadataEnvironment, openMetadata } from './metadata.ts'
+import { explainAwsError } from './errors.ts'
 
 /** The settings of an SDK client. */
 export interface AwsConfig {
@@ -26,8 +28,8 @@ interface AwsClient {
 
 /** How to load and name the client of one AWS service. */
 export interface AwsServiceOptions<Client> {
-  /** The part of rollcall that makes the calls, for messages. */
-  readonly part: string
+  /** @deprecated Unused: messages name the operation. */
+  readonly part?: string
   /** The service in the name of the variable that sets its endpoint: `AWS_ENDPOINT_URL_<variable>`. */
   readonly variable: string
   /** Loads the package and makes a client. */
@@ -66,14 +68,15 @@ interface RequestHandler {
 
 // A page of 500 instances with tags, disks and network interfaces is some 5 MB.
 const MAX_BYTES = 32 * 1024 * 1024
+const REACHABLE = 'Check that AWS is reachable from here.'
 
 /**
  * Makes calls to one AWS service with the AWS SDK, which looks for credentials in the usual places: environment, web identity,
  * container, instance, files. The client is loaded at the first call. It is made again after AWS refuses its credentials, because
- * they may have been rotated. Rejects with the codes of `explain`, `no_package` and `no_region`.
+ * they may have been rotated. Rejects with the codes of `explainAwsError`, `no_package` and `no_region`.
  */
 export function createAwsService<Client extends AwsClient>(given: AwsServiceOptions<Client>): AwsService<Client> {
-  const { part, env, open } = given
+  const { env, open } = given
   let client: Client | undefined
   let [region, clockOffset]: [string | undefined, number] = [undefined, 0]
   // Names the proxy of the last request. Only the SDK knows the URLs of a call.
@@ -84,18 +87,18 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     via = ''
     try {
       signal.throwIfAborted()
-      region ??= await regionOf(options, given, context)
-      client ??= await opened(region, options, context)
+      region ??= await regionOf(options, env, context)
+      client ??= await createClient(region, options, context)
       return await untilAborted(
         send(client, { abortSignal: signal }, () => via),
         signal,
       )
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
-      if (signal.aborted) throw endOf(signal, `${expectation(operation)} within ${options.timeout} ms`)
-      const error = explain(cause, { part, via, expected: expectation(operation), now: context.now() })
+      if (signal.aborted) throw abortError(signal, `${describeCall(operation)} timed out after ${options.timeout} ms.`)
+      const error = explainAwsError(cause, { call: describeCall(operation), now: context.now() })
       if (error.code === 'credentials_refused') {
-        // The client learned from the refusal how wrong the local clock is.
+        // Keep the clock skew that the client learned from the error response.
         clockOffset = client?.config.systemClockOffset ?? 0
         client = undefined
       }
@@ -103,110 +106,100 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
     }
   }
 
-  function expectation(operation: string): string {
-    return `[${part}] expected an answer to ${operation}${region === undefined ? '' : ` in ${region}`}${via}`
+  function describeCall(operation: string): string {
+    return `${operation}${region === undefined ? '' : ` in ${region}`}${via}`
   }
 
-  async function opened(region: string, { endpoint, timeout }: AwsOptions, { fetch }: SourceContext): Promise<Client> {
+  async function createClient(
+    region: string,
+    { endpoint, timeout }: AwsOptions,
+    { fetch }: SourceContext,
+  ): Promise<Client> {
     const customEndpoint = endpoint || env[`AWS_ENDPOINT_URL_${given.variable}`] || env['AWS_ENDPOINT_URL']
     return await open({
       region,
       ...(endpoint !== undefined && { endpoint }),
       disableHostPrefix: Boolean(customEndpoint),
-      // The next look is the next attempt. Retries would triple the calls while AWS throttles them.
+      // The next lookup is the retry. Retries would triple the calls while AWS throttles them.
       maxAttempts: 1,
       systemClockOffset: clockOffset,
-      requestHandler: createRequestHandler({
-        part,
-        fetch,
-        timeoutMs: timeout,
-        onRequest: (words) => void (via = words),
-      }),
+      requestHandler: createRequestHandler({ fetch, timeoutMs: timeout, onRequest: (proxy) => void (via = proxy) }),
     })
   }
 }
 
-async function regionOf(
-  { region }: AwsOptions,
-  { part, env }: Pick<AwsServiceOptions<unknown>, 'part' | 'env'>,
-  context: SourceContext,
-): Promise<string> {
+async function regionOf({ region }: AwsOptions, env: MetadataEnvironment, context: SourceContext): Promise<string> {
   const configured = region || env['AWS_REGION'] || env['AWS_DEFAULT_REGION']
-  const found = configured || (await ownRegion({ part, env }, context))
+  const found = configured || (await ownRegion(env, context))
   if (isRegion(found)) return found
-  throw noRegion(part, excerpt(found))
+  throw noRegion(`Invalid AWS region ${excerpt(found)}`)
 }
 
-async function ownRegion(
-  options: Pick<AwsServiceOptions<unknown>, 'part' | 'env'>,
-  context: SourceContext,
-): Promise<string> {
+async function ownRegion(env: MetadataEnvironment, context: SourceContext): Promise<string> {
   try {
-    const metadata = await openMetadata(options, context)
+    const metadata = await openMetadata(env, context)
     return (await metadata('placement/region')) ?? ''
   } catch (cause) {
     if (!(cause instanceof RollcallError)) throw cause
-    throw noRegion(options.part, `none (${factOf(cause.message)})`, { cause })
+    throw noRegion(`No AWS region is set. ${factOf(cause.message)}`, { cause })
   }
 }
 
-function noRegion(part: string, got: string, options: { cause?: unknown } = {}): RollcallError {
-  const message = `[${part}] expected region, AWS_REGION or the region of this instance, got ${got}: set region`
-  return new RollcallError('no_region', message, options)
+function noRegion(problem: string, options: { cause?: unknown } = {}): RollcallError {
+  return new RollcallError('no_region', `${problem}. Set region or AWS_REGION.`, options)
 }
 
 interface HandlerOptions {
-  readonly part: string
   readonly fetch: SourceContext['fetch']
-  /** How long one answer may take, in ms. The SDK gives no signal to its requests for credentials. */
+  /** How long one response may take, in ms. The SDK gives no signal to its requests for credentials. */
   readonly timeoutMs: number
-  /** Gets the words that name the proxy of each request; empty if it has none. */
+  /** Called for each request with the result of {@link viaProxy}. */
   readonly onRequest: (via: string) => void
 }
 
-/** Sends the signed requests of the SDK with `fetch`, and limits the size of the answers. The SDK's own handlers have no limit. */
-function createRequestHandler({ part, fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
-  async function answerTo(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
+/** Sends the signed requests of the SDK with `fetch`, and limits the size of the responses. The SDK's own handlers have no limit. */
+function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): RequestHandler {
+  async function sendRequest(request: SdkRequest, signal: AbortSignal): Promise<{ response: object }> {
     const { method, protocol, hostname, port, path, headers, body } = request
     const target = `${protocol}//${hostname}${port === undefined ? '' : `:${port}`}`
-    const via = through(proxyOf(fetch, target))
+    const via = viaProxy(proxyOf(fetch, target))
     onRequest(via)
     // fetch sets these two headers itself, and on some hosts it refuses them.
-    const { host: _host, 'content-length': _length, ...own } = headers
+    const { host: _host, 'content-length': _length, ...rest } = headers
     try {
-      const init: RequestInit = { method, headers: own, body: body ?? null, redirect: 'manual', signal }
+      const init: RequestInit = { method, headers: rest, body: body ?? null, redirect: 'manual', signal }
       const response = await fetch(`${target}${path}`, init).catch((cause: unknown) => {
-        if (signal.aborted || !isDead(cause)) throw cause
+        if (signal.aborted || !isConnectionClosed(cause)) throw cause
         return fetch(`${target}${path}`, init)
       })
       const bytes = await readBody(response.body, MAX_BYTES)
       if (bytes !== undefined) {
-        const answer = { statusCode: response.status, headers: Object.fromEntries(response.headers), body: bytes }
-        return { response: answer }
+        const result = { statusCode: response.status, headers: Object.fromEntries(response.headers), body: bytes }
+        return { response: result }
       }
     } catch (cause) {
       if (cause instanceof RollcallError) throw cause
-      const [expected, advice] = [`[${part}] expected an answer of ${target}${via}`, 'can it be reached from here?']
-      if (!signal.aborted) throw noAnswer(cause, { expected, advice })
+      const server = `${target}${via}`
+      if (!signal.aborted) throw networkError(cause, { server, advice: REACHABLE })
       if (!isOverdue(signal)) throw cause
-      throw new RollcallError('timeout', `${expected} within ${timeoutMs} ms, got none: ${advice}`, { cause })
+      throw new RollcallError('timeout', `No response from ${server} within ${timeoutMs} ms. ${REACHABLE}`, { cause })
     }
-    throw new RollcallError('bad_answer', `[${part}] expected at most ${MAX_BYTES} bytes of ${target}${via}, got more`)
+    throw new RollcallError('bad_answer', `The response from ${target}${via} exceeds ${MAX_BYTES} bytes.`)
   }
 
   return {
     handle: (request, { abortSignal } = {}) => {
       const limit = { ms: timeoutMs, signal: abortSignal as AbortSignal | undefined }
-      return withTimeout(limit, (signal) => answerTo(request, signal))
+      return withTimeout(limit, (signal) => sendRequest(request, signal))
     },
   }
 }
 
 /**
- * Whether the server had closed the connection. Lambda stops the process between two calls, and its idle connections end meanwhile. Each request
- * may be sent again: rollcall writes only on a condition.
+ * Whether the server had closed the connection. Lambda freezes the process between invocations, and its idle connections end meanwhile.
+ * Every request is safe to resend, because all of rollcall's writes are conditional.
  */
-function isDead(error: unknown): boolean {
+function isConnectionClosed(error: unknown): boolean {
   const { code = '' } = ((error as Error).cause ?? error) as { code?: string }
   return /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/.test(code)
 }
@@ -224,8 +217,8 @@ async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T
   }
 }
 
-function endOf(signal: AbortSignal, expected: string): unknown {
+function abortError(signal: AbortSignal, timedOut: string): unknown {
   const { reason: cause } = signal
   if (!isOverdue(signal)) return cause
-  return new RollcallError('timeout', `${expected}, got none: can AWS be reached from here?`, { cause })
+  return new RollcallError('timeout', `${timedOut} ${REACHABLE}`, { cause })
 }

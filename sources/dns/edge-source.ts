@@ -1,6 +1,7 @@
-import { type DnsOptions, dnsError, dnsOptionsSchema } from '../../core/sources/dns.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { type DnsOptions, dnsOptionsSchema } from '../../core/sources/dns.ts'
 import { lookUp, type Nameservers } from './lookup.ts'
-import { askOverHttps } from './over-https.ts'
+import { queryOverHttps } from './over-https.ts'
 import type { Source, SourceContext } from '../source.ts'
 
 // A host without sockets has no resolv.conf. For a Worker, this is the nearest resolver.
@@ -12,13 +13,13 @@ export const edgeDnsSource: Source<DnsOptions> = {
   look: (options, context) => lookUp(options, context, httpsNameserver),
 }
 
-/** Makes the only nameserver of a host without sockets. Throws `config` if `server` has no https:// address. */
+/** Creates the only nameserver of a host without sockets. Throws `config` if `server` has no https:// address. */
 export async function httpsNameserver(
   { server = CLOUDFLARE }: DnsOptions,
   { fetch, signal, now }: Pick<SourceContext, 'fetch' | 'signal' | 'now'>,
 ): Promise<Nameservers> {
   if (!server.startsWith('http')) {
-    throw dnsError('config', `an https:// server where there are no sockets, got ${server}`)
+    throw new RollcallError('config', `Cannot query ${server} without sockets. Use an https:// server.`)
   }
-  return { ask: (question) => askOverHttps(server, question, { fetch, signal, now }) }
+  return { ask: (question) => queryOverHttps(server, question, { fetch, signal, now }) }
 }

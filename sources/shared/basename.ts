@@ -3,15 +3,17 @@ import { basenameOf } from '../../core/model/node-name.ts'
 import type { SourceContext } from '../source.ts'
 
 /**
- * Gives the part before the `@` for the node names that a source builds: the configured one, else that of this node. Throws
+ * Returns the part before the `@` for the node names that a source builds: the configured one, else that of this node. Throws
  * `config` if there is neither.
  */
 export function basenameFor(
   chosen: string | undefined,
   { self, source }: Pick<SourceContext, 'self' | 'source'>,
-  part: string,
 ): string {
   const basename = chosen ?? (self === undefined ? undefined : basenameOf(self))
   if (basename !== undefined) return basename
-  throw new RollcallError('config', `[${part}] expected \`basename\` on source ${source}, got none: set it`)
+  throw new RollcallError(
+    'config',
+    `Source ${source} has no \`basename\`. Set it to the part of the node names before the @.`,
+  )
 }

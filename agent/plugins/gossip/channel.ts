@@ -12,7 +12,7 @@ export interface GossipChannel {
   /** Sends on every interface. Throws `gossip_unsent` if no interface could send. */
   readonly send: (datagram: Uint8Array) => Promise<void>
   /** Notes that a datagram of this node came back from this address, so the interface receives. */
-  readonly heard: (address: string) => void
+  readonly noteEcho: (address: string) => void
   /** Closes the socket. The next `refresh` opens another. */
   readonly close: () => void
 }
@@ -36,16 +36,16 @@ export interface Interface {
 interface Joined extends Interface {
   readonly to: string
   /** How many datagrams were sent since the last one came back. */
-  unheard: number
+  unechoed: number
 }
 
 /**
- * After so many datagrams that did not come back, the channel joins the group again. One may be lost in a full queue; three in a row
+ * After this many of its own datagrams were not echoed, the channel rejoins the multicast group. One may be lost in a full queue; three in a row
  * mean that the membership is lost.
  */
-export const MAX_UNHEARD = 3
+export const MAX_UNECHOED = 3
 
-/** Makes a channel. It opens its socket at the first `refresh`. */
+/** Creates a channel. It opens its socket at the first `refresh`. */
 export function openChannel({ options, receive, interfaces = networkInterfaces }: ChannelOptions): GossipChannel {
   const { port, bind, ttl, broadcast } = options
   const joined = new Map<string, Joined>()
@@ -63,14 +63,14 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       const { code } = cause as NodeJS.ErrnoException
       const advice =
         code === 'EADDRINUSE'
-          ? 'another program uses the port and does not share it'
-          : 'check bind, and that this user may take the port'
-      throw new RollcallError('gossip_bind', `[gossip] expected UDP port ${port} on ${bind}, got ${code}: ${advice}`, {
+          ? 'Another program holds the port exclusively. Stop it, or set another port.'
+          : 'Check bind, and that this user may open the port.'
+      throw new RollcallError('gossip_bind', `Cannot bind UDP port ${port} on ${bind} (${code}). ${advice}`, {
         cause,
       })
     }
     if (socket !== opened) {
-      throw new RollcallError('gossip_bind', `[gossip] expected UDP port ${port} on ${bind}, got the end of the socket`)
+      throw new RollcallError('gossip_bind', `Cannot bind UDP port ${port} on ${bind}: the socket was closed.`)
     }
     // An error without a listener would end the process. The next `refresh` opens another socket.
     opened.on('error', close)
@@ -107,7 +107,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
 
   function joinGroup(opened: Socket, found: Interface, to: string): void {
     if (!broadcast) opened.addMembership(to, found.address)
-    joined.set(found.name, { ...found, to, unheard: 0 })
+    joined.set(found.name, { ...found, to, unechoed: 0 })
   }
 
   return {
@@ -117,7 +117,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       for (const known of Array.from(joined.values())) {
         const isThere = found.some(({ name, address }) => name === known.name && address === known.address)
         // If an interface loses its address for a moment, the system ends the membership, although the interface looks unchanged.
-        if (!isThere || known.unheard >= MAX_UNHEARD) leaveGroup(opened, known)
+        if (!isThere || known.unechoed >= MAX_UNECHOED) leaveGroup(opened, known)
       }
       let failure: unknown
       for (const candidate of found) {
@@ -133,7 +133,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       if (joined.size > 0) return
       // Two interfaces may have swapped addresses. A new socket has no old memberships that prevent a join.
       close()
-      throw noInterface(`an interface that takes multicast, got ${String(failure)}`, failure)
+      throw noInterface(`No network interface can join the multicast group (${String(failure)})`, failure)
     },
 
     async send(datagram) {
@@ -144,7 +144,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
         try {
           if (socket === undefined) break
           if (!broadcast) socket.setMulticastInterface(target.address)
-          target.unheard++
+          target.unechoed++
           await sendOn(socket, datagram, { port, to: target.to })
           sent++
         } catch (error) {
@@ -152,14 +152,14 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
         }
       }
       if (sent > 0) return
-      const { code = 'a closed socket' } = (failure ?? {}) as NodeJS.ErrnoException
+      const { code = 'socket closed' } = (failure ?? {}) as NodeJS.ErrnoException
       const tried = [...joined.values()].map(({ name, address, to }) => `${to} from ${name} (${address})`).join(', ')
-      const message = `[gossip] expected to send to ${tried || 'the group'}, got ${code}: is the network up, and does a firewall let UDP port ${port} out?`
+      const message = `Cannot send gossip to ${tried || 'the group'} (${code}). Check that the network is up and that the firewall allows outbound UDP port ${port}.`
       throw new RollcallError('gossip_unsent', message, { cause: failure })
     },
 
-    heard(address) {
-      for (const one of joined.values()) if (one.address === address) one.unheard = 0
+    noteEcho(address) {
+      for (const one of joined.values()) if (one.address === address) one.unechoed = 0
     },
 
     close,
@@ -187,11 +187,13 @@ export function findInterfaces(all: ReturnType<typeof networkInterfaces>, wanted
       : found.filter(({ name, address }) => name === wanted || address === wanted)
   if (chosen.length > 0) return chosen.map(({ name, address, broadcast }) => ({ name, address, broadcast }))
   const known = found.map(({ name, address }) => `${name} (${address})`).join(', ') || 'none'
-  throw noInterface(`${wanted ?? 'an interface'} with an IPv4 address, got ${known}`)
+  throw noInterface(
+    `No network interface${wanted === undefined ? '' : ` ${wanted}`} with an IPv4 address (found: ${known})`,
+  )
 }
 
-function noInterface(expected: string, cause?: unknown): RollcallError {
-  const message = `[gossip] expected ${expected}: check interface, and that it is up`
+function noInterface(problem: string, cause?: unknown): RollcallError {
+  const message = `${problem}. Check the interface option, and that the interface is up.`
   return new RollcallError('gossip_interface', message, { cause })
 }
 

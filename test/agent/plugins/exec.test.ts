@@ -46,7 +46,7 @@ test('no output and exit code 0 mean that there is no node', async () => {
 test('any other exit code is a failure with the error output of the program, whatever it printed', async () => {
   const observation = await look(`echo ${B}; printf '%s stack\n' 'no such' more >&2; exit 3`)
   assert.equal(observation.outcome, 'failed')
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got 3: no such stack$/)
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /code 3: no such stack$/)
 })
 
 test('a program that does not exist is a failure', async () => {
@@ -57,7 +57,7 @@ test('a program that does not exist is a failure', async () => {
 
 test('a program that is killed is a failure', async () => {
   const observation = await look(`echo ${B}; kill -KILL $$`)
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /exit with 0, got SIGKILL$/)
+  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /killed by SIGKILL/)
 })
 
 test('too much output is a failure', async () => {
@@ -72,7 +72,7 @@ test('the arguments do not go through a shell', async () => {
 })
 
 test('a program that ignores SIGTERM is killed on abort, with the processes that it started', async (t) => {
-  const file = join(await createFolder(t), 'pids')
+  const file = join(await createDirectory(t), 'pids')
   const ended = new AbortController()
   const looked = look(`trap '' TERM; sleep 30 & echo $$ $! >${file}; wait`, { signal: ended.signal })
   const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
@@ -87,7 +87,7 @@ test('a program that ignores SIGTERM is killed on abort, with the processes that
 test('a process that left the group of the program, and holds its pipes, delays nothing', {
   skip: missingPrograms('setsid'),
 }, async (t) => {
-  const file = join(await createFolder(t), 'pid')
+  const file = join(await createDirectory(t), 'pid')
   const ended = new AbortController()
   const looked = look(`setsid sh -c 'echo $$ >${file}; exec sleep 60' & wait`, { signal: ended.signal })
   const written = () => (existsSync(file) ? readFileSync(file, 'utf8') : '')
@@ -95,7 +95,7 @@ test('a process that left the group of the program, and holds its pipes, delays 
   const pid = Number(written())
   t.after(() => process.kill(pid))
   ended.abort(new Error('enough'))
-  const observation = await soon('the end of the look', looked)
+  const observation = await soon('the end of the lookup', looked)
   assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
 })
 
@@ -138,10 +138,10 @@ const table: [what: string, text: string, expected: unknown][] = [
 ]
 for (const [what, text, expected] of table) {
   test(`${what} can be read`, () => {
-    const answer = parseOutput(text)
-    assert.equal(answer.outcome, 'complete')
+    const reply = parseOutput(text)
+    assert.equal(reply.outcome, 'complete')
     assert.deepEqual(
-      answer.members.map(({ node }) => node),
+      reply.members.map(({ node }) => node),
       expected,
     )
   })
@@ -152,25 +152,26 @@ test('JSON members keep all their fields', () => {
   assert.deepEqual(parseOutput(JSON.stringify([member])).members, [member])
 })
 
-test('an invalid entry makes the answer partial, and the rest is kept', () => {
+test('an invalid entry makes the response partial, and the rest is kept', () => {
   for (const text of [`${B}\nwarning: one is down\n`, `["${B}", {"name":"x"}]`, `["${B}", null]`]) {
-    const answer = parseOutput(text)
-    assert.equal(answer.outcome, 'partial', text)
-    assert.deepEqual(answer.members, [{ node: B, status: 'up' }])
+    const reply = parseOutput(text)
+    assert.equal(reply.outcome, 'partial', text)
+    assert.deepEqual(reply.members, [{ node: B, status: 'up' }])
   }
 })
 
 test('a member that the program prints wrongly is named with its field, and null is a field that is absent', () => {
-  const cases: [unknown, string][] = [
-    [{ node: C, address: { host: 'h', port: 'http' } }, `"${C}": address.port: expected a number, got "http"`],
-    [{ node: C, meta: { weight: 3 } }, `"${C}": meta.weight: expected text, got 3`],
-    [{ node: C, status: 'down' }, `"${C}": status: expected up or leaving, got "down"`],
-    [{ host: 'h' }, 'a mapping with status, host: node: expected text, got nothing'],
+  const cases: [unknown, RegExp][] = [
+    [{ node: C, address: { host: 'h', port: 'http' } }, /"c@10\.0\.0\.3".*address\.port.*"http"/],
+    [{ node: C, meta: { weight: 3 } }, /"c@10\.0\.0\.3".*meta\.weight.*3/],
+    [{ node: C, status: 'down' }, /"c@10\.0\.0\.3".*status.*"down"/],
+    [{ host: 'h' }, /a map with status, host.*node/],
   ]
   for (const [entry, expected] of cases) {
     const { members, reason } = parseOutput(JSON.stringify([B, entry]))
     assert.deepEqual(members, [{ node: B, status: 'up' }])
-    assert.equal(reason, `1 of 2 entries are no members, the first is entry 2, ${expected}`)
+    assert.match(reason ?? '', /1 of 2 .*entry 2/)
+    assert.match(reason ?? '', expected)
   }
   const printed = JSON.stringify([{ node: `:"${B}"`, id: null, address: null, meta: null }])
   assert.deepEqual(parseOutput(printed), { outcome: 'complete', members: [{ node: B, status: 'up' }] })
@@ -193,33 +194,33 @@ test('a name with a port is a member', () => {
 })
 
 for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"members":{}}', '[1,2]', 'null']) {
-  test(`meaningless output like ${text} is a failure, not an empty answer`, () => {
+  test(`meaningless output like ${text} is a failure, not an empty response`, () => {
     assert.throws(() => parseOutput(text), { code: 'bad_output' })
   })
 }
 
-async function createFolder(t: TestContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
-  t.after(() => rm(folder, { recursive: true }))
-  return folder
+async function createDirectory(t: TestContext): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
+  t.after(() => rm(directory, { recursive: true }))
+  return directory
 }
 
 /** A fixture in which the program prints this text. */
 const prints =
   (text: string, more: Omit<Fixture, 'options'> = {}): OpenFixture =>
   async (t) => {
-    const file = join(await createFolder(t), 'output')
+    const file = join(await createDirectory(t), 'output')
     await writeFile(file, text)
     return { options: { command: ['cat', file] }, ...more }
   }
 
 /** A fixture with a program that hangs, and that reports when it has started. */
 async function hanging(t: TestContext): Promise<Fixture> {
-  const folder = await createFolder(t)
+  const directory = await createDirectory(t)
   const ended = new AbortController()
   t.after(() => ended.abort())
-  const changes = watch(folder, { signal: ended.signal })
-  const command = ['sh', '-c', 'touch "$0"; exec sleep 10', join(folder, 'asked')]
+  const changes = watch(directory, { signal: ended.signal })
+  const command = ['sh', '-c', 'touch "$0"; exec sleep 10', join(directory, 'asked')]
   return { options: { command }, asked: changes.next().catch(() => undefined) }
 }
 
@@ -231,9 +232,9 @@ sourceContract({
   good: { command: ['true'], timeout: '5s', name: 'members' },
   bad: { command: 'ls -l', timeout: 'soon', name: 5 },
   lists: prints(`${C}\n${B}\n${C}\n`, { nodes: [B, C] }),
-  nobody: () => ({ options: { command: ['true'] } }),
-  flawed: {
-    'a line that is no name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
+  empty: () => ({ options: { command: ['true'] } }),
+  invalidEntries: {
+    'a line that is not a name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
     'a name without host': prints(`["${B}", "c@"]`, { nodes: [B] }),
     'a member of a wrong type': prints(`["${B}", {"node":7}, null, [[]]]`, { nodes: [B] }),
     'a name with a NUL byte': prints(`${B}\nc@10.0.0.3\0`, { nodes: [B] }),
@@ -245,7 +246,7 @@ sourceContract({
     'no end in time': () => ({ options: { command: ['sleep', '10'], timeout: '50ms' }, code: 'timeout' }),
     ...Object.fromEntries(
       Object.entries(BAD_BODIES).flatMap(([what, body]) =>
-        // An empty output is a valid answer: there are no nodes.
+        // An empty output is a valid response: there are no nodes.
         body === '' ? [] : [[what, prints(body, { code: 'bad_output' })]],
       ),
     ),

@@ -30,7 +30,7 @@ describe('the controller in the runtime client of Lambda', {
   skip: missingLambda() || missingPrograms('erl', 'epmd'),
 }, () => {
   let epmd: Epmd
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   let lambda: LambdaHost
   const peers: Peer[] = []
 
@@ -39,7 +39,7 @@ describe('the controller in the runtime client of Lambda', {
       distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
       topologies: { web: { sources: [source] } },
     }
-    return startHandler(folder.path, {
+    return startHandler(directory.path, {
       ROLLCALL_CONFIG: JSON.stringify(config),
       RELEASE_COOKIE: COOKIE,
       AWS_ACCESS_KEY_ID: 'test',
@@ -52,8 +52,8 @@ describe('the controller in the runtime client of Lambda', {
 
   before(async () => {
     epmd = await startEpmd()
-    folder = await temporaryFolder({ 'entry.mjs': ENTRY })
-    await bundle(folder.path, join(folder.path, 'entry.mjs'))
+    directory = await temporaryFolder({ 'entry.mjs': ENTRY })
+    await bundle(directory.path, join(directory.path, 'entry.mjs'))
     await Promise.all(
       NODES.map(async (name) => peers.push(await startErl({ name, cookie: COOKIE, epmdPort: epmd.port }))),
     )
@@ -63,7 +63,7 @@ describe('the controller in the runtime client of Lambda', {
     await lambda?.close()
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd?.stop()
-    await folder?.remove()
+    await directory?.remove()
   })
 
   it('connects five nodes without an agent in one call, and names a listed one that does not run', async (t) => {
@@ -87,7 +87,7 @@ describe('the controller in the runtime client of Lambda', {
     await until('no hidden connection', async () => (await answers('nodes(hidden)')) === '[]')
   })
 
-  it('takes out no node that the source omits', async (t) => {
+  it('removes no node that is missing from the source', async (t) => {
     const other = await startWith({ static: { nodes: NODES.slice(1) } })
     t.after(other.close)
     await call(other)
@@ -137,7 +137,7 @@ describe('the controller in the runtime client of Lambda', {
   it('fails with the cause if a node that runs stays outside', async (t) => {
     const late = await startErl({ name: LATE, cookie: 'another', epmdPort: epmd.port })
     t.after(() => late.kill())
-    await assert.rejects(call(), /late@127.* to accept the cookie/)
+    await assert.rejects(call(), /late@127.*cookie/)
     assert.equal(await answers('length(nodes())'), '4')
     assert.ok(!lambda.logs().includes(COOKIE))
   })

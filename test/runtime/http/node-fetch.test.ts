@@ -12,23 +12,22 @@ import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from '
 /** Asks a server with this certificate. */
 async function ask(t: TestContext, certificate: ServerCertificate, use: typeof fetch) {
   const { url, asked } = await serveTls(t, certificate, (_request, response) => void response.end('[]'))
-  const request = { part: 'web', target: url, timeoutMs: 60_000, maxBytes: 1_024 }
-  const answer = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
-  return { answer, asked, url }
+  const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
+  const reply = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
+  return { reply, asked, url }
 }
 
 describe('a request over https://', { skip: withoutTls }, () => {
   it('reaches a server only if a trusted CA signed its certificate, and says what to do otherwise', async (t) => {
     const { ca, otherCa } = certificateFiles()
     const trusted = await ask(t, 'good', fetchTrusting(ca))
-    assert.equal((await trusted.answer).text, '[]')
+    assert.equal((await trusted.reply).text, '[]')
     for (const use of [fetch, fetchTrusting(otherCa)]) {
-      const { answer, asked, url } = await ask(t, 'good', use)
-      const got = 'got a certificate that is not trusted'
-      await assert.rejects(answer, ({ code, message }: Error & { code: string }) => {
+      const { reply, asked, url } = await ask(t, 'good', use)
+      await assert.rejects(reply, ({ code, message }: Error & { code: string }) => {
         assert.equal(code, 'tls_untrusted')
-        assert.ok(message.startsWith(`[web] expected an answer of ${url}, ${got} (`), message)
-        assert.match(message, /\): set caFile to the certificate of the CA that signed it$/)
+        assert.ok(message.includes(url), message)
+        assert.match(message, /not trusted: [A-Z_]+.*caFile/)
         return true
       })
       assert.equal(asked(), 0)
@@ -38,29 +37,29 @@ describe('a request over https://', { skip: withoutTls }, () => {
   it('is not sent to a server whose certificate has expired or is for another host', async (t) => {
     const trusting = fetchTrusting(certificateFiles().ca)
     const expired = await ask(t, 'expired', trusting)
-    await assert.rejects(expired.answer, { code: 'tls_expired', message: /got a certificate that has expired: renew/ })
+    await assert.rejects(expired.reply, { code: 'tls_expired', message: /expired.*Renew/ })
     const elsewhere = await ask(t, 'elsewhere', trusting)
-    const message = /got a certificate for DNS:elsewhere\.test: use a name that the certificate has$/
-    await assert.rejects(elsewhere.answer, { code: 'tls_wrong_host', message })
+    const message = /is for DNS:elsewhere\.test/
+    await assert.rejects(elsewhere.reply, { code: 'tls_wrong_host', message })
     assert.deepEqual([expired.asked(), elsewhere.asked()], [0, 0])
   })
 
   it('to a server without TLS asks whether the address is http://', async (t) => {
     const { url } = await serveLoopback(t, () => undefined)
-    const request = { part: 'web', target: url.replace('http:', 'https:'), timeoutMs: 60_000, maxBytes: 1_024 }
+    const request = { target: url.replace('http:', 'https:'), timeoutMs: 60_000, maxBytes: 1_024 }
     const context = { fetch, signal: new AbortController().signal, now: () => 1_000 }
-    await assert.rejects(send(request, context), { code: 'unreachable', message: /is it an http:\/\/ address\?$/ })
+    await assert.rejects(send(request, context), { code: 'unreachable', message: /not TLS.*http:\/\// })
   })
 
   it('trusts a new CA as soon as the file has it', async (t) => {
     const { ca, otherCa } = certificateFiles()
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-ca-'))
-    t.after(() => rm(folder, { recursive: true }))
-    const caFile = join(folder, 'ca.pem')
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-ca-'))
+    t.after(() => rm(directory, { recursive: true }))
+    const caFile = join(directory, 'ca.pem')
     const trusting = fetchTrusting(caFile)
     const code = async () => {
-      const { answer } = await ask(t, 'good', trusting)
-      return await answer.then(
+      const { reply } = await ask(t, 'good', trusting)
+      return await reply.then(
         () => 'answered',
         (error: { code: string }) => error.code,
       )
@@ -89,13 +88,13 @@ describe('a request over https://', { skip: withoutTls }, () => {
     }
   })
 
-  it('gets a long answer compressed, as with the global fetch', async (t) => {
+  it('gets a long response compressed, as with the global fetch', async (t) => {
     const names = ['gzip', 'GZIP', 'x-gzip']
     const { url } = await serveTls(t, 'good', ({ headers }, response) => {
       assert.equal(headers['accept-encoding'], 'gzip')
       response.writeHead(200, { 'Content-Encoding': names.pop() }).end(gzipSync('[]'))
     })
-    const request = { part: 'web', target: url, timeoutMs: 60_000, maxBytes: 1_024 }
+    const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
     const context = {
       fetch: fetchTrusting(certificateFiles().ca),
       signal: new AbortController().signal,

@@ -23,9 +23,9 @@ async function compare(t: TestContext, { target, credentials = '', env, ...behav
   const url = proxy.url.replace('//', `//${credentials}`)
   const variables = { http_proxy: url, https_proxy: url, NODE_EXTRA_CA_CERTS: ca, ...env }
   const config = { topologies: { web: { sources: [{ http: { url: target, node: '{name}' } }] } } }
-  const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
-  t.after(() => folder.remove())
-  const { stdout } = await runCli(['look'], { cwd: folder.path, env: variables })
+  const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+  t.after(() => directory.remove())
+  const { stdout } = await runCli(['look'], { cwd: directory.path, env: variables })
   const requests = proxy.requests.splice(0)
   const byCurl = await new Promise<string>((resolve) => {
     const options = { env: { PATH: process.env.PATH, ...variables } }
@@ -58,13 +58,13 @@ describe('like curl, a source', { skip: missingPrograms('curl', 'openssl') }, ()
   it("refuses a proxy that has the server's certificate, and blames the proxy", async (t) => {
     for (const target of [plain, secure]) {
       const { stdout, requests } = await compare(t, { target, certificate: 'elsewhere' })
-      assert.match(stdout, /proxy_failed: .* certificate of the proxy 127\.0\.0\.1:\d+ \(https?_proxy\) .*ALTNAME/)
+      assert.match(stdout, /proxy_failed.* certificate of the proxy 127\.0\.0\.1:\d+ \(https?_proxy\) .*ALTNAME/)
       assert.deepEqual(requests, [])
     }
   })
 
   it('takes no 3xx for an open tunnel', async (t) => {
     const { stdout } = await compare(t, { target: secure, status: '300 Multiple Choices' })
-    assert.match(stdout, /proxy_failed: .* got 300 Multiple Choices/)
+    assert.match(stdout, /proxy_failed.*300 Multiple Choices/)
   })
 })

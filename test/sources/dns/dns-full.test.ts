@@ -16,17 +16,17 @@ async function listedAndMost(query: string[], kept: number) {
   }
   async function ask(question: DnsQuestion) {
     const answers = Array.from({ length: 8 }, (_, index) => ({ ...question, class: 'IN', data: `10.0.0.${index}` }))
-    const answer = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')
-    return { ...answer, hosts: answer.hosts.slice(0, kept) }
+    const reply = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')
+    return { ...reply, hosts: reply.hosts.slice(0, kept) }
   }
   const { members, most } = await lookUp(dnsOptionsSchema.parse({ query }), context, async () => ({ ask }))
   return [members?.length, most]
 }
 
-test('an answer stays full if a filter leaves out some of its hosts', async () => {
+test('a response stays full if a filter leaves out some of its hosts', async () => {
   assert.deepEqual(await listedAndMost(['web.test'], 5), [5, 5])
 })
 
-test('an answer stays full if another name has the same hosts', async () => {
+test('a response stays full if another name has the same hosts', async () => {
   assert.deepEqual(await listedAndMost(['web.test', 'all.test'], 8), [8, 8])
 })
