@@ -7,8 +7,6 @@ import { isOverdue, withTimeout } from './with-timeout.ts'
 
 /** The limits of one run. */
 export interface ProgramOptions {
-  /** @deprecated Unused: messages name the program. */
-  part?: string
   /** Kills the program; `runProgram` then rejects with the signal's reason. */
   signal: AbortSignal
   /** After this time the program is killed, in ms. */

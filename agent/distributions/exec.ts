@@ -22,7 +22,7 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
   const closing = new AbortController()
 
   async function list(): Promise<NodeName[]> {
-    const text = await runProgram(config.list, { part: 'exec', signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
+    const text = await runProgram(config.list, { signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
     const lines = text.split('\n').flatMap((line) => line.trim() || [])
     const names = lines.map((line) => readName(line) ?? line)
     // Do not skip a line without a name: it may be a connection, which would then look lost.
@@ -37,7 +37,7 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
 
   async function call(template: readonly string[], { node, address, signal }: PeerCommand): Promise<void> {
     const command = fillIn(template, { node, address })
-    await runProgram(command, { part: 'exec', signal, timeoutMs: CALL_TIMEOUT_MS, template })
+    await runProgram(command, { signal, timeoutMs: CALL_TIMEOUT_MS, template })
   }
 
   return {

@@ -237,7 +237,6 @@ export function createClient(options: ClientOptions): Client {
       const response = await send(
         {
           ...request,
-          part: 'function',
           target: `${path}${query}`,
           shown: path,
           headers: { ...authorization, ...second, ...headers },

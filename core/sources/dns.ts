@@ -113,15 +113,6 @@ export interface DnsResult {
 const NXDOMAIN = 3
 const RCODES: Readonly<Record<number, DnsRcodeName>> = { 1: 'FORMERR', 2: 'SERVFAIL', 4: 'NOTIMP', 5: 'REFUSED' }
 
-/** Creates the error of a DNS transport: `Expected <sentence>`. */
-export function dnsError(
-  code: ErrorCode,
-  sentence: string,
-  options?: { cause?: unknown; retryAfterMs?: number | undefined },
-): RollcallError {
-  return new RollcallError(code, `Expected ${sentence}`, options)
-}
-
 /** Whether `text` can be queried: printable ASCII, in the sizes of RFC 1035. */
 export function isDnsName(text: string): boolean {
   return DNS_NAME.test(text) && text.length <= (text.endsWith('.') ? 254 : 253)

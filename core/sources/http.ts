@@ -59,7 +59,7 @@ export const httpOptionsSchema = z
   )
 
 /** Creates the error for a response that lacks the value that `option` describes. `expected` is a noun phrase. */
-export function invalidResponse(expected: string, got: unknown, option: string): RollcallError {
+function invalidResponse(expected: string, got: unknown, option: string): RollcallError {
   return new RollcallError(
     'bad_answer',
     `Invalid response from the API: expected ${expected}, got ${excerpt(got)}. Check the ${option} option.`,

@@ -40,7 +40,6 @@ export const openDynamodbStore: OpenStore = async (given) => {
   const { now } = context
   const reader = createRowReader(given)
   const service = createAwsService({
-    part: 'registry',
     variable: 'DYNAMODB',
     env: process.env,
     open,

@@ -159,7 +159,7 @@ function shareConnection({ options: { url = '', caFile }, timeoutMs = STORE_TIME
   let last: Promise<unknown> = Promise.resolve()
 
   async function open(signal: AbortSignal): Promise<PostgresConnection> {
-    connection = await connectPostgres({ url, caFile }, { part: 'registry', timeoutMs, signal })
+    connection = await connectPostgres({ url, caFile }, { timeoutMs, signal })
     // An idle connection must not keep the process alive.
     const socket = connection.client.connection.stream as Socket
     socket.unref()
@@ -184,7 +184,7 @@ function shareConnection({ options: { url = '', caFile }, timeoutMs = STORE_TIME
     } catch (cause) {
       // Its transaction may be open.
       connection?.close()
-      throw explain(cause, { part: 'registry', host: connection?.host ?? '', url })
+      throw explain(cause, { host: connection?.host ?? '', url })
     } finally {
       signal.removeEventListener('abort', end)
     }

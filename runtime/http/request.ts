@@ -15,8 +15,6 @@ const DAY_MS = 86_400_000
 
 /** One HTTP request whose response is JSON. */
 export interface HttpRequest {
-  /** @deprecated Unused: messages name the URL. */
-  readonly part?: string
   /** The whole URL. It must not contain a secret. */
   readonly target: string
   /** The URL in messages. Set it if a part of the real one changes with each request. @default target */

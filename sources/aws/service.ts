@@ -28,8 +28,6 @@ interface AwsClient {
 
 /** How to load and name the client of one AWS service. */
 export interface AwsServiceOptions<Client> {
-  /** @deprecated Unused: messages name the operation. */
-  readonly part?: string
   /** The service in the name of the variable that sets its endpoint: `AWS_ENDPOINT_URL_<variable>`. */
   readonly variable: string
   /** Loads the package and makes a client. */

@@ -25,8 +25,6 @@ export interface PostgresConnection {
 
 /** The time limit and the lifetime of a connection. */
 export interface ConnectOptions {
-  /** @deprecated Unused: messages name the server. */
-  readonly part?: string
   /** How long all servers together may take to accept the connection, and one to answer a query, in ms. */
   readonly timeoutMs: number
   /** Ends the connection. */
@@ -174,7 +172,7 @@ function isNotAdmitted({ code, routine }: PostgresFailure): boolean {
 /**
  * Creates the error for a failed connection or query to the database at `url`, without its password. An error of rollcall stays as it is.
  */
-export function explain(cause: unknown, { host, url }: { part?: string; host: string; url: string }): RollcallError {
+export function explain(cause: unknown, { host, url }: { host: string; url: string }): RollcallError {
   if (cause instanceof RollcallError) return cause
   const { message = '', severity, code = '', syscall, path, transport } = cause as PostgresFailure
   // Logs print the cause too.

@@ -123,10 +123,7 @@ describe('the documents', () => {
     assert.ok(texts.join('').split(PLACEHOLDER).length > 4)
     assert.doesNotMatch(texts.join('\n'), /\b[0-9a-f]{64}\b/i)
     const raw = { topologies: { web: { sources: [] } }, auth: [{ name: 'agents', sha256: PLACEHOLDER }] }
-    assert.throws(
-      () => parseConfig(raw, { file: 'README.md', env }),
-      /expected 64 hexadecimal digits: rollcall token prints/,
-    )
+    assert.throws(() => parseConfig(raw, { file: 'README.md', env }), /64 hexadecimal digits.*rollcall token/)
   })
 
   test('the table in docs/reference/sources.md has every source as it is', async () => {
@@ -136,7 +133,7 @@ describe('the documents', () => {
   })
 
   test('the reference has what a source requires before its appendix, and the fine tuning in it', () => {
-    const [common = '', appendix = ''] = configurationPage().split('## Appendix')
+    const [common = '', appendix = ''] = configurationPage().split('## Advanced options')
     const placesOf = (text: string) => [common.includes(text), appendix.includes(text)]
     for (const text of ['`dns` | `query`', '`basename`', 'policy.grace`'])
       assert.deepEqual(placesOf(text), [true, false], text)
@@ -229,8 +226,8 @@ describe('the documents', () => {
     )
   })
 
-  test('every metric of an agent stands in docs/guides/operations.md', async () => {
-    const page = await readFile(new URL('docs/guides/operations.md', ROOT), 'utf8')
+  test('docs/reference/monitoring.md has every metric of an agent', async () => {
+    const page = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
     const names = metricsOf(createFakeView()).map(({ name }) => name)
     assert.ok(names.length > 10, names.join())
     assert.deepEqual(

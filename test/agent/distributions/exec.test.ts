@@ -110,7 +110,7 @@ test('if no process can be started, the call fails and the agent continues', () 
   const program = new URL('../../../runtime/run-program.ts', import.meta.url).href
   const script = `
     const { runProgram } = await import(${JSON.stringify(program)})
-    const run = () => runProgram(['true'], { part: 'test', signal: new AbortController().signal, timeoutMs: 60_000 })
+    const run = () => runProgram(['true'], { signal: new AbortController().signal, timeoutMs: 60_000 })
     const ends = await Promise.allSettled(Array.from({ length: 50 }, run))
     console.log(JSON.stringify([...new Set(ends.map(({ status, reason }) => reason?.code ?? status))].sort()))`
   const shell = ['-c', 'ulimit -n 50; exec "$0" --input-type=module -e "$1"', process.execPath, script]

@@ -106,7 +106,7 @@ async function leaveFigure(config: string, { root, folder }: Place): Promise<Fig
     const { user, system } = JSON.parse(await run(process.execPath, ['-r', meter, ...args], root))
     return (user + system) / 1_000
   }
-  const agent = await startAgent(config, { root, says: 'answers /healthz' })
+  const agent = await startAgent(config, { root, says: 'http server listening' })
   const subjects: number[] = []
   const floors: number[] = []
   try {

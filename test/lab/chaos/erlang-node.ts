@@ -52,7 +52,7 @@ export async function startErlang(options: NodeOptions): Promise<ChaosNode> {
       await peer.evaluate(WATCH)
       pids.set(part, peer.pid)
     } else {
-      const upAt = 'answers /healthz'
+      const upAt = 'http server listening'
       agent = await startRollcall(['--config', file, 'agent'], { host, onLog, upAt })
       pids.set(part, agent.pid)
     }

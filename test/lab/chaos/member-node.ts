@@ -26,14 +26,14 @@ export async function startMember(options: NodeOptions): Promise<ChaosNode> {
   function onLog(entry: LogEntry): void {
     follow(links, entry)
     const { node: of, msg, message, time } = entry
-    if (isOfMesh(of) && msg === 'a link ended') {
+    if (isOfMesh(of) && msg === 'connection ended') {
       losses.push({ at: Date.parse(String(time)), by: name, of, why: String(message) })
     }
     for (const listener of listeners) listener(entry)
   }
 
   async function start(): Promise<void> {
-    agent = await startRollcall(['--config', file, 'agent'], { host, onLog, upAt: 'is a node of the mesh' })
+    agent = await startRollcall(['--config', file, 'agent'], { host, onLog, upAt: 'node started' })
     pids.set('agent', agent.pid)
   }
 

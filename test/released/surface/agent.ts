@@ -16,7 +16,7 @@ export async function agentLines(): Promise<{ paths: string[]; metrics: string[]
     const text = await (await fetch(`${url}/metrics`)).text()
     const { detail } = (await (await fetch(`${url}/no-such-path`)).json()) as { detail: string }
     const [, paths = assert.fail(`expected a list of all paths, got ${detail}`)] =
-      /expected (.*), got/.exec(detail) ?? []
+      /Use one of (.*)\.$/.exec(detail) ?? []
     return { paths: paths.split(', ').map((path) => `agent GET ${path}`), metrics: metricLines(text) }
   } finally {
     ending.abort()
