@@ -11,7 +11,7 @@ if (major < 20 || (major === 20 && minor < 19)) {
 if (major < 22) await import('./shims.ts').then(({ installShims }) => installShims())
 const [, script = '', ...args] = process.argv
 const { HOME, XDG_CACHE_HOME = HOME && `${HOME}/.cache` } = process.env
-// Node keeps its compiled code here for the next start. Its default folder is in /tmp, where other users could place their own code.
+// Node caches its compiled code here for the next start. Its default directory is in /tmp, where other users could plant their own code.
 // Node.js 20 has no such cache.
 if (XDG_CACHE_HOME && !script.endsWith('.ts')) {
   process.getBuiltinModule('node:module').enableCompileCache?.(`${XDG_CACHE_HOME}/rollcall`)

@@ -33,6 +33,6 @@ export function installShims(): void {
   addIfMissing(Promise, 'withResolvers', withResolvers)
   addIfMissing(Map, 'groupBy', groupIntoMap)
   addIfMissing(Object, 'groupBy', groupIntoObject)
-  // Node.js 20 warns when more than ten waits share an AbortSignal, as those for the nodes of one cluster do.
+  // Node.js 20 warns when an AbortSignal has more than ten listeners, which happens with one pending operation for each node.
   if (getMaxListeners(new AbortController().signal) > 0) setMaxListeners(0)
 }

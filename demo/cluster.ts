@@ -15,7 +15,7 @@ export interface NodeView {
   readonly name: string
   /** Absent if the node does not run. */
   readonly pid?: number | undefined
-  /** The names of the nodes that it says it is connected to. Absent if it does not answer. */
+  /** The names of the nodes that it says it is connected to. Absent if it does not respond. */
   readonly links?: readonly string[] | undefined
 }
 
@@ -34,19 +34,19 @@ export const FUNCTION = 'function'
 
 /** Starts, kills and inspects the processes of the demo. No `start` waits for its process. */
 export interface Cluster {
-  /** Whether these are Erlang nodes, which one agent connects. JavaScript nodes are agents themselves. */
+  /** Whether these are Erlang nodes, which a controller connects. JavaScript nodes are agents themselves. */
   readonly isErlang: boolean
   /** Starts the discovery function, unless it runs. It keeps the port of its first start. Returns its command. */
   startFunction(): string | undefined
   /** Starts a node. The discovery function must have listened before. */
   start(name: string): void
-  /** Starts the agent for all nodes, unless it runs. Returns its command. */
+  /** Starts the controller, unless it is running. Returns its command. */
   startAgent(): string | undefined
   /** Kills a node or the function without a chance to leave, as in a crash. */
   kill(name: string): Promise<void>
   /** Asks each node for its connections. */
-  look(): Promise<NodeView[]>
-  lookAtFunction(): FunctionView
+  listNodes(): Promise<NodeView[]>
+  functionStatus(): FunctionView
   /** How the process of a node or the function ended, in words for a person. */
   endOf(name: string): string
   /** Stops all processes. */
@@ -61,8 +61,8 @@ const nodeOf = (name: string) => `${name}@${HOST}`
 /** Prepares the nodes `names`: Erlang nodes, or JavaScript nodes where there is no `erl`. Starts none of them. */
 export async function createCluster(names: readonly string[]): Promise<Cluster> {
   const isErlang = spawnSync('erl', ['-version']).status === 0
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-demo-'))
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-demo-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   // The nodes use no other epmd of this machine, and only they need the cookie.
   const epmd = await serveEpmd({ port: 0, addresses: [HOST], log: quiet })
   const cookie = randomUUID()
@@ -73,7 +73,7 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
 
   /** Writes a config and runs `rollcall` with it. Returns the command. */
   function run(name: string, command: string[], config: string, onLog: Required<DemoProgramOptions>['onLog']): string {
-    const file = join(folder, `${name}.yaml`)
+    const file = join(directory, `${name}.yaml`)
     writeFileSync(file, config)
     const args = [...command, '--config', file]
     const program = startProgram(args, { onLog })
@@ -83,7 +83,7 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
 
   function runAgent(name: string, node?: string): string {
     if (functionUrl === undefined) throw new TypeError('An agent needs the URL of the discovery function.')
-    const control = join(folder, `${name}.sock`)
+    const control = join(directory, `${name}.sock`)
     return run(name, ['agent'], agentConfig({ node, cookie, epmdPort: epmd.port, functionUrl, control }), (entry) => {
       if (entry['type'] === 'source_failed') failure = factOf(String(entry['msg']))
     })
@@ -91,7 +91,7 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
 
   function runErlang(name: string): void {
     const address = ['-kernel', 'inet_dist_use_interface', '{127,0,0,1}']
-    // Otherwise `erl` starts an epmd daemon, which stays for good if Ctrl-C has just freed the port.
+    // Otherwise `erl` starts an epmd daemon, which stays permanently if Ctrl-C has just freed the port.
     const args = ['-noinput', '-start_epmd', 'false', '-name', nodeOf(name), '-setcookie', cookie, ...address]
     const env = { ERL_EPMD_PORT: String(epmd.port), ERL_CRASH_DUMP_SECONDS: '0' }
     programs.set(name, startProgram(args, { file: 'erl', env }))
@@ -129,9 +129,9 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
       await programs.get(name)?.kill()
     },
 
-    look: () => Promise.all(names.map(viewOf)),
+    listNodes: () => Promise.all(names.map(viewOf)),
 
-    lookAtFunction: () => ({ pid: pidOf(FUNCTION), url: functionUrl, failure }),
+    functionStatus: () => ({ pid: pidOf(FUNCTION), url: functionUrl, failure }),
 
     endOf: (name) => programs.get(name)?.end ?? 'never started',
 

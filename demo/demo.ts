@@ -1,3 +1,5 @@
+// `npm run demo`: starts a small cluster on loopback, kills parts of it, and shows it recover. story.ts has the steps, cluster.ts manages the
+// processes, and screen.ts prints.
 import { once } from 'node:events'
 import { parseArgs } from 'node:util'
 import { durationMistake, parseDuration } from '../core/schema/duration.ts'
@@ -8,14 +10,14 @@ import { missing, playStory, stayLive } from './story.ts'
 
 const HELP = `npm run demo [-- --for 20s]
 
-Starts a discovery function, five Erlang nodes, and one agent that asks the function and connects the nodes. Kills a node and
-starts it again, then kills the function, and asks the nodes whether they are still connected. After that, kill processes
-yourself and watch. Without Erlang the nodes are JavaScript. Everything listens on loopback only, at free ports.
+Starts a discovery function, five Erlang nodes, and a controller that queries the function and connects the nodes. Kills and
+restarts a node, then kills the function, and asks the nodes whether they are still connected. After that, kill processes
+yourself and watch. Without Erlang the nodes are JavaScript. Everything listens on loopback only, on free ports.
 
   --for <duration>  stop after this time
   --help            print this help
 
-Exit codes: 0 done, also by Ctrl-C; 1 the cluster did not form or stay up; 2 wrong use.
+Exit codes: 0 success, or Ctrl-C; 1 the cluster did not form or stay up; 2 invalid arguments.
 NO_COLOR turns colours off.
 `
 const NAMES = ['ada', 'bob', 'cyd', 'dee', 'eve']
@@ -45,12 +47,12 @@ async function run(forMs: number | undefined): Promise<void> {
   const cluster = await createCluster(NAMES)
   const screen = openScreen(process.stdout)
   const stage = { cluster, names: NAMES, screen, signal }
-  let isHealed = false
+  let hasRecovered = false
 
   async function play(): Promise<void> {
     try {
       await playStory(stage)
-      isHealed = true
+      hasRecovered = true
       await stayLive(stage)
     } catch (error) {
       if (!signal.aborted) throw error
@@ -59,12 +61,12 @@ async function run(forMs: number | undefined): Promise<void> {
 
   try {
     await Promise.race([play(), ended])
-    if (isHealed || signal.reason !== TIME_IS_UP) return
-    const gaps = missing(await cluster.look()).join(', ') || 'only time'
-    throw new AnyCodeError('not_healed', `[demo] expected a mesh that formed and healed in time, missing: ${gaps}`)
+    if (hasRecovered || signal.reason !== TIME_IS_UP) return
+    const gaps = missing(await cluster.listNodes()).join(', ') || 'all nodes are connected, but steps remain'
+    throw new AnyCodeError('not_healed', `The time ran out before the cluster had formed and recovered: ${gaps}.`)
   } finally {
     await cluster.end()
-    screen.tell('ended: all that it started has stopped')
+    screen.tell('done: all demo processes have stopped')
   }
 }
 
@@ -91,6 +93,6 @@ function readOptions(args: string[]): { help: boolean; forMs: number | undefined
     }
     return { help: values.help ?? false, forMs }
   } catch (cause) {
-    throw new RollcallError('usage', `[demo] ${(cause as Error).message}\n\n${HELP}`, { cause })
+    throw new RollcallError('usage', `${(cause as Error).message}\n\n${HELP}`, { cause })
   }
 }

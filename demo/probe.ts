@@ -6,12 +6,12 @@ import type { NodeName } from '../core/model/node-name.ts'
 
 /** A hidden node, like a remote shell. Its connections do not make other nodes connect to each other. */
 export interface Probe {
-  /** The result of `nodes(connected)` on that node. Undefined if the node does not answer, because it is starting or has stopped. */
+  /** The result of `nodes(connected)` on that node. Undefined if the node does not respond, because it is starting or has stopped. */
   linksOf(node: NodeName): Promise<NodeName[] | undefined>
   stop(): Promise<void>
 }
 
-// A healthy node answers in a few ms. One that stops may not answer at all.
+// A healthy node responds in a few ms. One that is stopping may not respond at all.
 const TIMEOUT_MS = 1_000
 
 /** Starts the probe under this name, registered with the epmd at `epmdPort`. */

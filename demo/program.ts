@@ -1,3 +1,4 @@
+// Runs one child process of the demo and parses its log.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -20,13 +21,13 @@ export interface Program {
 export interface DemoProgramOptions {
   /** Called with each line of the log. */
   readonly onLog?: (entry: Record<string, unknown>) => void
-  /** Another program than `rollcall`. */
+  /** The program to run. @default rollcall */
   readonly file?: string
   readonly env?: NodeJS.ProcessEnv
 }
 
 const CLI = fileURLToPath(new URL('../cli/main.ts', import.meta.url))
-// Much longer than a member needs: it takes its name out of epmd and exits, within milliseconds.
+// Much longer than a JavaScript node needs: it takes its name out of epmd and exits, within milliseconds.
 const STOP_TIMEOUT_MS = 5_000
 
 /** Starts `rollcall` with these arguments. The process is killed when this one exits. */
@@ -36,14 +37,14 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
     stdio: ['ignore', 'ignore', 'pipe'],
     // A process group of its own: Ctrl-C then reaches only the demo, which stops the others in order.
     detached: true,
-    // By default a member that serves epmd listens on every interface, as epmd does. The demo needs only loopback.
+    // By default a JavaScript node that serves epmd listens on every interface, as epmd does. The demo needs only loopback.
     env: { ...process.env, ERL_EPMD_ADDRESS: '127.0.0.1', ...env },
   })
   const ended = once(child, 'exit')
-  let lastWords = 'it said nothing'
+  let lastLine = 'no log output'
   createInterface({ input: child.stderr }).on('line', (line) => {
     const entry = parseLog(line)
-    lastWords = typeof entry?.['msg'] === 'string' ? entry['msg'] : line
+    lastLine = typeof entry?.['msg'] === 'string' ? entry['msg'] : line
     if (entry !== undefined) onLog?.(entry)
   })
   const kill = () => child.kill('SIGKILL')
@@ -56,7 +57,7 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
       return child.exitCode === null && child.signalCode === null
     },
     get end() {
-      return child.signalCode ?? `exit code ${child.exitCode}, ${lastWords}`
+      return child.signalCode ?? `exit code ${child.exitCode}, ${lastLine}`
     },
     async kill() {
       kill()
@@ -71,7 +72,7 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
   }
 }
 
-/** Undefined if the line is no JSON: config errors and crashes are printed as text, and a kill may cut a line. */
+/** Undefined if the line is not JSON: config errors and crashes are printed as text, and a kill may truncate a line. */
 function parseLog(line: string): Record<string, unknown> | undefined {
   try {
     return JSON.parse(line)

@@ -1,3 +1,4 @@
+// Prints the demo's narration and its connection matrix.
 import { styleText } from 'node:util'
 import type { NodeView } from './cluster.ts'
 
@@ -23,7 +24,7 @@ export function openScreen(output: NodeJS.WriteStream): Screen {
   }
 
   return {
-    // What a pipe gets is read later.
+    // Nobody watches a pipe live, so the pauses are short.
     readingMs: output.isTTY ? 1_500 : 300,
     tell(sentence) {
       const seconds = ((performance.now() - startedAt) / 1_000).toFixed(1)
@@ -32,7 +33,7 @@ export function openScreen(output: NodeJS.WriteStream): Screen {
     show(nodes) {
       const names = nodes.map(({ name }) => name)
       const rows = nodes.map((node) => {
-        if (node.pid === undefined) return `${node.name}  ${paint('red', 'does not run')}`
+        if (node.pid === undefined) return `${node.name}  ${paint('red', 'not running')}`
         return `${node.name}  pid ${String(node.pid).padEnd(7)}  ${names.map((peer) => cell(node, peer)).join(' ')}`
       })
       const lines = [`${' '.repeat(18)}${names.join(' ')}`, ...rows]

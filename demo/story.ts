@@ -13,8 +13,8 @@ export interface Stage {
   readonly signal: AbortSignal
 }
 
-// How often to ask for the connections. The times in the story are as exact as this.
-const LOOK_MS = 100
+// How often to ask for the connections. The times in the story are only as precise as this.
+const POLL_MS = 100
 
 /**
  * Starts the discovery function, the nodes and the agent. Kills a node and starts it again, then kills the function. Rejects if running nodes
@@ -23,34 +23,37 @@ const LOOK_MS = 100
 export async function playStory(stage: Stage): Promise<void> {
   await openFunction(stage)
   await startNodes(stage)
-  await gather(stage, 'connected')
+  await waitUntilConnected(stage, 'connected')
   await pause(stage)
   await killNode(stage)
   await pause(stage)
   await killFunction(stage)
 }
 
-/** Starts again what a user kills, until the signal aborts. */
+/** Restarts whatever the user kills, until the signal aborts. */
 export async function stayLive(stage: Stage): Promise<never> {
   const { cluster, screen } = stage
   startFunction(stage)
-  screen.tell('now kill -9 one of the pids yourself, and watch. Ctrl-C ends it')
+  screen.tell('now kill -9 one of the pids yourself, and watch. Press Ctrl-C to exit')
   for (;;) {
-    const nodes = await follow(stage, (nodes) => stopped(nodes).length > 0 || startAgent(stage) || !hasFunction(stage))
+    const nodes = await pollUntil(
+      stage,
+      (nodes) => stopped(nodes).length > 0 || startAgent(stage) || !hasFunction(stage),
+    )
     if (!hasFunction(stage)) {
       screen.tell(`the discovery function stopped: ${cluster.endOf(FUNCTION)}`)
       await pause(stage)
       startFunction(stage)
     }
-    for (const name of stopped(nodes)) screen.tell(`${name} stopped, and not by this demo: ${cluster.endOf(name)}`)
-    if (stopped(nodes).length > 0) await heal(stage)
+    for (const name of stopped(nodes)) screen.tell(`${name} was stopped from outside the demo: ${cluster.endOf(name)}`)
+    if (stopped(nodes).length > 0) await recover(stage)
   }
 }
 
 /** Says why the nodes are not all connected to each other. Empty if they are. */
 export function missing(nodes: readonly NodeView[]): string[] {
   return nodes.flatMap(({ name, pid, links = [] }) => {
-    if (pid === undefined) return [`${name} does not run`]
+    if (pid === undefined) return [`${name} is not running`]
     const gaps = nodes.filter((peer) => peer.name !== name && !links.includes(peer.name))
     return gaps.map((peer) => `${name} is not connected to ${peer.name}`)
   })
@@ -59,42 +62,43 @@ export function missing(nodes: readonly NodeView[]): string[] {
 async function openFunction(stage: Stage): Promise<void> {
   const { cluster, screen } = stage
   startFunction(stage)
-  await follow(stage, () => cluster.lookAtFunction().url !== undefined || !hasFunction(stage))
-  const { url } = cluster.lookAtFunction()
+  await pollUntil(stage, () => cluster.functionStatus().url !== undefined || !hasFunction(stage))
+  const { url } = cluster.functionStatus()
   if (url === undefined) {
-    throw new AnyCodeError('not_healed', `[demo] The discovery function did not start: ${cluster.endOf(FUNCTION)}`)
+    throw new AnyCodeError('not_healed', `The discovery function did not start: ${cluster.endOf(FUNCTION)}`)
   }
   screen.tell(`it lists the nodes at ${url}/v1/topologies/demo/members`)
 }
 
 async function startNodes(stage: Stage): Promise<void> {
   const { cluster, names, screen } = stage
-  if (cluster.isErlang) screen.tell(`starts ${names.length} Erlang nodes. They know neither rollcall nor each other`)
+  if (cluster.isErlang)
+    screen.tell(`starting ${names.length} plain Erlang nodes, which know nothing about rollcall or each other`)
   else {
     screen.tell('erl is not in the PATH, so the nodes are JavaScript. Install Erlang to see Erlang nodes')
-    screen.tell(`starts ${names.length} JavaScript nodes. Each has a built-in agent that asks the function`)
+    screen.tell(`starting ${names.length} JavaScript nodes. Each has a built-in agent that queries the function`)
   }
   for (const name of names) cluster.start(name)
   if (!cluster.isErlang) return
-  screen.show(await follow(stage, haveAnswered))
+  screen.show(await pollUntil(stage, haveResponded))
   await pause(stage)
 }
 
 async function killNode(stage: Stage): Promise<void> {
-  const [first] = await follow(stage, () => true)
+  const [first] = await pollUntil(stage, () => true)
   if (first === undefined) return
-  stage.screen.tell(`kills ${first.name}: kill -9 ${first.pid}`)
+  stage.screen.tell(`killing ${first.name}: kill -9 ${first.pid}`)
   await stage.cluster.kill(first.name)
-  await heal(stage)
+  await recover(stage)
 }
 
 async function killFunction(stage: Stage): Promise<void> {
   const { cluster, screen } = stage
-  screen.tell(`kills the discovery function: kill -9 ${cluster.lookAtFunction().pid}`)
+  screen.tell(`killing the discovery function: kill -9 ${cluster.functionStatus().pid}`)
   await cluster.kill(FUNCTION)
   // Until an agent has noticed, connections that stay prove nothing.
-  await follow(stage, () => !startAgent(stage) && cluster.lookAtFunction().failure !== undefined)
-  screen.tell(`lookups now fail: ${cluster.lookAtFunction().failure}`)
+  await pollUntil(stage, () => !startAgent(stage) && cluster.functionStatus().failure !== undefined)
+  screen.tell(`lookups now fail: ${cluster.functionStatus().failure}`)
   const nodes = await requireConnected(stage)
   screen.tell('the cluster stays up: each node says that it is still connected to all the others')
   screen.show(nodes)
@@ -102,36 +106,36 @@ async function killFunction(stage: Stage): Promise<void> {
 }
 
 /** Checks that the other nodes stay connected, then starts the stopped ones again. */
-async function heal(stage: Stage): Promise<void> {
+async function recover(stage: Stage): Promise<void> {
   const { cluster, screen } = stage
   const nodes = await requireConnected(stage)
   const gone = stopped(nodes)
   if (gone.length < nodes.length) screen.tell('the others are still connected to each other')
   screen.show(nodes)
-  screen.tell(`starts ${gone.join(' and ')} again`)
+  screen.tell(`restarting ${gone.join(' and ')}`)
   for (const name of gone) cluster.start(name)
-  await gather(stage, 'whole again')
+  await waitUntilConnected(stage, 'reconnected')
 }
 
-/** Asks the running nodes for a while, and rejects if two of them are not connected. Returns their last answers. */
+/** Asks the running nodes for a while, and rejects if two of them are not connected. Returns their last responses. */
 function requireConnected(stage: Stage): Promise<NodeView[]> {
   const until = performance.now() + stage.screen.readingMs
-  return follow(stage, (nodes) => {
-    // A node that does not answer may have been killed a moment ago. It counts neither as connected nor as lost.
-    if (!haveAnswered(nodes)) return false
+  return pollUntil(stage, (nodes) => {
+    // A node that does not respond may have been killed a moment ago. It counts neither as connected nor as lost.
+    if (!haveResponded(nodes)) return false
     const [gap] = missing(nodes.filter(({ pid }) => pid !== undefined))
-    if (gap !== undefined) throw new AnyCodeError('not_healed', `[demo] The cluster did not stay up: ${gap}.`)
+    if (gap !== undefined) throw new AnyCodeError('not_healed', `The cluster did not stay up: ${gap}.`)
     return performance.now() >= until
   })
 }
 
-/** Waits until all nodes are connected. Starts those processes again that end meanwhile. */
-async function gather(stage: Stage, how: string): Promise<void> {
+/** Waits until all nodes are connected. Restarts any process that exits meanwhile. */
+async function waitUntilConnected(stage: Stage, how: string): Promise<void> {
   const { cluster, screen } = stage
   const startedAt = performance.now()
   for (;;) {
     startFunction(stage)
-    const nodes = await follow(stage, (nodes) => {
+    const nodes = await pollUntil(stage, (nodes) => {
       startAgent(stage)
       return stopped(nodes).length > 0 || missing(nodes).length === 0 || !hasFunction(stage)
     })
@@ -140,7 +144,7 @@ async function gather(stage: Stage, how: string): Promise<void> {
       return screen.show(nodes)
     }
     for (const name of stopped(nodes)) {
-      screen.tell(`${name} ended, and starts again: ${cluster.endOf(name)}`)
+      screen.tell(`${name} exited, and is restarted: ${cluster.endOf(name)}`)
       cluster.start(name)
     }
     await pause(stage)
@@ -151,23 +155,24 @@ async function gather(stage: Stage, how: string): Promise<void> {
 function startFunction({ cluster, screen, signal }: Stage): void {
   signal.throwIfAborted()
   const command = cluster.startFunction()
-  if (command !== undefined) screen.tell(`starts the discovery function: ${command}`)
+  if (command !== undefined) screen.tell(`starting the discovery function: ${command}`)
 }
 
-/** Starts the agent for all nodes if it does not run. Returns whether it did. */
+/** Starts the controller if it is not running. Returns whether it did. */
 function startAgent({ cluster, screen }: Stage): boolean {
   const command = cluster.startAgent()
-  if (command !== undefined) screen.tell(`starts one agent, which asks the function and connects them: ${command}`)
+  if (command !== undefined)
+    screen.tell(`starting a controller, which queries the function and connects the nodes: ${command}`)
   return command !== undefined
 }
 
 /** Asks for the connections until `isReached` is true for them. */
-async function follow({ cluster, signal }: Stage, isReached: (nodes: NodeView[]) => boolean): Promise<NodeView[]> {
+async function pollUntil({ cluster, signal }: Stage, isReached: (nodes: NodeView[]) => boolean): Promise<NodeView[]> {
   for (;;) {
-    const nodes = await cluster.look()
+    const nodes = await cluster.listNodes()
     signal.throwIfAborted()
     if (isReached(nodes)) return nodes
-    await setTimeout(LOOK_MS, undefined, { signal })
+    await setTimeout(POLL_MS, undefined, { signal })
   }
 }
 
@@ -175,6 +180,6 @@ async function pause({ screen, signal }: Stage): Promise<void> {
   await setTimeout(screen.readingMs, undefined, { signal })
 }
 
-const hasFunction = ({ cluster }: Stage) => cluster.lookAtFunction().pid !== undefined
-const haveAnswered = (nodes: readonly NodeView[]) => nodes.every(({ pid, links }) => pid === undefined || links)
+const hasFunction = ({ cluster }: Stage) => cluster.functionStatus().pid !== undefined
+const haveResponded = (nodes: readonly NodeView[]) => nodes.every(({ pid, links }) => pid === undefined || links)
 const stopped = (nodes: readonly NodeView[]) => nodes.flatMap(({ name, pid }) => (pid === undefined ? [name] : []))

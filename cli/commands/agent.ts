@@ -1,29 +1,30 @@
+// `rollcall agent`: runs the agent of agent/agent.ts as a process. It adds what a library must not do: V8 flags, signal handlers and a default socket.
 import { resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { createAgent } from '../../agent/agent.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, openToDial } from '../shared/load-config.ts'
+import { type CommonOptions, loadAgentConfig } from '../shared/load-config.ts'
 import { untilSignal } from '../shared/signal.ts'
 
 const NO_CONTROL =
-  '[agent] expected a folder of this user for the control socket, got none: rollcall leave cannot reach this agent; set agent.control'
+  'cannot create a private directory for the control socket, so rollcall leave cannot reach this agent; set agent.control'
 
-/** Keeps this node in its mesh until SIGINT or SIGTERM. */
-export async function agent(given: CommonOptions): Promise<number> {
+/** Runs a controller, a sidecar or a JavaScript node until SIGINT or SIGTERM. */
+export async function agent(options: CommonOptions): Promise<number> {
   // V8 otherwise doubles the space for new objects when many nodes connect at once, and keeps it: 20 MB of 110 for 100 nodes.
   setFlagsFromString('--semi-space-growth-factor=1')
   // It also lets the heap grow to four times the live data before it collects, and keeps those pages: another 30 MB.
   setFlagsFromString('--heap-growing-percent=50')
-  const { config, log } = await openToDial(given)
+  const { config, log } = await loadAgentConfig(options)
   const sources = Object.entries(config.topologies).map(([name, { sources }]) => [name, sources.map(({ id }) => id)])
   const { node } = config
   log.info(
-    { version: VERSION, node, config: resolve(given.config), topologies: Object.fromEntries(sources) },
-    'the agent starts',
+    { version: VERSION, node, config: resolve(options.config), topologies: Object.fromEntries(sources) },
+    'agent starting',
   )
   const signalled = untilSignal(log)
-  const control = findControl(config, given.config, { makesFolder: true })
+  const control = findControl(config, options.config, { createsDirectory: true })
   if (control === undefined) log.warn({ type: 'control_failed' }, NO_CONTROL)
   const exports = wantsOtlp(process.env) && {
     exportMetrics: (await import('../../agent/status/otlp.ts')).exportMetrics,

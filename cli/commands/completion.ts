@@ -1,3 +1,4 @@
+// `rollcall completion`: generates shell completion scripts from the declarations in program.ts, so that they cannot go out of date.
 import type { Command, Option } from 'commander'
 
 const SCRIPTS = { bash, zsh, fish }
@@ -8,7 +9,7 @@ interface CompletedCommand {
   readonly description: string
   /** The options of the command, and those that every command has. */
   readonly options: readonly Option[]
-  /** The possible arguments, as the names of the shells for `completion`. */
+  /** The allowed arguments, such as the shell names for `completion`. */
   readonly choices: readonly string[]
 }
 

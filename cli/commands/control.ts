@@ -1,19 +1,20 @@
+// `rollcall discover`, `pause` and `resume`: commands that are sent to the running agent over its control socket.
 import { RollcallError } from '../../core/common/error.ts'
 import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
+import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
-/** Has the running agent query its sources and dial every peer now. Prints the connections and the failures. Returns 1 if anything failed. */
-export async function discover(given: CommonOptions): Promise<number> {
-  const { connected, errors } = (await order(given, 'discover')) as Discovery
-  if (given.json) printJson({ connected, errors })
+/** Makes the running agent query its sources and dial every peer now. Prints the connections and the failures. Returns 1 if anything failed. */
+export async function discover(options: CommonOptions): Promise<number> {
+  const { connected, errors } = (await sendToAgent(options, 'discover')) as Discovery
+  if (options.json) printJson({ connected, errors })
   else printLines(describeDiscovery({ connected, errors }))
   return errors.length === 0 ? 0 : 1
 }
 
-/** Gives a line for each connected node, and one for each failure with the node or the source that it is about. */
+/** Returns a line for each connected node, and one for each failure with its node or source. */
 export function describeDiscovery({ connected, errors }: Discovery): string[] {
   const count = `${connected.length} ${connected.length === 1 ? 'node is' : 'nodes are'} connected`
   const failures = errors.map(({ topology, source, node, message }) => {
@@ -23,23 +24,23 @@ export function describeDiscovery({ connected, errors }: Discovery): string[] {
   return [count, ...connected.map((node) => `  ${node}`), ...failures]
 }
 
-/** Has the running agent change no connection until {@link resume}. It goes on querying its sources. */
-export async function pause(given: CommonOptions): Promise<number> {
-  await order(given, 'pause')
+/** Stops the running agent from changing connections until {@link resume}. It keeps querying its sources. */
+export async function pause(options: CommonOptions): Promise<number> {
+  await sendToAgent(options, 'pause')
   return 0
 }
 
-/** Has a paused agent connect and disconnect again. */
-export async function resume(given: CommonOptions): Promise<number> {
-  await order(given, 'resume')
+/** Resumes a paused agent. */
+export async function resume(options: CommonOptions): Promise<number> {
+  await sendToAgent(options, 'resume')
   return 0
 }
 
-async function order(given: CommonOptions, name: ControlCommand): Promise<unknown> {
-  const { config } = await openAsNode(given)
-  const control = findControl(config, given.config)
-  const answer = control && (await sendCommand(control, name))
-  if (answer !== undefined) return answer
-  const message = `[${name}] expected a running agent on ${control ?? 'a control socket'}, got none: start rollcall agent as this user with this config, or restart one of an older version`
+async function sendToAgent(options: CommonOptions, name: ControlCommand): Promise<unknown> {
+  const { config } = await loadNodeConfig(options)
+  const control = findControl(config, options.config)
+  const response = control && (await sendCommand(control, name))
+  if (response !== undefined) return response
+  const message = `Cannot send ${name}: no agent is listening on ${control ?? 'a control socket'}. Start rollcall agent as this user with this config. If an older version is running, restart it with this one.`
   throw new RollcallError('agent_unreachable', message)
 }

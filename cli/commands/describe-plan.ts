@@ -1,3 +1,4 @@
+// Formats the output of `rollcall plan`.
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PlanEvent, PlanTopology } from '../../core/plan/types.ts'
@@ -7,7 +8,7 @@ import type { PeerReport } from '../../agent/loop/peer-states.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeReason, type StepReason } from '../../agent/status/plan-reasons.ts'
 import type { KnownLinks } from './known-links.ts'
-import { describeOutcome } from './look.ts'
+import { describeOutcome } from './lookup.ts'
 
 /** What a plan was made from. */
 export interface PlanSummary {
@@ -30,8 +31,8 @@ interface Step {
 
 /** Describes a plan for a person: the connections, each topology with its sources, then a line for each step. */
 export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
-  const { self, isController, peers, known, topologies: asked, stateFile } = summary
-  const topologies = Object.entries(asked).flatMap(([topology, { policy, observations }]) => {
+  const { self, isController, peers, known, topologies: inputs, stateFile } = summary
+  const topologies = Object.entries(inputs).flatMap(([topology, { policy, observations }]) => {
     const formed = plan.topologies[topology]?.formed === true
     const threshold = formed || policy.minPeers === undefined ? '' : `; minPeers is ${policy.minPeers}`
     return [
@@ -41,7 +42,7 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
   })
   const steps = describeSteps(plan, summary)
   const notes = [
-    // The lines of the sources have their failures.
+    // Source failures are already on the source lines.
     ...plan.events.filter(({ type }) => type !== 'member_listed' && type !== 'source_failed').map(describeNote),
     ...describeUnexpectedNodes(known).map(({ message }) => message),
   ]
@@ -54,7 +55,7 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
   ]
 }
 
-/** The message of an event says "it", so its node or source comes first. */
+/** An event's message may not name its node or source, so that comes first. */
 function describeNote({ source, node = source, message }: PlanEvent): string {
   return node === undefined ? message : `${node}: ${message}`
 }
@@ -63,8 +64,8 @@ function describeLinks({ isController, known: { links, by, unknown } }: PlanSumm
   const among = groups > 1 ? ` within ${groups} groups` : ' to each other'
   const count = `${links.length} ${links.length === 1 ? 'node is' : 'nodes are'}`
   if (by !== undefined) return `${by} that ${count} connected${isController ? among : ''}`
-  if (links.length > 0) return `assuming links to ${links.join()}`
-  return `assuming no links, because ${unknown ?? '--connected lists none'}`
+  if (links.length > 0) return `assuming connections to ${links.join()}`
+  return `assuming no connections, because ${unknown ?? '--connected lists none'}`
 }
 
 function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
@@ -77,19 +78,21 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
     observations.flatMap(({ source, outcome }) => (outcome === 'failed' ? source : [])),
   )
   return [
-    ...(plan.paused ? [line('paused', 'the agent changes no connection until rollcall resume')] : []),
+    ...(plan.paused ? [line('paused', 'no connections change until you run rollcall resume')] : []),
     ...plan.connect.map((step) => describeStep('connect', step)),
     ...plan.disconnect.map((step) => describeStep('disconnect', step)),
     ...plan.hold.map((step) => describeStep('hold', step)),
-    ...(plan.leave ? [line('leave', `${self}  it was asked to leave, must stay out, or is no longer listed`)] : []),
+    ...(plan.leave
+      ? [line('leave', `${self}  was asked to leave, is kept out of the cluster, or is no longer listed`)]
+      : []),
     ...(failed.length > 0
-      ? [line('unknown', `${listNames([...new Set(failed)])} failed, so this plan may lack nodes to connect`)]
-      : describeUnnoticed(plan, summary)),
+      ? [line('unknown', `${listNames([...new Set(failed)])} failed, so there may be more nodes to connect`)]
+      : describeNewlyMissing(plan, summary)),
   ]
 }
 
-/** Names the connected members that the agent takes for listed, and this lookup does not list. The list or the config has just changed. */
-function describeUnnoticed({ disconnect, hold }: AgentPlan, { peers, topologies }: PlanSummary): string[] {
+/** Lists the connected nodes that the agent still considers listed, but that this lookup did not return. The list or the config has just changed. */
+function describeNewlyMissing({ disconnect, hold }: AgentPlan, { peers, topologies }: PlanSummary): string[] {
   const observations = Object.values(topologies).flatMap((topology) => topology.observations)
   // A partial or truncated response says nothing about the nodes that it lacks.
   if (observations.some(({ outcome, members, most }) => outcome !== 'complete' || members.length === most)) return []
@@ -98,7 +101,7 @@ function describeUnnoticed({ disconnect, hold }: AgentPlan, { peers, topologies 
   )
   return peers
     .filter(({ node, state }) => state === 'connected' && !explained.has(node))
-    .map(({ node }) => line('unlisted', `${node}  connected, but this lookup does not list it`))
+    .map(({ node }) => line('unlisted', `${node}  connected, but missing from this lookup`))
 }
 
 function line(action: string, text: string): string {

@@ -1,17 +1,17 @@
 import type { IncomingMessage } from 'node:http'
 import { printableJson } from '../../core/common/excerpt.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
-import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
+import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printLines } from '../shared/print.ts'
 import { requestReport } from '../shared/running-agent.ts'
 import { describeEvent } from './status.ts'
 
-/** Prints each event of the running agent from now on, a line each, until Ctrl-C or until the agent stops. */
-export async function events(given: CommonOptions): Promise<number> {
-  const { config } = await openAsNode(given)
-  const response = await requestReport('/v1/events', { config, file: given.config })
+/** Prints each event of the running agent from now on, one per line, until Ctrl-C or until the agent stops. */
+export async function events(options: CommonOptions): Promise<number> {
+  const { config } = await loadNodeConfig(options)
+  const response = await requestReport('/v1/events', { config, file: options.config })
   for await (const line of linesOf(response)) {
-    if (given.json) process.stdout.write(`${printableJson(line)}\n`)
+    if (options.json) process.stdout.write(`${printableJson(line)}\n`)
     else printLines([describeLine(JSON.parse(line) as RecentEvent)])
   }
   return 0
@@ -26,7 +26,7 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
       yield* lines
     }
   } catch (error) {
-    // An agent that stops closes its connections. That is the end of its events, and no error.
+    // An agent that stops closes its connections. That ends the stream, and is not an error.
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error
   }
 }

@@ -1,4 +1,4 @@
-// Without a running agent, `rollcall plan` asks the nodes themselves, over hidden connections that end at once.
+// Without a running agent, `rollcall plan` asks the nodes themselves, over short-lived hidden connections.
 import type { BeamConfig, Config } from '../../core/config/config.ts'
 import type { Plan, PlanTopology } from '../../core/plan/types.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
@@ -10,17 +10,17 @@ import type { DialFailure } from '../../agent/loop/dialler.ts'
 import { configuredGroups } from '../../agent/loop/groups.ts'
 import { addressesIn } from '../../agent/loop/planned-members.ts'
 import { forEachNode } from '../doctor/concurrency.ts'
-import { askLinks } from '../doctor/node.ts'
+import { queryLinks } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { probePeer } from '../doctor/peers.ts'
-import { planAnew } from '../doctor/sources.ts'
+import { planFromScratch } from '../doctor/sources.ts'
 
 /** The connections that a plan begins with. */
 export interface KnownLinks {
   readonly links: readonly NodeName[]
-  /** Who listed them. Absent if they are assumed. */
+  /** Who reported them. Undefined if they are assumed. */
   readonly by?: 'its agent says' | 'the node says' | 'the nodes say'
-  /** Why nobody did. */
+  /** Why nobody could report them. */
   readonly unknown?: string
   /** Why a node refuses or cannot be reached. */
   readonly failures?: ReadonlyMap<NodeName, DialFailure>
@@ -33,14 +33,14 @@ export interface KnownLinks {
 type NodeConfig = Config & { readonly node: NodeName }
 type DialTarget = Pick<Plan['connect'][number], 'node' | 'address'>
 
-// These say nothing against a node. It is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
+// These errors do not mean that a real dial would fail: the node is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
 const INCONCLUSIVE: ReadonlySet<string> = new Set(['rpc_failed', 'name_in_use', 'timeout'])
 
 /**
  * Asks the node for its connections, or for a controller all nodes that the sources or the state `before` know. Also finds out which of the
  * unconnected nodes would refuse a dial.
  */
-export async function askNodes(
+export async function queryNodes(
   topologies: Record<string, PlanTopology>,
   { config, before }: { config: NodeConfig; before: State | undefined },
 ): Promise<KnownLinks> {
@@ -48,13 +48,13 @@ export async function askNodes(
   if (distribution === undefined) return { links: [] }
   const beam = 'beam' in distribution ? distribution.beam : undefined
   const targets = targetsOf(topologies, { config, before })
-  if (beam?.mode === 'controller') return await askCluster(targets, { config, beam })
-  const known = await askOwnNode(config, distribution)
+  if (beam?.mode === 'controller') return await queryCluster(targets, { config, beam })
+  const known = await queryLocalNode(config, distribution)
   if (beam === undefined) return known
   const unconnected = targets.filter(({ node }) => !known.links.includes(node))
   const probe = (target: DialTarget) => probePeer(target, { self: config.node, beam, env: process.env })
   const errors = await forEachNode(unconnected, probe, () => undefined)
-  // The probe has another name than the node, which an allow list may admit.
+  // The probe uses a different name than the local node, which an allow list may still admit.
   const refusals = errors.map((error) => (error?.code === 'not_allowed' ? undefined : error))
   return { ...known, failures: failuresOf(unconnected.map(({ node }, index) => [node, refusals[index]])) }
 }
@@ -63,7 +63,7 @@ function targetsOf(
   topologies: Record<string, PlanTopology>,
   { config, before }: { config: NodeConfig; before: State | undefined },
 ): DialTarget[] {
-  const { connect } = planAnew(topologies, { config, links: [] })
+  const { connect } = planFromScratch(topologies, { config, links: [] })
   if (before?.self !== config.node) return connect
   const addresses = addressesIn(before)
   const remembered = Object.entries(topologies).flatMap(([name, topology]) =>
@@ -78,26 +78,26 @@ function targetsOf(
   return [...new Map([...remembered, ...connect].map((target) => [target.node, target])).values()]
 }
 
-async function askOwnNode(
+async function queryLocalNode(
   { node: self }: NodeConfig,
   distribution: NonNullable<Config['distribution']>,
 ): Promise<KnownLinks> {
   // The agent itself is the node.
   if ('beam' in distribution && distribution.beam.mode === 'member') {
-    return { links: [], unknown: 'its agent does not run' }
+    return { links: [], unknown: 'its agent is not running' }
   }
   try {
-    return { links: await askLinks(distribution, { self, env: process.env }), by: 'the node says' }
+    return { links: await queryLinks(distribution, { self, env: process.env }), by: 'the node says' }
   } catch (error) {
-    return { links: [], unknown: `the node could not be asked: ${describeError(error).message}` }
+    return { links: [], unknown: `the node could not be queried: ${describeError(error).message}` }
   }
 }
 
-async function askCluster(
+async function queryCluster(
   targets: readonly DialTarget[],
   { config, beam }: { config: NodeConfig; beam: BeamConfig },
 ): Promise<KnownLinks> {
-  if (targets.length === 0) return { links: [], unknown: 'no node is known that could be asked' }
+  if (targets.length === 0) return { links: [], unknown: 'there are no known nodes to query' }
   const { node: self, isDefaultName } = config
   const views = await viewNodes(targets, { beam, self, isDefaultName, env: process.env })
   const seen = [...views].flatMap(([node, view]) => ('error' in view ? [] : [[node, view] as const]))
@@ -106,12 +106,12 @@ async function askCluster(
   )
   const failures = failuresOf(errors)
   const [[, first] = []] = errors
-  if (seen.length === 0) return { links: [], unknown: `no listed node could be asked: ${first?.message}`, failures }
+  if (seen.length === 0) return { links: [], unknown: `no listed node could be queried: ${first?.message}`, failures }
   const meshes = Array.from(Map.groupBy(views.keys(), configuredGroups(config)).values(), (group) => {
-    // A node that does not answer is still in the mesh if all others say so. The controller counts it too.
+    // A node that does not respond still counts as connected if all others report it. The controller counts it too.
     return { group, mesh: [...createClusterView(seen.filter(([node]) => group.includes(node))).mesh(group)] }
   })
-  // One node alone is connected to nobody, unless it is a whole group beside others.
+  // A single node does not count as connected, unless it is the only node of one of several groups.
   const links = meshes.flatMap(({ group, mesh }) =>
     mesh.length > 1 || (group.length === 1 && meshes.length > 1) ? mesh : [],
   )

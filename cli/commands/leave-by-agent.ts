@@ -1,3 +1,5 @@
+// The fast path of `rollcall leave`. It runs in a preStop hook with little time, so main.ts tries it before loading the rest of the program. Keep its
+// imports small: a test limits the size of this chunk.
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { controlPathOf } from '../../core/config/control-path.ts'
@@ -6,36 +8,36 @@ import { sendCommand } from '../../agent/server/control-client.ts'
 import { findConfig } from '../../agent/config/find.ts'
 import { explain } from '../shared/print-error.ts'
 
-interface Given {
+interface LeaveOptions {
   readonly config: string
   readonly debug: boolean
 }
 
 /**
  * Runs `rollcall leave` through the running agent and returns the exit code. It reads only `agent.control` and `agent.state` in the config.
- * Undefined if no agent answers there, or if it does not understand the arguments or the config: the caller then runs the whole command.
+ * Returns undefined if no agent responds there, or if it cannot parse the arguments or the config. The caller then runs the full command.
  */
 export async function leaveByAgent(args: readonly string[]): Promise<number | undefined> {
-  const given = parseLeave(args)
-  const control = given && (await findControl(given.config))
-  if (given === undefined || control === undefined) return undefined
+  const options = parseLeave(args)
+  const control = options && (await findControl(options.config))
+  if (options === undefined || control === undefined) return undefined
   try {
     return (await sendCommand(control, 'leave')) === undefined ? undefined : 0
   } catch (error) {
-    return explain(error, given)
+    return explain(error, options)
   }
 }
 
-function parseLeave(args: readonly string[]): Given | undefined {
-  const options = {
+function parseLeave(args: readonly string[]): LeaveOptions | undefined {
+  const flags = {
     config: { type: 'string', default: findConfig() },
     debug: { type: 'boolean', default: false },
   } as const
   try {
-    const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true })
+    const { values, positionals } = parseArgs({ args: [...args], options: flags, allowPositionals: true })
     return positionals.length === 1 && positionals[0] === 'leave' ? values : undefined
   } catch {
-    return undefined // the whole command reports the mistake
+    return undefined // the full command reports the mistake
   }
 }
 
@@ -49,6 +51,6 @@ async function findControl(file: string): Promise<string | undefined> {
     const path = controlPathOf(interpolate({ control, state }, { file, env: process.env }) as { control?: string })
     return typeof path === 'string' && path !== '' ? path : undefined
   } catch {
-    return undefined // the whole command reports a mistake in the config
+    return undefined // the full command reports a mistake in the config
   }
 }

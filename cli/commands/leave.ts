@@ -3,25 +3,25 @@ import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { createAgent } from '../../agent/agent.ts'
 import { isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
-import { CONTROLLER_STAYS } from '../../agent/config/node-name.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, openToDial, refuseMember } from '../shared/load-config.ts'
-import { nearbyAddress } from '../shared/running-agent.ts'
+import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
+import { localAddress } from '../shared/running-agent.ts'
 
 /**
- * Takes this node out of the mesh. Asks the running agent to do it, which would otherwise dial the peers again. Does it itself if no agent
- * runs. Throws `agent_without_control` if one runs that takes no orders.
+ * Disconnects this node gracefully. If an agent is running, it has to do this, or it would reconnect the node. Otherwise the command does it itself.
+ * Throws `agent_without_control` if an agent is running without a control socket.
  */
-export async function leave(given: CommonOptions): Promise<number> {
-  const { config, log } = await openToDial(given)
+export async function leave(options: CommonOptions): Promise<number> {
+  const { config, log } = await loadAgentConfig(options)
   if (isController(config)) {
-    const sentence = `expected sidecar or member for rollcall leave, got controller: ${CONTROLLER_STAYS}`
-    throw configError(given.config, ['distribution', 'beam', 'mode'], sentence)
+    const sentence =
+      'a controller is not a node, so it cannot run rollcall leave. To remove a node, stop it or remove it from its source.'
+    throw configError(options.config, ['distribution', 'beam', 'mode'], sentence)
   }
-  const control = findControl(config, given.config)
+  const control = findControl(config, options.config)
   if (control !== undefined && (await sendCommand(control, 'leave')) !== undefined) return 0
-  await refuseDeafAgent(config.agent.listen, control)
-  refuseMember(config, { file: given.config, command: 'leave without an agent on agent.control' })
+  await refuseAgentWithoutControl(config.agent.listen, control)
+  refuseMember(config, { file: options.config, command: 'leave without an agent on agent.control' })
   const agent = createAgent(config, { log })
   try {
     await agent.leave()
@@ -31,12 +31,12 @@ export async function leave(given: CommonOptions): Promise<number> {
   }
 }
 
-/** Throws if an agent listens, but takes no orders on the control socket. It is of an older version, or could not make its socket. */
-async function refuseDeafAgent(listen: string | undefined, control: string | undefined): Promise<void> {
+/** Throws if an agent listens on `agent.listen` but has no control socket: it is an older version, or could not create the socket. */
+async function refuseAgentWithoutControl(listen: string | undefined, control: string | undefined): Promise<void> {
   if (listen === undefined) return
-  if (!(await isAgentListening(nearbyAddress(listen)))) return
-  const expected = `[leave] expected the agent on ${listen} to take orders on ${control ?? 'a control socket'}, got no socket there`
+  if (!(await isAgentListening(localAddress(listen)))) return
+  const problem = `The agent on ${listen} has no control socket${control === undefined ? '' : ` at ${control}`}, so it would reconnect the node.`
   const advice =
-    'that agent would connect the node again. Restart it with this version, set agent.control if its log says control_failed, and run this command as its user'
-  throw new RollcallError('agent_without_control', `${expected}: ${advice}`)
+    'Restart it with this version, set agent.control if its log shows control_failed, and run this command as the same user.'
+  throw new RollcallError('agent_without_control', `${problem} ${advice}`)
 }

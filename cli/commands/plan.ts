@@ -10,11 +10,11 @@ import { withFailures } from '../../agent/loop/dialler.ts'
 import { configuredGroups, withGroups } from '../../agent/loop/groups.ts'
 import { peersOf } from '../../agent/loop/peer-states.ts'
 import { ageState, readState, withoutDials, writeState } from '../../agent/loop/state-file.ts'
-import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
+import { queryTopologies, LISTEN_MS } from '../shared/query-sources.ts'
 import { describePlan } from './describe-plan.ts'
-import { askNodes, type KnownLinks } from './known-links.ts'
-import { askAgent, withAgentSteps } from './running-plan.ts'
-import { type CommonOptions, chooseTopology, openAsNode } from '../shared/load-config.ts'
+import { queryNodes, type KnownLinks } from './known-links.ts'
+import { queryAgent, withAgentSteps } from './running-plan.ts'
+import { type CommonOptions, chooseTopology, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
 interface PlanOptions extends CommonOptions {
@@ -23,28 +23,28 @@ interface PlanOptions extends CommonOptions {
 }
 
 /**
- * Queries the sources once and prints what a round would do, with the reasons. It changes no connection. It begins with the connections in
- * `connected`, else with those that stand now, as far as somebody can be asked. Returns 1 if a source failed.
+ * Prints what a round would do, and why, without changing any connection. It starts from the connections in `connected`, or else from the current
+ * ones if the agent or the nodes report them. Returns 1 if a source failed.
  */
-export async function plan(given: PlanOptions, topology?: string): Promise<number> {
-  const assumed = parseConnected(given.connected)
-  const { config, log } = await openAsNode(given)
-  const asked = topology === undefined ? Object.entries(config.topologies) : [chooseTopology(config, topology)]
+export async function plan(options: PlanOptions, topology?: string): Promise<number> {
+  const assumed = parseConnected(options.connected)
+  const { config, log } = await loadNodeConfig(options)
+  const selected = topology === undefined ? Object.entries(config.topologies) : [chooseTopology(config, topology)]
   // A plan for one topology would remove the state of the others from the file.
-  if (given.state !== undefined && asked.length < Object.keys(config.topologies).length) {
-    const expected = 'expected --state without a topology, because the file has the state of all topologies'
-    throw new RollcallError('usage', `[plan] ${expected}, got --state and ${topology}`)
+  if (options.state !== undefined && selected.length < Object.keys(config.topologies).length) {
+    const reason = 'The state file covers all topologies, so leave out the topology name.'
+    throw new RollcallError('usage', `Cannot use --state with only the topology ${topology}. ${reason}`)
   }
-  const ownState = given.state === undefined ? undefined : await readState(given.state, log)
-  const topologies = await askAll(asked, { config, hasCookie: true, log, listenMs: LISTEN_MS })
-  const agent = assumed === undefined ? await askAgent({ config, file: given.config }) : undefined
+  const ownState = options.state === undefined ? undefined : await readState(options.state, log)
+  const topologies = await queryTopologies(selected, { config, hasCookie: true, log, listenMs: LISTEN_MS })
+  const agent = assumed === undefined ? await queryAgent({ config, file: options.config }) : undefined
   // With --connected or --state, the user says where the plan starts.
-  const usesHistory = assumed === undefined && given.state === undefined
+  const usesHistory = assumed === undefined && options.state === undefined
   const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined
   const before = ownState ?? agentState
   const known: KnownLinks = assumed
     ? { links: assumed }
-    : (agent?.known ?? (await askNodes(topologies, { config, before })))
+    : (agent?.known ?? (await queryNodes(topologies, { config, before })))
   const { links, failures } = known
 
   const now = Date.now()
@@ -54,10 +54,10 @@ export async function plan(given: PlanOptions, topology?: string): Promise<numbe
   const own = withFailures(input.isController ? withGroups(made, grouping) : made, failures)
   const { plan: decided, peers } =
     usesHistory && agent !== undefined ? withAgentSteps(own, agent) : { plan: own, peers: peersOf(own, new Set(links)) }
-  if (given.state !== undefined) await writeState(given.state, decided.state)
+  if (options.state !== undefined) await writeState(options.state, decided.state)
 
   const stateFile = agentState && config.agent.state
-  if (given.json) printJson(decided)
+  if (options.json) printJson(decided)
   else printLines(describePlan(decided, { ...input, known, peers, stateFile }))
   const observations = Object.values(topologies).flatMap((each) => each.observations)
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
@@ -68,11 +68,11 @@ function parseConnected(connected: string | undefined): NodeName[] | undefined {
   const nodes = connected.split(',').filter((node) => node !== '')
   const wrong = nodes.find((node) => !isNodeName(node))
   if (wrong === undefined) return nodes
-  const expected = 'expected --connected as node names like app@10.0.0.1, separated by commas'
-  throw new RollcallError('usage', `[plan] ${expected}, got ${JSON.stringify(wrong)}`)
+  const advice = 'Pass comma-separated names like app@10.0.0.1.'
+  throw new RollcallError('usage', `Invalid node name ${JSON.stringify(wrong)} in --connected. ${advice}`)
 }
 
-/** Reads `agent.state` as the next agent would. Only the agent's user may read that file, and others still get a plan. */
+/** Reads `agent.state` as the next agent would. Only the agent's user can read that file, so other users get a plan without it. */
 async function readAgentState({ agent: { state: file } }: Config, log: Log): Promise<State | undefined> {
   if (file === undefined) return undefined
   try {
@@ -80,7 +80,7 @@ async function readAgentState({ agent: { state: file } }: Config, log: Log): Pro
     return state && withoutDials(state)
   } catch (error) {
     const { code, message } = describeError(error)
-    log.warn({ code }, `This plan does not show pending removals, because the state file cannot be read: ${message}`)
+    log.warn({ code }, `cannot read the state file, so this plan does not show pending removals: ${message}`)
     return undefined
   }
 }

@@ -4,7 +4,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { type AgentPlan, failuresIn } from '../../agent/loop/dialler.ts'
 import { type PeerReport, peersOf } from '../../agent/loop/peer-states.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import { type AgentPlace, readReport } from '../shared/running-agent.ts'
+import { type AgentLocation, readReport } from '../shared/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'
 
 /** The last plan of the running agent, and its view of each peer. */
@@ -16,17 +16,21 @@ export interface RunningAgent {
 
 type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { links: NodeName[] }
 
-/** Asks the running agent. Undefined if none answers, or if its plan is out of date. */
-export async function askAgent(place: AgentPlace): Promise<RunningAgent | undefined> {
+/** Asks the running agent. Returns undefined if none responds, or if its plan is out of date. */
+export async function queryAgent(location: AgentLocation): Promise<RunningAgent | undefined> {
   const [plan, status] = await Promise.all([
-    readReport<PlanReport>('/v1/plan', place).catch(() => undefined),
+    readReport<PlanReport>('/v1/plan', location).catch(() => undefined),
     // The first release has no such report.
-    readReport<AgentStatus>('/v1/status', place).catch(() => undefined),
+    readReport<AgentStatus>('/v1/status', location).catch(() => undefined),
   ])
   if (plan === undefined || plan.error !== undefined) return undefined
   const failures = failuresIn(plan)
-  const odd = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
-  return { plan, peers: status?.peers ?? [], known: { links: plan.links, by: 'its agent says', failures, ...odd } }
+  const unexpected = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
+  return {
+    plan,
+    peers: status?.peers ?? [],
+    known: { links: plan.links, by: 'its agent says', failures, ...unexpected },
+  }
 }
 
 /**

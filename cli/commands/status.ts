@@ -1,3 +1,4 @@
+// `rollcall status`: fetches the report of the running agent and formats it to fit on one screen, with the problems first.
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { describeConnected, describeTopology } from '../../agent/loop/formation.ts'
@@ -11,56 +12,56 @@ import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
 import { describeMesh } from './describe-mesh.ts'
-import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
+import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { readReport } from '../shared/running-agent.ts'
 
-// Together with the sources, these fit on one screen. `--json` has all.
+// Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
 const MAX_OTHERS = 15
 const MAX_EVENTS = 8
-// After the pairs that cannot connect come the refusals, then the other missing peers, then the pending removals.
+// The sort order: pairs that cannot connect (0), refusals, other missing peers (2), pending removals.
 const RANKS: Partial<Record<PeerCondition, number>> = { refused: 1, connected: 3 }
 const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
 
 /**
- * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 if this node is not in its mesh, or
- * if a connection is missing there. For a controller it is about the mesh, because that is no node.
+ * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 if this node is not ready (for a
+ * controller: if the cluster is not formed), or with `mesh` if a connection is missing.
  */
-export async function status(given: CommonOptions & { mesh?: boolean }): Promise<number> {
-  const { config } = await openAsNode(given)
-  const place = { config, file: given.config }
-  if (given.mesh) {
-    const report = await readReport<MeshReport>('/v1/mesh?fresh', place)
-    if (given.json) printJson(report)
+export async function status(options: CommonOptions & { mesh?: boolean }): Promise<number> {
+  const { config } = await loadNodeConfig(options)
+  const location = { config, file: options.config }
+  if (options.mesh) {
+    const report = await readReport<MeshReport>('/v1/mesh?fresh', location)
+    if (options.json) printJson(report)
     else printLines(describeMesh(report))
     return report.missingConnections === 0 ? 0 : 1
   }
-  const found = await readReport<AgentStatus>('/v1/status', place)
-  if (given.json) printJson(found)
-  else printLines(describeStatus(found))
-  return found.missing.length === 0 ? 0 : 1
+  const agent = await readReport<AgentStatus>('/v1/status', location)
+  if (options.json) printJson(agent)
+  else printLines(describeStatus(agent))
+  return agent.missing.length === 0 ? 0 : 1
 }
 
 /** Describes the status of an agent for a person. */
-export function describeStatus(found: AgentStatus): string[] {
-  const { at, paused, topologies, peers, groups = [], events } = found
-  const { causes = found.missing.map((message): NotReadyCause => ({ message })) } = found
+export function describeStatus(agent: AgentStatus): string[] {
+  const { at, paused, topologies, peers, groups = [], events } = agent
+  const { causes = agent.missing.map((message): NotReadyCause => ({ message })) } = agent
   const ago = (then: number) => `${describeDuration(at - then)} ago`
   return [
-    describeAgent(found),
+    describeAgent(agent),
     // The lines of a topology below say why it is not formed.
     ...causes.flatMap(({ topology, message }) => (topology === undefined ? `  ${message}` : [])),
-    ...(found.error !== undefined && causes.length === 0 ? [`  ${found.error.code}: ${found.error.message}`] : []),
-    ...(paused ? ['paused: the agent changes no connection until rollcall resume'] : []),
+    ...(agent.error !== undefined && causes.length === 0 ? [`  ${agent.error.code}: ${agent.error.message}`] : []),
+    ...(paused ? ['paused: no connections change until you run rollcall resume'] : []),
     '',
-    ...(found.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),
-    ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, found)),
+    ...(agent.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),
+    ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, agent)),
     '',
-    ...describePeers(peers, { now: at, isController: found.controller === true, groups }),
-    ...describeUnexpectedNodes(found).map(({ message }) => message),
-    ...(events.length === 0 ? [] : ['', 'last events']),
+    ...describePeers(peers, { now: at, isController: agent.controller === true, groups }),
+    ...describeUnexpectedNodes(agent).map(({ message }) => message),
+    ...(events.length === 0 ? [] : ['', 'recent events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
   ]
 }
@@ -71,27 +72,27 @@ function describeAgent({ self, controller, version, missing, error, peers }: Age
   return `${controller ? 'Controller' : 'Node'} ${self} (${version}): ${state}, ${connections}`
 }
 
-/** Describes an event in one line: `nodeup  b@10.0.0.2: linked`. */
+/** Describes an event in one line: `nodeup  b@10.0.0.2: node connected`. */
 export function describeEvent({ type, topology, source, node, message }: Omit<RecentEvent, 'at'>): string {
   const about = [topology, source, node].filter((part) => part !== undefined).join(' ')
   return `${type}  ${about === '' ? '' : `${about}: `}${message}`
 }
 
-function describeSources(name: string, { formed, guard, sources }: PlanTopologyReport, found: AgentStatus): string[] {
-  const { at: now, peers, causes = [] } = found
-  // Missing peers explain why it is not formed. Without them it may be `minPeers`.
+function describeSources(name: string, { formed, guard, sources }: PlanTopologyReport, agent: AgentStatus): string[] {
+  const { at: now, peers, causes = [] } = agent
+  // Missing peers already explain why it is not formed. If there are none, show the cause, which may be `minPeers`.
   const hasMissing = peersIn(name, peers).some(isMissing)
   const entries = Object.entries(sources)
   const width = Math.max('guard'.length, ...entries.map(([id]) => id.length))
   const until = guard?.limited
-    ? 'for as long as there are so many'
+    ? 'as long as this many are missing'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`
   return [
-    `${name}  ${describeTopology(name, { formed, peers, isController: found.controller === true })}`,
+    `${name}  ${describeTopology(name, { formed, peers, isController: agent.controller === true })}`,
     ...(hasMissing ? [] : causes.flatMap(({ topology, message }) => (topology === name ? `  ${message}` : []))),
     ...(guard
       ? [
-          `  ${'guard'.padEnd(width)}  ${guard.absent} of ${guard.members} members are omitted at once, so they are kept, ${until}`,
+          `  ${'guard'.padEnd(width)}  ${guard.absent} of ${guard.members} nodes are missing at once; mass-removal protection keeps them ${until}`,
         ]
       : []),
     ...entries.map(([id, report]) => `  ${id.padEnd(width)}  ${describeSource(report, now)}`),
@@ -101,11 +102,13 @@ function describeSources(name: string, { formed, guard, sources }: PlanTopologyR
 function describeSource(report: SourceReport, now: number): string {
   const { doubted, error, reason } = report
   const notes =
-    error === undefined ? [doubted && 'doubted, so it removes no node', reason].filter(Boolean) : [error.message]
+    error === undefined
+      ? [doubted && 'suspect response, so no node is removed', reason].filter(Boolean)
+      : [error.message]
   return `${describeLookup(report, now)}${notes.length === 0 ? '' : `: ${notes.join('; ')}`}`
 }
 
-/** Lists the peers without a connection first: they are why somebody looks. */
+/** Lists the disconnected peers first, since they are usually why the command was run. */
 function describePeers(
   peers: readonly PeerReport[],
   { now, isController, groups }: { now: number; isController: boolean; groups: readonly GroupReport[] },
@@ -120,13 +123,13 @@ function describePeers(
   const shown = [...others.slice(0, MAX_OTHERS), ...connected.slice(0, MAX_CONNECTED)]
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const hidden = peers.length - unchosen - shown.length
-  const more = unchosen === 0 ? '' : ` (the mesh reaches ${unchosen} more over them)`
-  const [title, none] = isController ? ['nodes', 'no node is known'] : [`peers${more}`, 'no other member is known']
+  const more = unchosen === 0 ? '' : ` (partial mesh: ${unchosen} more are reached through them)`
+  const [title, none] = isController ? ['nodes', 'no node is known'] : [`peers${more}`, 'no other node is known']
   return [
     ...(groups.length > 0 ? describeGroups(groups) : []),
     peers.length === 0 ? none : title,
     ...shown.map((peer) =>
-      `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeError(peer, now)}`.trimEnd(),
+      `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeDialError(peer, now)}`.trimEnd(),
     ),
     ...(hidden === 0 ? [] : [`  and ${hidden} more: --json lists them`]),
   ]
@@ -134,16 +137,19 @@ function describePeers(
 
 /** The broken groups come first. */
 function describeGroups(groups: readonly GroupReport[]): string[] {
-  const shown = groups.toSorted((one, other) => Number(one.formed) - Number(other.formed)).slice(0, MAX_OTHERS)
+  const shown = groups
+    .filter(({ formed }) => !formed)
+    .concat(groups.filter(({ formed }) => formed))
+    .slice(0, MAX_OTHERS)
   const width = Math.max(...shown.map(({ name }) => name.length))
   return [
-    `${groups.length} groups, each a cluster of its own`,
+    `${groups.length} groups, each a separate cluster`,
     ...shown.map((group) => `  ${group.name.padEnd(width)}  ${describeGroup(group)}`),
     ...(groups.length > shown.length ? [`  and ${groups.length - shown.length} more: --json lists them`] : []),
   ]
 }
 
-function describeError({ lastError, until }: PeerReport, now: number): string {
+function describeDialError({ lastError, until }: PeerReport, now: number): string {
   const next = until === undefined || until <= now ? '' : `next dial in ${describeDuration(until - now)}`
   if (lastError === undefined) return next
   const { at, attempt, message } = lastError

@@ -6,7 +6,7 @@ import { printJson } from '../shared/print.ts'
 interface TokenOptions {
   json?: boolean
   name: string
-  /** Lists, separated by commas. */
+  /** `topology` and `verbs` are comma-separated lists. */
   topology?: string
   verbs?: string
   nodes?: string
@@ -14,8 +14,8 @@ interface TokenOptions {
 
 /** Prints a new token of 32 random bytes, and the entry for `auth` with its hash. Does not store them. */
 export async function token({ json = false, name, topology, verbs, nodes }: TokenOptions): Promise<number> {
-  const made = randomBytes(32).toString('base64url')
-  const sha256 = createHash('sha256').update(made).digest('hex')
+  const secret = randomBytes(32).toString('base64url')
+  const sha256 = createHash('sha256').update(secret).digest('hex')
   const entry = {
     name,
     sha256,
@@ -23,23 +23,23 @@ export async function token({ json = false, name, topology, verbs, nodes }: Toke
     verbs: verbs?.split(',') ?? ['read', 'plan'],
     ...(nodes !== undefined && { nodes }),
   }
-  // A function validates the entry in the same way.
+  // Validate the entry as the discovery function will.
   parseFunctionConfig({ topologies: { any: { sources: [] } }, auth: [entry] }, { file: 'rollcall token', env: {} })
-  if (json) printJson({ token: made, sha256, entry })
-  else process.stdout.write(explain(made, entry))
+  if (json) printJson({ token: secret, sha256, entry })
+  else process.stdout.write(describeToken(secret, entry))
   return 0
 }
 
-function explain(made: string, entry: { sha256: string }): string {
-  return `token   ${made}
+function describeToken(secret: string, entry: { sha256: string }): string {
+  return `token   ${secret}
 sha256  ${entry.sha256}
 
-The config of the function has only the hash:
+Add the hash to the config of the discovery function:
 
 auth:
   - ${stringify(entry, { collectionStyle: 'flow', lineWidth: 0 }).trimEnd()}
 
-The caller has the token, here in the environment variable ROLLCALL_TOKEN:
+Give the token to each caller, for example in the environment variable ROLLCALL_TOKEN:
 
   - function: { url: https://discovery.example.com, token: "\${ROLLCALL_TOKEN}" }
 `

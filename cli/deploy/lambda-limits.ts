@@ -18,13 +18,13 @@ export function checkSources(sources: readonly DeployedSource[], file: string): 
     return obstacle === undefined ? [] : `${file}: The ${source.kind} source cannot work on Lambda. ${obstacle}`
   })
   if (warnings.length === 0 || warnings.length < sources.length) return warnings
-  throw new RollcallError('config', `[config] ${warnings[0]}`)
+  throw new RollcallError('config', `${warnings[0]}`)
 }
 
 function obstacleOf({ kind, options }: DeployedSource): string | undefined {
   const { server, namespace, url, tags, caFile } = options
   if (kind === 'kubernetes') return kubernetesObstacle(server, namespace)
-  if (kind === 'consul' && url === undefined) return 'No Consul agent runs beside the function. Set url.'
+  if (kind === 'consul' && url === undefined) return 'There is no local Consul agent. Set url.'
   if (kind === 'rancher' && url === undefined) return "Only Rancher's containers have its metadata service. Set url."
   const [tag] = Object.entries(tags ?? {}).find(([, value]) => value === null) ?? []
   if (kind === 'ec2' && tag !== undefined) {

@@ -1,3 +1,5 @@
+// Reads and validates a config for the CDK stack in infra/aws, for a discovery function or for a scheduled controller. Variables stay as `${NAME}` in
+// the result, because it ends up in the CloudFormation template, which must not contain secrets.
 import { awsSources } from '../../core/sources/aws-sources.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig, type FunctionConfig, functionSourceSchemas } from '../../core/config/function-config.ts'
@@ -7,9 +9,9 @@ import { transports } from '../../sources/shared/transports.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
 import { parseYaml } from '../../agent/config/yaml.ts'
 import { checkSources, type DeployedSource } from './lambda-limits.ts'
-import { mappingOf, type RawConfig, requireServable, servedPart, variablesOf } from './served.ts'
+import { requireMap, type RawConfig, validateFunction, functionPart, variablesOf } from './function-config.ts'
 
-/** The value of a registry's `table` for the table that the stack makes and names. */
+/** The value of a registry's `table` for the table that the stack creates. */
 export const OWN_TABLE = '${ROLLCALL_TABLE}'
 
 /** The parts of a rollcall.yaml that the stack needs. */
@@ -25,7 +27,7 @@ export interface Deployment {
   readonly longestAskMs: number
   /** Whether callers need no token (`auth: none`). */
   readonly isOpen: boolean
-  /** What the config asks for that cannot work on Lambda, if the rest of it can. */
+  /** Parts of the config that cannot work on Lambda, while the rest can. */
   readonly warnings?: readonly string[]
 }
 
@@ -45,50 +47,72 @@ const MAX_BYTES = 3_600
 /** Lambda or the stack sets these variables. */
 const OWN_VARIABLE = /^(AWS_|LAMBDA_|ROLLCALL_TABLE$)/
 // These variables may be unset on the machine that deploys, so the check uses these values.
-const STAND_INS = { AWS_REGION: 'us-east-1', ROLLCALL_TABLE: 'rollcall' }
-// These need a program, multicast, or a function that keeps leases.
+const DUMMY_VARIABLES = { AWS_REGION: 'us-east-1', ROLLCALL_TABLE: 'rollcall' }
+// These need a program, multicast, or a discovery function that stores leases.
 const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
 
 /**
  * Reads a rollcall.yaml (or JSON) for Lambda. It leaves out the parts that only an agent reads, for example the cookie. Throws `config` if
  * the function would refuse the config, if the config has no `auth`, if it is too large for Lambda, or if none of its sources can work there.
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs'
+ * import { readDeployment } from 'rollcall/deploy'
+ *
+ * const file = 'rollcall.yaml'
+ * const { config, variables } = readDeployment(readFileSync(file, 'utf8'), { file, env: process.env })
+ * // Set ROLLCALL_CONFIG to `config`, and give the function a value for each name in `variables`.
+ * ```
  */
 export function readDeployment(text: string, { file, env }: DeploymentOrigin): Deployment {
-  const raw = servedPart(mappingOf(parseYaml(text, file), file))
+  const raw = functionPart(requireMap(parseYaml(text, file), file))
   const parsed = parseFunctionConfig(
     raw,
-    { file, env: { ...STAND_INS, ...env } },
+    { file, env: { ...DUMMY_VARIABLES, ...env } },
     { ...functionSourceSchemas, ...awsSources },
   )
   const deployment = deploymentOf(raw, parsed, file)
-  requireServable(parsed, { file, store: 'dynamodb', loaders: portableSources, transports })
+  validateFunction(parsed, { file, store: 'dynamodb', loaders: portableSources, transports })
   return deployment
 }
 
 /**
  * Reads the rollcall.yaml of a controller that Lambda calls on a schedule. Throws `config` if the handler would refuse it, if it needs files beside
- * the bundle, if its cookie is written out, or if none of its sources can work there.
+ * the bundle, if its cookie is a literal, or if none of its sources can work there.
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs'
+ * import { readScheduled } from 'rollcall/deploy'
+ *
+ * const file = 'rollcall.yaml'
+ * const { variables } = readScheduled(readFileSync(file, 'utf8'), { file, env: process.env })
+ * console.log(variables) // ['RELEASE_COOKIE'] for cookie: "${RELEASE_COOKIE}"
+ * ```
  */
 export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
-  const { agent: _agent, auth: _auth, ...raw } = mappingOf(parseYaml(text, file), file)
+  const { agent: _agent, auth: _auth, ...raw } = requireMap(parseYaml(text, file), file)
   const { cookie, cookieFile, tls, boot } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
   const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
-  const parsed = parseScheduledConfig(raw, { file, env: { ...STAND_INS, ...env, ...anyCookie } })
-  const advice = 'the bundle has no other files. Deploy them with a handler of your own: see docs/guides/scheduled.md'
-  if (cookieFile !== undefined) throw refused(file, 'cookie: "${RELEASE_COOKIE}"', `cookieFile: ${advice}`)
+  const parsed = parseScheduledConfig(raw, { file, env: { ...DUMMY_VARIABLES, ...env, ...anyCookie } })
+  const useVariable = 'Use cookie: "${RELEASE_COOKIE}".'
+  const noFiles = (what: string, advice: string) =>
+    deployError(file, `${what} cannot be deployed, because the bundle has no other files. ${advice}`)
+  const useHandler = 'To deploy files, write your own handler: see docs/guides/scheduled.md.'
+  if (cookieFile !== undefined) throw noFiles('cookieFile', `${useVariable} ${useHandler}`)
   if (variable === undefined) {
-    throw refused(file, 'cookie: "${RELEASE_COOKIE}"', 'one that is written out: it would be readable in the template')
+    throw deployError(file, `a literal cookie would be readable in the CloudFormation template. ${useVariable}`)
   }
-  if (tls !== undefined) throw refused(file, 'no tls', `it: ${advice}`)
+  if (tls !== undefined) throw noFiles('tls', useHandler)
   for (const { kind, options } of sourcesOf(raw)) {
-    if (NOT_SCHEDULED.has(kind)) throw refused(file, 'a source that a controller can query from Lambda', kind)
-    if (isPlugin(kind)) {
-      throw new RollcallError('config', `[config] ${file}: the plugin ${kind} cannot be deployed, because ${advice}`)
+    if (NOT_SCHEDULED.has(kind)) {
+      throw deployError(file, `a controller on Lambda cannot query the ${kind} source. Use a different source.`)
     }
-    if (Object.keys(options).some((option) => option.endsWith('File'))) {
-      throw refused(file, 'a source that reads no file', `${kind}: ${advice}`)
-    }
+    if (isPlugin(kind)) throw noFiles(`the plugin ${kind}`, useHandler)
+    const fileOption = Object.keys(options).find((option) => option.endsWith('File'))
+    if (fileOption !== undefined) throw noFiles(`${fileOption} of the ${kind} source`, useHandler)
   }
   const deployment = deploymentOf(raw, parsed, file)
   if (boot === undefined) return deployment
@@ -100,9 +124,9 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   const config = JSON.stringify(raw)
   const bytes = Buffer.byteLength(config)
   if (bytes > MAX_BYTES) {
-    throw refused(file, `at most ${MAX_BYTES} bytes as JSON (the limit of Lambda)`, `${bytes}`)
+    throw deployError(file, `the config is ${bytes} bytes as JSON, and Lambda has room for at most ${MAX_BYTES} bytes.`)
   }
-  const asked = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
+  const parsedSources = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
   const warnings = checkSources(sources, file)
   return {
@@ -110,7 +134,10 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),
     sources,
     tables: tablesOf(sources, file),
-    longestAskMs: Math.max(0, ...asked.map(({ options: { timeout } }) => (typeof timeout === 'number' ? timeout : 0))),
+    longestAskMs: Math.max(
+      0,
+      ...parsedSources.map(({ options: { timeout } }) => (typeof timeout === 'number' ? timeout : 0)),
+    ),
     isOpen: parsed.auth === 'none',
     ...(warnings.length > 0 && { warnings }),
   }
@@ -128,22 +155,23 @@ function tablesOf(sources: readonly DeployedSource[], file: string): string[] {
   const tables = sources.flatMap(({ kind, options: { store, table, region, endpoint } }) => {
     if (kind !== 'registry') return []
     if (store !== 'dynamodb') {
-      throw refused(
-        file,
-        `store: dynamodb and table: "${OWN_TABLE}" of a registry on Lambda`,
-        `store: ${typeof store === 'string' ? store : 'memory'}`,
-      )
+      const actual = typeof store === 'string' ? store : 'memory'
+      const advice = `Set store: dynamodb and table: "${OWN_TABLE}".`
+      throw deployError(file, `a registry on Lambda cannot use store: ${actual}. ${advice}`)
     }
-    // The stack makes the table in the function's own region.
-    if (region !== undefined || endpoint !== undefined)
-      throw refused(file, 'a registry without region and endpoint', 'one')
+    // The stack creates the table in the function's own region.
+    if (region !== undefined || endpoint !== undefined) {
+      throw deployError(file, 'a registry on Lambda cannot set region or endpoint. Remove them.')
+    }
     const name = String(table)
-    if (name !== OWN_TABLE && name.includes('${')) throw refused(file, `the name of a table, or ${OWN_TABLE}`, name)
+    if (name !== OWN_TABLE && name.includes('${')) {
+      throw deployError(file, `the table name ${name} contains a variable. Use a literal name, or ${OWN_TABLE}.`)
+    }
     return [name]
   })
   return [...new Set(tables)]
 }
 
-function refused(file: string, expected: string, got: string): RollcallError {
-  return new RollcallError('config', `[config] ${file}: expected ${expected}, got ${got}`)
+function deployError(file: string, problem: string): RollcallError {
+  return new RollcallError('config', `${file}: ${problem}`)
 }

@@ -1,13 +1,15 @@
+// Validates the settings of a discovery function on Cloudflare Workers before wrangler deploys it.
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import { parseFunctionConfig, type FunctionConfig } from '../../core/config/function-config.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
 import { readConfigVariable } from '../../agent/config/from-env.ts'
-import { requireServable, variablesOf } from './served.ts'
+import { validateFunction, variablesOf } from './function-config.ts'
 
-/** The parts of a wrangler.toml, or of one environment in it, that decide whether the Worker can answer. */
+/** The parts of a wrangler.toml, or of one environment in it, that decide whether the Worker can run. */
 export interface WorkerSettings {
   readonly vars?: Readonly<Record<string, unknown>>
   readonly secrets?: { readonly required?: readonly string[] }
@@ -16,12 +18,20 @@ export interface WorkerSettings {
 
 /** The limit for one variable: https://developers.cloudflare.com/workers/platform/limits/#environment-variables */
 export const MAX_VARIABLE_BYTES = 5 * 1_024
-// Cloudflare shows no secret again. This text is valid as a token, a header and a hash.
-const STAND_IN = 'a1'.repeat(32)
+// Secrets cannot be read back from Cloudflare. This dummy value is valid as a token, a header and a hash.
+const DUMMY_SECRET = 'a1'.repeat(32)
 
 /**
- * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, or if the Worker could not answer with it. `env` has values
- * for the secrets. Only those need one that must have a certain form, as an address.
+ * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, or if the Worker could not run with it. `env` has values
+ * for the secrets. A secret needs one only if it must have a certain format, such as a URL.
+ *
+ * @example
+ * ```ts
+ * import { checkWorker } from 'rollcall/deploy'
+ *
+ * const config = { auth: 'none', topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }] } } }
+ * checkWorker({ vars: { ROLLCALL_CONFIG: JSON.stringify(config) } }, { file: 'wrangler.toml', env: process.env })
+ * ```
  */
 export function checkWorker(
   { vars = {}, secrets, durable_objects }: WorkerSettings,
@@ -31,25 +41,21 @@ export function checkWorker(
   const text = String(vars['ROLLCALL_CONFIG'])
   const bytes = Buffer.byteLength(text)
   if (bytes > MAX_VARIABLE_BYTES) {
-    const expected = `expected at most ${MAX_VARIABLE_BYTES} bytes as JSON (the limit of Workers for a variable)`
-    throw configError(
-      file,
-      [],
-      `${expected}, got ${bytes}: move a long list into a variable of its own, as "\${NODES}"`,
-    )
+    const problem = `the config is ${bytes} bytes as JSON, and a Workers variable holds at most ${MAX_VARIABLE_BYTES} bytes.`
+    throw configError(file, [], `${problem} Move a long list into its own variable, such as "\${NODES}".`)
   }
   const required = secrets?.required ?? []
   const unknown = variablesOf(text).find((name) => !Object.hasOwn(vars, name) && !required.includes(name))
   if (unknown !== undefined) {
-    const advice = `for a secret, write required = ["${unknown}"] under [secrets]`
-    throw configError(file, [], `expected ${unknown} under [vars] or [secrets], got it only in the config: ${advice}`)
+    const advice = `If it is a secret, add required = ["${unknown}"] under [secrets].`
+    throw configError(file, [], `the config uses ${unknown}, which is not under [vars] or [secrets]. ${advice}`)
   }
-  const values = Object.fromEntries(required.map((name) => [name, env[name] ?? STAND_IN]))
+  const values = Object.fromEntries(required.map((name) => [name, env[name] ?? DUMMY_SECRET]))
   const unset = required.filter((name) => env[name] === undefined)
   const config = parseWithout(unset, raw, { file, env: { ...values, ...vars } })
   requireHttps(config, file)
   const bindings = Object.fromEntries((durable_objects?.bindings ?? []).map((binding) => [binding.name, binding]))
-  requireServable(config, {
+  validateFunction(config, {
     file,
     store: 'durable-object',
     loaders: edgeSources,
@@ -57,14 +63,14 @@ export function checkWorker(
   })
 }
 
-/** Validates the config. If a mistake is in the stand-in of one of the `unset` secrets, the error says so. */
+/** Validates the config. An error may come from the dummy value of an `unset` secret, so the message mentions those. */
 function parseWithout(unset: readonly string[], raw: unknown, origin: ConfigOrigin): FunctionConfig {
   try {
     return parseFunctionConfig(raw, origin)
   } catch (cause) {
     if (!(cause instanceof RollcallError) || unset.length === 0) throw cause
-    const advice = `if the value comes from a secret (${unset.join(', ')}), export any valid one for this check`
-    throw new RollcallError('config', `${cause.message}; ${advice}`, { cause })
+    const advice = `If the value comes from a secret (${unset.join(', ')}), export any valid value for this check.`
+    throw new RollcallError('config', joinMessages([cause.message, advice]), { cause })
   }
 }
 
@@ -77,7 +83,7 @@ function requireHttps({ topologies }: FunctionConfig, file: string): void {
       options: { server },
     } of sources) {
       if (kind !== 'dns' || typeof server !== 'string' || server.startsWith('http')) continue
-      const sentence = `source ${id}: expected an https:// server, because a Worker has no sockets, got another`
+      const sentence = `source ${id}: a Worker cannot send DNS queries over a socket. Set server to an https:// URL.`
       throw configError(file, ['topologies', name], sentence)
     }
   }

@@ -1,3 +1,4 @@
+// The `agent` checks of doctor: the status of a running agent, or else whether one could start (control socket, port, state file).
 import { constants, existsSync } from 'node:fs'
 import { access, lstat } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -19,7 +20,7 @@ import { attempt, type CheckContext, type CheckResult, failed, passed, warned } 
 // A clock is corrected by less than this in normal operation.
 const CLOCK_TOLERANCE_MS = 5_000
 
-/** Checks the agent of this node: whether it runs and is in its mesh, else whether it could start. `cause` says why none answers. */
+/** Checks whether the agent is running and ready, or else whether it could start. `cause` is the error from trying to reach it. */
 export async function checkAgent(
   { config, log, running }: CheckContext,
   { control, cause }: { control: string | undefined; cause: unknown },
@@ -33,23 +34,23 @@ export async function checkAgent(
     return [...socket, ...port, ...stateFile]
   }
   const { version, missing, paused } = running
-  const isDeaf = control === undefined || !existsSync(control)
-  const deaf = `the agent answers on ${listen}, and has no control socket: run this command as its user, with the same --config`
+  const lacksControl = control === undefined || !existsSync(control)
+  const noControl = `The agent responds on ${listen}, but has no control socket here. Run this command as the agent's user, with the same --config.`
   return [
-    isDeaf && process.platform !== 'win32'
-      ? warned(deaf, 'agent_without_control')
-      : passed(`the agent ${version} answers`),
+    lacksControl && process.platform !== 'win32'
+      ? warned(noControl, 'agent_without_control')
+      : passed(`the agent (${version}) is running`),
     ...missing.map((sentence) => {
-      const what = isController(config) ? 'the mesh is not formed' : 'this node is not in its mesh'
+      const what = isController(config) ? 'The cluster is not formed' : 'This node is not ready'
       return failed(new RollcallError('not_ready', `${what}: ${sentence}`))
     }),
     ...describeCluster(running),
-    ...(paused ? [warned('the agent is paused and changes no connection: run rollcall resume', 'paused')] : []),
+    ...(paused ? [warned('The agent is paused, so no connections change. Run rollcall resume.', 'paused')] : []),
     ...stateFile,
   ]
 }
 
-/** What the agent says about its connections. The later groups check each listed node, so they miss those that are not listed any more. */
+/** What the agent says about its connections. The later checks cover only listed nodes, so they would miss pending removals. */
 function describeCluster(running: AgentStatus): CheckResult[] {
   const { at, error, topologies, peers } = running
   if (error !== undefined) return []
@@ -74,24 +75,24 @@ function describeCluster(running: AgentStatus): CheckResult[] {
 async function checkSocket(path: string, cause: unknown, isController: boolean): Promise<CheckResult> {
   const found = await lstat(path).catch(() => undefined)
   if (found !== undefined && !found.isSocket() && process.platform !== 'win32') {
-    const message = `expected a socket or nothing at ${path}, got another file: remove it, or set agent.control to another path`
+    const message = `${path} exists and is not a socket. Remove it, or set a different agent.control.`
     throw new RollcallError('control_failed', message)
   }
   if (found !== undefined) {
     const { code, message } = failed(cause)
     if (!isStaleSocket(cause)) return { status: 'error', message, ...(code !== undefined && { code }) }
     return warned(
-      `the agent on ${path} has died and left its socket: start rollcall agent, which replaces it`,
+      `The agent has died and left a stale socket at ${path}. Start rollcall agent, which replaces it.`,
       'agent_dead',
     )
   }
-  const folder = dirname(path)
-  // The agent makes the folder of its socket, but not the folders above.
-  const existing = (await lstat(folder).catch(() => undefined)) === undefined ? dirname(folder) : folder
+  const directory = dirname(path)
+  // The agent creates the directory of its socket, but not its parents.
+  const existing = (await lstat(directory).catch(() => undefined)) === undefined ? dirname(directory) : directory
   await requireWritable(existing, 'control_failed', 'the control socket', 'agent.control')
   const advice = isController
-    ? 'no agent runs: start rollcall agent, which connects the nodes to each other'
-    : 'no agent runs for this node: start rollcall agent, which keeps the node in its mesh'
+    ? 'No controller is running. Start rollcall agent to connect the nodes.'
+    : 'No agent is running for this node. Start rollcall agent to keep it connected.'
   return warned(advice, 'agent_unreachable')
 }
 
@@ -103,33 +104,30 @@ async function checkPort(listen: string): Promise<CheckResult> {
 async function checkState(file: string, { self, log }: { self: NodeName; log: Log }): Promise<CheckResult> {
   let isDamaged = false
   const state = await readState(file, { ...log, warn: () => (isDamaged = true) })
-  await requireWritable(dirname(file), 'state_not_written', `the state ${file}`, 'agent.state')
+  await requireWritable(dirname(file), 'state_not_written', `the state file ${file}`, 'agent.state')
   if (isDamaged) {
-    const got = `expected the state of an earlier run in ${file}, got something else`
-    return warned(
-      `${got}: the next agent starts anew and replaces it, so check that the file is no other's`,
-      'state_discarded',
-    )
+    const advice = 'The next agent starts without state and overwrites it, so check that nothing else needs this file.'
+    return warned(`${file} is not a valid state file. ${advice}`, 'state_discarded')
   }
   if (state === undefined) return passed(`the state file ${file} can be written`)
   const ageMs = Date.now() - state.at
   if (state.self !== self) {
-    const message = `expected the state of ${self} in ${file}, got that of ${state.self}: give each node a state file of its own`
+    const message = `${file} holds the state of ${state.self}, not of ${self}. Give each node its own state file.`
     return warned(message, 'state_discarded')
   }
   if (ageMs < -CLOCK_TOLERANCE_MS) {
-    const message = `${file} was written ${describeDuration(-ageMs)} in the future: the clock of this machine was set back; check that NTP runs`
+    const message = `${file} was written ${describeDuration(-ageMs)} in the future, so this machine's clock was set back. Check that NTP is running.`
     return warned(message, 'clock_wrong')
   }
   return passed(`the state file ${file} is from ${describeDuration(ageMs)} ago`)
 }
 
-async function requireWritable(folder: string, code: ErrorCode, what: string, option: string): Promise<void> {
+async function requireWritable(directory: string, code: ErrorCode, what: string, option: string): Promise<void> {
   try {
-    await access(folder, constants.W_OK | constants.X_OK)
+    await access(directory, constants.W_OK | constants.X_OK)
   } catch (cause) {
-    const got = (cause as NodeJS.ErrnoException).code
-    const advice = `make the folder, let this user write there, or set ${option} to another path`
-    throw new RollcallError(code, `expected to write ${what} in ${folder}, got ${got}: ${advice}`, { cause })
+    const { code: errno } = cause as NodeJS.ErrnoException
+    const advice = `Create the directory, make it writable for this user, or set a different ${option}.`
+    throw new RollcallError(code, `Cannot write ${what} in ${directory} (${errno}). ${advice}`, { cause })
   }
 }

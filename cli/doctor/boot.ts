@@ -92,7 +92,7 @@ function flagFaults({ names, timeoutMs, neverConnects }: BootView, boot: NodeNam
     return ['without sync_nodes_timeout, a node makes no boot call. Add -kernel sync_nodes_timeout 1.']
   if (timeoutMs <= SHORT_TIMEOUT_MS) return []
   return [
-    `sync_nodes_timeout makes every boot last at least ${timeoutMs} ms. Set it to 1: it is not the limit of the call.`,
+    `sync_nodes_timeout makes every boot last at least ${timeoutMs} ms. Set it to 1: it is not the timeout of the boot call.`,
   ]
 }
 

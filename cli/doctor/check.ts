@@ -1,3 +1,4 @@
+// The result of a doctor check, and the context that the checks share.
 import type { Config } from '../../core/config/config.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -9,7 +10,7 @@ export interface CheckResult {
   readonly status: 'ok' | 'warning' | 'error'
   /** The code of the error, for programs. */
   readonly code?: string
-  /** One sentence: what was found and, unless it is `ok`, the next step. */
+  /** What was found and, unless the status is `ok`, what to do. */
   readonly message: string
 }
 
@@ -20,7 +21,7 @@ export interface CheckContext {
   readonly file: string
   readonly env: Readonly<Record<string, string | undefined>>
   readonly log: Log
-  /** What the running agent reports. Absent if none answers. */
+  /** What the running agent reports. Undefined if none responds. */
   readonly running?: AgentStatus | undefined
 }
 
@@ -31,13 +32,13 @@ export function passed(message: string): CheckResult {
 
 /** Makes the result of a check that found something a person should know. */
 export function warned(message: string, code?: string): CheckResult {
-  return { status: 'warning', message: withoutPart(message), ...(code !== undefined && { code }) }
+  return { status: 'warning', message, ...(code !== undefined && { code }) }
 }
 
 /** Makes the result for an error. `about` is what was checked, if the message does not say that. */
 export function failed(error: unknown, about?: string): CheckResult {
   const { code, message } = describeError(error)
-  return { status: 'error', code, message: `${about === undefined ? '' : `${about}: `}${withoutPart(message)}` }
+  return { status: 'error', code, message: `${about === undefined ? '' : `${about}: `}${message}` }
 }
 
 /** Runs a check. An error that it throws is its result. */
@@ -47,9 +48,4 @@ export async function attempt(check: () => Promise<CheckResult | readonly CheckR
   } catch (error) {
     return [failed(error)]
   }
-}
-
-/** The group of a check says what the `[part]` of a message says. */
-function withoutPart(message: string): string {
-  return message.replace(/^\[[^\s\]]+\] /, '')
 }

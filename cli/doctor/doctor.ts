@@ -1,3 +1,6 @@
+// `rollcall doctor`: finds out why a node is not connected, and changes nothing. The checks run in groups, each printed as it finishes: config, agent,
+// then for a sidecar the local node, sources and peers, or for a controller the sources and every listed node. Nodes are probed over short-lived hidden
+// connections (node.ts). docs/guides/troubleshooting.md lists the results, and tests reproduce each of them.
 import { styleText } from 'node:util'
 import { type BeamConfig, type Config, isController } from '../../core/config/config.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -6,13 +9,13 @@ import { type CheckContext, type CheckResult, failed, passed, warned } from './c
 import { checkListedNodes } from './listed-nodes.ts'
 import { checkNode } from './node.ts'
 import { checkPeers } from './peers.ts'
-import { describeSources, lookAtSources, planAnew } from './sources.ts'
+import { describeSources, querySourcesForCheck, planFromScratch } from './sources.ts'
 import { describeStart, type StartHelp } from './start-help.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, openAsNode } from '../shared/load-config.ts'
+import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { readReport } from '../shared/running-agent.ts'
 
@@ -20,86 +23,86 @@ import { readReport } from '../shared/running-agent.ts'
 interface CheckGroup {
   readonly group: 'config' | 'agent' | 'node' | 'sources' | 'peers' | 'nodes'
   readonly results: readonly CheckResult[]
-  /** How to start the nodes that are not ready for a mesh. */
+  /** How to start the nodes that cannot join a cluster as they are. */
   readonly start?: StartHelp | undefined
 }
 
 const SIGNS = { ok: ['√', 'green'], warning: ['!', 'yellow'], error: ['×', 'red'] } as const
 
-/** Checks everything that keeps a node in its mesh, and changes nothing. Returns 1 if something does not work. */
-export async function doctor(given: CommonOptions): Promise<number> {
+/** Prints the results of all checks. Returns 1 if any is an error. */
+export async function doctor(options: CommonOptions): Promise<number> {
   const groups: CheckGroup[] = []
-  for await (const found of examine(given, showProgress)) {
+  for await (const found of examine(options, showProgress)) {
     groups.push(found)
-    if (!given.json) printGroup(found)
+    if (!options.json) printGroup(found)
   }
   const checks = groups.flatMap(({ group, results }) => results.map((result) => ({ group, ...result })))
   const count = (wanted: CheckResult['status']) => checks.filter(({ status }) => status === wanted).length
   const start = groups.find((found) => found.start)?.start
-  if (given.json) printJson({ ok: count('error') === 0, checks, ...(start && { start }) })
+  if (options.json) printJson({ ok: count('error') === 0, checks, ...(start && { start }) })
   else printLines([`errors: ${count('error')}, warnings: ${count('warning')}`])
   return count('error') === 0 ? 0 : 1
 }
 
-/** Runs the checks, and gives each group when it is done. `onProgress` gets what is checked next. */
-export async function* examine(given: CommonOptions, onProgress: (what: string) => void): AsyncGenerator<CheckGroup> {
-  let opened: Awaited<ReturnType<typeof openAsNode>>
+/** Runs the checks, and yields each group when it is done. `onProgress` is told what is checked next. */
+export async function* examine(options: CommonOptions, onProgress: (what: string) => void): AsyncGenerator<CheckGroup> {
+  let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
-    opened = await openAsNode({ logLevel: 'silent', ...given })
+    opened = await loadNodeConfig({ logLevel: 'silent', ...options })
   } catch (error) {
     yield { group: 'config', results: [failed(error)] }
     return
   }
   const { config, log } = opened
-  yield { group: 'config', results: describeConfig(config, given.config) }
+  yield { group: 'config', results: describeConfig(config, options.config) }
 
-  onProgress('asking the agent')
-  const place = { config, file: given.config }
+  onProgress('querying the agent')
+  const location = { config, file: options.config }
   let cause: unknown
-  const running = await readReport<AgentStatus>('/v1/status', place).catch((error: unknown) => {
+  const running = await readReport<AgentStatus>('/v1/status', location).catch((error: unknown) => {
     cause = error
     return undefined
   })
-  const context: CheckContext = { ...place, env: process.env, log, running }
-  yield { group: 'agent', results: await checkAgent(context, { control: findControl(config, given.config), cause }) }
+  const context: CheckContext = { ...location, env: process.env, log, running }
+  yield { group: 'agent', results: await checkAgent(context, { control: findControl(config, options.config), cause }) }
 
   const { distribution } = config
   if (distribution !== undefined && 'beam' in distribution && distribution.beam.mode === 'controller') {
-    yield* examineListed({ ...context, beam: distribution.beam }, onProgress)
+    yield* runControllerChecks({ ...context, beam: distribution.beam }, onProgress)
     return
   }
-  onProgress('asking the node and the sources, for at most 30 s')
-  const [looked, { results, links }] = await Promise.all([lookAtSources(context), checkNode(context)])
+  onProgress('querying the node and the sources, for at most 30 s')
+  const [lookup, { results, links }] = await Promise.all([querySourcesForCheck(context), checkNode(context)])
   yield { group: 'node', results }
 
-  if ('results' in looked) {
-    yield { group: 'sources', results: looked.results }
+  if ('results' in lookup) {
+    yield { group: 'sources', results: lookup.results }
     return
   }
-  const { topologies } = looked
-  const decided = planAnew(topologies, { config, links: links ?? [] })
+  const { topologies } = lookup
+  const decided = planFromScratch(topologies, { config, links: links ?? [] })
   yield { group: 'sources', results: describeSources(topologies, decided) }
 
   onProgress(`dialling ${decided.connect.length} nodes, for at most a minute`)
   yield { group: 'peers', results: await checkPeers(decided, { ...context, links }) }
 }
 
-/** The checks of a controller, which is no node: each listed node takes the place of the own one. */
-async function* examineListed(
+/** The checks for a controller. It has no local node, so every listed node is checked instead. */
+async function* runControllerChecks(
   context: CheckContext & { readonly beam: BeamConfig },
   onProgress: (what: string) => void,
 ): AsyncGenerator<CheckGroup> {
-  onProgress('asking the sources, for at most 30 s')
-  const looked = await lookAtSources(context)
-  if ('results' in looked) {
-    yield { group: 'sources', results: looked.results }
+  onProgress('querying the sources, for at most 30 s')
+  const lookup = await querySourcesForCheck(context)
+  if ('results' in lookup) {
+    yield { group: 'sources', results: lookup.results }
     return
   }
-  const { topologies } = looked
-  const decided = planAnew(topologies, { config: context.config, links: [] })
+  const { topologies } = lookup
+  const decided = planFromScratch(topologies, { config: context.config, links: [] })
   yield { group: 'sources', results: describeSources(topologies, decided) }
 
-  onProgress(`asking ${decided.connect.length} nodes, for at most a minute`)
+  onProgress(`querying ${decided.connect.length} nodes, for at most a minute`)
   yield { group: 'nodes', ...(await checkListedNodes(decided.connect, context)) }
 }
 
@@ -110,7 +113,7 @@ function describeConfig(config: Config & { node: NodeName }, file: string): Chec
     passed(`${file} is valid: ${Object.keys(topologies).join(', ')}`),
     passed(
       isController(config)
-        ? `the agent is ${node}, and no node of the mesh`
+        ? `the controller is named ${node}, and is not part of the cluster`
         : `this node is ${node}, which is a ${kind} name (${flag})`,
     ),
     ...(config.warnings ?? []).map(({ code, message }) => warned(message, code)),
@@ -133,7 +136,7 @@ function printGroup({ group, results, start }: CheckGroup): void {
   if (start !== undefined) printLines([...describeStart(start), ''])
 }
 
-/** Shows on a terminal what takes so long. The next text replaces it. */
+/** Shows a progress line on a terminal. The next output overwrites it. */
 function showProgress(what: string): void {
   if (process.stderr.isTTY) process.stderr.write(`\r\u001B[K${what === '' ? '' : `… ${what}`}`)
 }

@@ -1,3 +1,4 @@
+// Some libraries put every connected node into a hash ring, even a hidden one. Keys would then be routed to the agent, which cannot serve them.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Channel } from '../../beam/channel.ts'
 import { atom, isTuple } from '../../beam/etf/term.ts'

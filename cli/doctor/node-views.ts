@@ -1,3 +1,4 @@
+// Collects what each node reports about itself, over one short-lived hidden connection per node. `doctor`, `plan` and `init` use it.
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -15,7 +16,7 @@ import { dialForCheck, STEP_MS } from './node.ts'
 /** What a listed node says about itself, or why it could not be asked. */
 export type NodeView =
   | {
-      /** The release of OTP, as `28`. */
+      /** The OTP release, such as `28`. */
       readonly release: string | undefined
       /** The nodes that it is connected to. */
       readonly links: ReadonlyMap<NodeName, LinkType>
@@ -23,7 +24,7 @@ export type NodeView =
       readonly isHidden: boolean
       /** Its libraries whose hash rings can include hidden nodes. */
       readonly rings: readonly string[]
-      /** How far its clock is ahead of the one of this machine, in ms. */
+      /** How far its clock is ahead of this machine's, in ms. */
       readonly aheadMs: number
       /** What it does at boot. Only with `checksBoot`, if the config has `boot`. */
       readonly boot: BootView | undefined
@@ -33,7 +34,7 @@ export type NodeView =
 /** How to reach the nodes of a controller. */
 export interface ViewOptions {
   readonly beam: BeamConfig
-  /** The name of the controller. The check has one of its own. */
+  /** The name of the controller. The check connects under a name derived from it. */
   readonly self: NodeName
   /** Whether the config has no name for the controller. */
   readonly isDefaultName: boolean | undefined
@@ -42,7 +43,7 @@ export interface ViewOptions {
   readonly checksBoot?: boolean
 }
 
-/** Asks each of these nodes for its connections. The hidden connection ends at once, and no other one is made. */
+/** Asks each of these nodes for its connections. Closes the hidden connection right away, and opens no other. */
 export async function viewNodes(
   nodes: readonly Pick<Plan['connect'][number], 'node' | 'address'>[],
   { beam, self, isDefaultName = false, env, checksBoot = false }: ViewOptions,
@@ -71,7 +72,7 @@ export async function viewNodes(
           call(connection, 'erlang', 'system_time', [atom('millisecond')], limits),
           call(connection, 'erlang', 'system_info', [atom('otp_release')], limits),
         ])
-        // The node answered between these two instants.
+        // The node responded between these two instants.
         const aheadMs = Number(time) - (before + Date.now()) / 2
         const [links, hidden, rings, boot] = await Promise.all([
           evaluate(connection, ALL_LINKS, {}, limits),
@@ -95,7 +96,7 @@ export async function viewNodes(
     }
   }
 
-  const late = { error: new RollcallError('timeout', 'was not checked, because too many nodes do not answer') }
+  const late = { error: new RollcallError('timeout', 'was not checked, because too many nodes are not responding.') }
   const views = await forEachNode(nodes, view, () => late)
   return new Map(nodes.map(({ node }, index) => [node, views[index] ?? late]))
 }

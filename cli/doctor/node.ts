@@ -1,5 +1,5 @@
+// The `node` checks of doctor, for the local node of a sidecar, and the way in which all checks connect to a node without disturbing its agent.
 import type { BeamConfig, DistributionConfig } from '../../core/config/config.ts'
-import { configError } from '../../core/schema/errors.ts'
 import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
@@ -19,23 +19,24 @@ import { sidecarNames } from '../../agent/distributions/sidecar/sidecar.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { createExecDistribution } from '../../agent/distributions/exec.ts'
 import { namesOf } from '../../agent/distributions/erlang/peer-links.ts'
+import { missingDistributionError } from '../shared/load-config.ts'
 import { type CheckContext, type CheckResult, failed, passed } from './check.ts'
 import { checkClocks } from './clock.ts'
 import { checkRings, findRings } from './hash-rings.ts'
 
-/** The state of the own node. */
-export interface OwnNode {
+/** The state of the local node. */
+export interface LocalNodeChecks {
   readonly results: readonly CheckResult[]
-  /** The nodes that it is connected to. Absent if neither the node nor its agent answers. */
+  /** The nodes that it is connected to. Undefined if neither the node nor its agent responds. */
   readonly links?: readonly NodeName[]
 }
 
-/** The time limit of each step of a dial, in ms. A node on the same network answers at once, and a person is waiting. */
+/** The timeout for each step of a dial, in ms. A node on the same network responds immediately, and a person is waiting. */
 export const STEP_MS = 3_000
 
 /**
- * Returns the names that the checks use on other nodes. They are not those of the agent, whose connection they would replace. They are always the
- * same, because a BEAM node never forgets a name.
+ * Returns the names that the checks use on other nodes. They differ from the agent's, or they would replace its connection. They never
+ * change, because a BEAM node keeps every node name as an atom and never frees it.
  */
 export function doctorIdentity(self: NodeName): Identity {
   return createIdentity(wireNames(nodeName(`rollcall-doctor-${basenameOf(self)}`, hostOf(self)), { isDefault: true }))
@@ -43,7 +44,7 @@ export function doctorIdentity(self: NodeName): Identity {
 
 /**
  * Dials a node for a check. A node may accept only the agent's name, by an allow list or a cookie for that name. So if it refuses the check's own
- * names, those of the agent are tried, without replacing a connection. `name_in_use` then means that the agent is connected.
+ * names, the agent's are tried, without replacing a connection. `name_in_use` then means that the agent is connected.
  */
 export async function dialForCheck(
   node: NodeName,
@@ -57,19 +58,16 @@ export async function dialForCheck(
     })
 }
 
-/** Checks whether the own node runs and lets an agent connect. Asks it for its connections. */
-export async function checkNode(context: CheckContext): Promise<OwnNode> {
+/** Checks whether the local node runs and lets an agent connect. Asks it for its connections. */
+export async function checkNode(context: CheckContext): Promise<LocalNodeChecks> {
   const { config, file } = context
   const { distribution, node: self } = config
-  if (distribution === undefined) {
-    const sentence = 'expected beam or exec, got none: an agent needs a mesh to dial in'
-    return { results: [failed(configError(file, ['distribution'], sentence))] }
-  }
+  if (distribution === undefined) return { results: [failed(missingDistributionError(file))] }
   if ('beam' in distribution) return await checkBeam(distribution.beam, context)
   const programs = createExecDistribution(distribution.exec, { self })
   try {
     const links = await programs.list()
-    return { results: [passed(`the program list prints ${links.length} connected nodes`)], links }
+    return { results: [passed(`the list command printed ${links.length} connected nodes`)], links }
   } catch (error) {
     return { results: [failed(error)] }
   } finally {
@@ -78,10 +76,9 @@ export async function checkNode(context: CheckContext): Promise<OwnNode> {
 }
 
 /**
- * Asks the own node for its connections, or the programs that list them. The hidden connection for it ends at once. Throws why the node does not
- * answer.
+ * Asks the local node for its connections, or runs the list command of an `exec` distribution. Throws if the node does not respond.
  */
-export async function askLinks(
+export async function queryLinks(
   distribution: DistributionConfig,
   { self, env }: { self: NodeName; env: CheckContext['env'] },
 ): Promise<readonly NodeName[]> {
@@ -89,7 +86,7 @@ export async function askLinks(
     // Each of its programs runs for one call, so there is nothing to close.
     return await createExecDistribution(distribution.exec, { self }).list()
   }
-  const connection = await dialOwnNode(distribution.beam, { self, env })
+  const connection = await dialLocalNode(distribution.beam, { self, env })
   try {
     return await listLinks(connection, distribution.beam)
   } finally {
@@ -97,7 +94,7 @@ export async function askLinks(
   }
 }
 
-function dialOwnNode(
+function dialLocalNode(
   beam: BeamConfig,
   { self, env }: { self: NodeName; env: CheckContext['env'] },
 ): Promise<Connection> {
@@ -106,55 +103,53 @@ function dialOwnNode(
   return dialForCheck(self, { self, agentNames, cookie, port, tls, epmd: epmdOf(beam, env), stepTimeoutMs: STEP_MS })
 }
 
-async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContext): Promise<OwnNode> {
+async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContext): Promise<LocalNodeChecks> {
   const { node: self } = config
   const { port, tls, mode } = beam
   const isMember = mode === 'member'
   if (isMember && running === undefined)
-    return { results: [passed(`${self} starts with its agent, which is the node`)] }
+    return { results: [passed(`${self} is not running: in member mode it starts with rollcall agent`)] }
   const epmd = epmdOf(beam, env)
   const results: CheckResult[] = []
   try {
     if (port === undefined) {
       const host = epmd.host ?? hostOf(self)
       const names = (await registeredNames({ host, port: epmd.port, timeoutMs: STEP_MS })).map(({ name }) => name)
-      results.push(passed(`the epmd at ${host} port ${epmd.port} answers, and knows ${listNames(names) || 'no node'}`))
+      results.push(passed(`epmd at ${host} port ${epmd.port} is reachable (registered: ${listNames(names) || 'none'})`))
     }
-    const connection = await dialOwnNode(beam, { self, env })
+    const connection = await dialLocalNode(beam, { self, env })
     try {
-      const accepted = `${self} answers and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
+      const accepted = `${self} is reachable and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
       if (isMember) return { results: [...results, passed(accepted)], ...linksOf(running) }
-      const asked = await askNode(connection, beam)
+      const reported = await inspectNode(connection, beam)
       return {
-        results: [...results, passed(`${accepted}: OTP ${asked.release}`), ...asked.results],
-        links: asked.links,
+        results: [...results, passed(`${accepted}: OTP ${reported.release}`), ...reported.results],
+        links: reported.links,
       }
     } finally {
       connection.close()
     }
   } catch (error) {
     const isConnected = describeError(error).code === 'name_in_use'
-    const result = isConnected
-      ? passed(`${self} accepts only the name of its agent, which is connected`)
-      : failed(error)
+    const result = isConnected ? passed(`${self} accepts only its agent's name, which is connected`) : failed(error)
     return { results: [...results, result], ...linksOf(running) }
   }
 }
 
 /** The connections as the running agent saw them last. */
-function linksOf(running: CheckContext['running']): Pick<OwnNode, 'links'> {
+function linksOf(running: CheckContext['running']): Pick<LocalNodeChecks, 'links'> {
   const links = running?.peers.flatMap(({ node, state }) => (state === 'connected' ? [node] : []))
   return links === undefined ? {} : { links }
 }
 
-/** The connections of the node, without that of its agent and this one. */
+/** The connections of the node, except those to its agent and to this check. */
 async function listLinks(connection: Connection, beam: BeamConfig): Promise<NodeName[]> {
   const [module = '', name = '', ...args] = beam.list ?? ['erlang', 'nodes', 'connected']
   const own = [connection.self.name, ...sidecarNames(beam, connection.peer)]
   return namesOf(await call(connection, module, name, args.map(atom))).filter((node) => !own.includes(node))
 }
 
-async function askNode(connection: Connection, beam: BeamConfig) {
+async function inspectNode(connection: Connection, beam: BeamConfig) {
   const [release, links, visible, rings] = await Promise.all([
     call(connection, 'erlang', 'system_info', [atom('otp_release')]),
     listLinks(connection, beam),

@@ -1,3 +1,4 @@
+// The `peers` checks of doctor, for a sidecar: probes each listed node that the local node is not connected to.
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
@@ -10,8 +11,8 @@ import { type CheckContext, type CheckResult, failed, passed, warned } from './c
 import { doctorIdentity, STEP_MS } from './node.ts'
 
 /**
- * Checks each member that an agent would dial, and closes each connection at once. Members that are connected need no dial. `links` are the
- * connections of the own node, if it could be asked.
+ * Checks each peer that an agent would dial, and closes each connection right away. Connected peers are not dialled. `links` are the
+ * connections of the local node, if it could be asked.
  */
 export async function checkPeers(
   { connect, state }: Pick<Plan, 'connect' | 'state'>,
@@ -19,38 +20,41 @@ export async function checkPeers(
 ): Promise<CheckResult[]> {
   const { config } = context
   const connected = (links ?? []).filter((node) => isKnown(state, node))
-  const standing = connected.map((node) => passed(`${node} is connected`))
+  const connectedResults = connected.map((node) => passed(`${node} is connected`))
   if (connect.length === 0 && connected.length === 0) return [passed('there is no other node to check')]
   const { distribution } = config
-  if (distribution === undefined) return standing
+  if (distribution === undefined) return connectedResults
   if ('exec' in distribution) {
-    const advice = 'rollcall doctor cannot try that program, because it would connect the node: see rollcall status'
-    return [...standing, ...connect.map(({ node }) => warned(`${node} is not connected: ${advice}`, 'not_connected'))]
+    const advice = 'See rollcall status for the cause: doctor does not run the connect command.'
+    return [
+      ...connectedResults,
+      ...connect.map(({ node }) => warned(`${node} is not connected. ${advice}`, 'not_connected')),
+    ]
   }
   const { beam } = distribution
   const results = await forEachNode(
     connect,
-    (peer) => checkPeer(peer, { ...context, beam, isAsked: links !== undefined }),
+    (peer) => checkPeer(peer, { ...context, beam, knowsLinks: links !== undefined }),
     ({ node }) =>
-      warned(`${node} was not checked, because too many nodes do not answer: see rollcall status`, 'timeout'),
+      warned(`${node} was not checked, because too many nodes are not responding. See rollcall status.`, 'timeout'),
   )
-  return [...standing, ...results]
+  return [...connectedResults, ...results]
 }
 
-/** The result for a node that refuses the name of the check. It may allow that of `self`. */
-function allowsSome(node: NodeName, self: NodeName): CheckResult {
-  return warned(`${node} lets only some names connect: check that net_kernel:allow/1 there has ${self}`, 'not_allowed')
+/** The result for a node whose allow list refuses the check's name. It may still allow `self`. */
+function allowListWarning(node: NodeName, self: NodeName): CheckResult {
+  return warned(`${node} has an allow list. Check that its net_kernel:allow/1 includes ${self}.`, 'not_allowed')
 }
 
 interface PeerContext extends CheckContext {
   readonly beam: BeamConfig
-  /** Whether the own node could be asked for its connections. */
-  readonly isAsked: boolean
+  /** Whether the local node could be asked for its connections. */
+  readonly knowsLinks: boolean
 }
 
 async function checkPeer(
   peer: Plan['connect'][number],
-  { config, env, running, beam, isAsked }: PeerContext,
+  { config, env, running, beam, knowsLinks }: PeerContext,
 ): Promise<CheckResult> {
   const { node } = peer
   const { tls } = beam
@@ -59,17 +63,20 @@ async function checkPeer(
   // The agent has asked the other side too, so it knows more than a dial from here would show.
   if (lastError?.code === 'pair_apart') return failed(new RollcallError(lastError.code, lastError.message), node)
   const error = await probePeer(peer, { self, beam, env })
-  if (error?.code === 'not_allowed') return allowsSome(node, self)
+  if (error?.code === 'not_allowed') return allowListWarning(node, self)
   if (error !== undefined) return failed(new AnyCodeError(error.code, error.message), node)
-  const reached = `${node} answers and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
-  if (!isAsked) return passed(reached)
+  const reached = `${node} is reachable and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
+  if (!knowsLinks) return passed(reached)
   if (lastError !== undefined) {
     const { code, message } = lastError
     return failed(new AnyCodeError(code, message), `${reached}, but ${self} cannot connect to it`)
   }
-  const next = state === 'leaving' ? 'one of the two leaves the mesh or stays out of it' : 'the agent dials it soon'
-  const why = running === undefined ? 'no agent runs that connects them: start rollcall agent' : next
-  return warned(`${reached}, but is not connected to ${self}: ${why}`, 'not_connected')
+  const next =
+    state === 'leaving'
+      ? 'One of the two is leaving or is kept out of the cluster.'
+      : 'The agent will connect them shortly.'
+  const why = running === undefined ? 'Start rollcall agent to connect them.' : next
+  return warned(`${reached}, but is not connected to ${self}. ${why}`, 'not_connected')
 }
 
 /** Dials a peer of `self` as a hidden node, and closes the connection at once. Returns why that failed, or undefined if the peer accepts it. */
@@ -79,7 +86,7 @@ export async function probePeer(
 ): Promise<ErrorInfo | undefined> {
   if (isLongName(node) !== isLongName(self)) return describeError(otherKind(self, node))
   const { cookie, tls } = beam
-  // The own node finds a peer by its name alone. Only a member uses the address of a source.
+  // An Erlang node finds a peer by its name alone. Only a JavaScript node uses the address from a source.
   const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}
   const epmd = { port: epmdOf(beam, env).port }
   try {

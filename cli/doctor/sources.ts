@@ -1,3 +1,4 @@
+// The `sources` checks of doctor: one lookup in each source, and whether the results list this node.
 import { isController } from '../../core/config/config.ts'
 import type { Plan, PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import { AnyCodeError } from '../../core/common/error.ts'
@@ -7,29 +8,29 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { askAll, LISTEN_MS } from '../shared/query-sources.ts'
+import { queryTopologies, LISTEN_MS } from '../shared/query-sources.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 
-// The event comes to somebody who has just changed the config. Here it needs a next step.
+// These events have no advice of their own, and every finding of doctor needs a next step.
 const ADVICE: Partial<Record<PlanEvent['type'], string>> = {
-  members_skipped: ': correct the name at the source, or allow its host under hosts',
+  members_skipped: 'Correct the name at the source, or allow its host under hosts.',
 }
 
-/** Queries every source once. Gives the results of the check instead if a source cannot even be opened. */
-export async function lookAtSources({
+/** Queries every source once. Returns check results instead if a source cannot be opened. */
+export async function querySourcesForCheck({
   config,
   log,
 }: CheckContext): Promise<{ topologies: Record<string, PlanTopology> } | { results: CheckResult[] }> {
   try {
     const options = { config, hasCookie: true, log, listenMs: LISTEN_MS }
-    return { topologies: await askAll(Object.entries(config.topologies), options) }
+    return { topologies: await queryTopologies(Object.entries(config.topologies), options) }
   } catch (error) {
     return { results: [failed(error)] }
   }
 }
 
-/** What an agent that starts now would do with these answers. It would dial every peer at once. */
-export function planAnew(
+/** What an agent that starts now would do with these responses, if it could dial every peer in one round. */
+export function planFromScratch(
   topologies: Record<string, PlanTopology>,
   { config, links }: { config: CheckContext['config']; links: readonly NodeName[] },
 ): Plan {
@@ -40,10 +41,10 @@ export function planAnew(
   return plan(undefined, { ...who, now: Date.now(), links, topologies: Object.fromEntries(eager) })
 }
 
-/** Says for each source whether it answered, and for each topology whether it lists this node. */
+/** Says for each source whether it responded, and for each topology whether it lists this node. */
 export function describeSources(topologies: Record<string, PlanTopology>, decided: Plan): CheckResult[] {
   return Object.entries(topologies).flatMap(([topology, { observations }]) => [
-    ...(observations.length === 0 ? [passed(`${topology} has no sources, so there is nobody to connect to`)] : []),
+    ...(observations.length === 0 ? [passed(`${topology} has no sources, so there are no nodes to connect`)] : []),
     ...observations.flatMap((observation) => describeObservation(topology, observation)),
     ...describeSelf(topology, decided),
   ])
@@ -63,11 +64,11 @@ function describeObservation(topology: string, observation: Observation): CheckR
   const reason = joinMessages(notices.flatMap(({ kind, message }) => (kind === 'warning' ? [] : message)))
   const listed = `${about} lists ${length} ${length === 1 ? 'member' : 'members'}`
   if (observation.outcome === 'partial' && observation.listens === undefined) {
-    return [warned(`${listed}, and not all: ${reason}`, 'source_partial'), ...warnings]
+    return [warned(`${listed}, but the response is partial: ${reason}`, 'source_partial'), ...warnings]
   }
   if (length > 0) return [passed(reason === '' ? listed : `${listed}: ${reason}`), ...warnings]
-  const advice = 'check the name or the filter in the config, and whether the nodes are registered there'
-  const empty = `${about} answers, and lists no node${reason === '' ? '' : ` (${reason})`}: ${advice}`
+  const advice = 'Check the name or filter in the config, and that the nodes are registered there.'
+  const empty = `${about} lists no nodes${reason === '' ? '' : ` (${reason})`}. ${advice}`
   return [warned(empty, 'source_empty'), ...warnings]
 }
 
@@ -77,7 +78,9 @@ function describeSelf(topology: string, { events, state }: Plan): CheckResult[] 
   const sources = Object.values(ownEntry(state.topologies, topology)?.sources ?? {})
   const isListed = sources.some(({ listed }) => listed.includes(state.self))
   return [
-    ...noted.map(({ type, message }) => warned(`${topology}: ${message}${ADVICE[type] ?? ''}`, type)),
+    ...noted.map(({ type, message }) =>
+      warned(`${topology}: ${joinMessages([message].concat(ADVICE[type] ?? []))}`, type),
+    ),
     ...(isListed ? [passed(`${topology} lists this node`)] : []),
   ]
 }

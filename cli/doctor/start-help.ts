@@ -1,3 +1,4 @@
+// The last section of doctor's output: the variables and commands with which to start a node that has no name, or the wrong name or cookie.
 import { isIP } from 'node:net'
 import type { BeamConfig } from '../../core/config/config.ts'
 import { listNames } from '../../core/common/excerpt.ts'
@@ -25,12 +26,12 @@ const COOKIE = '"$RELEASE_COOKIE"'
 export interface StartOptions {
   readonly beam: BeamConfig
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Whether the nodes of this mesh have long names. */
+  /** Whether the nodes of this cluster have long names. */
   readonly isLong: boolean
 }
 
-/** Says how to start these nodes, with the first one as the example. Undefined without a node. */
-export function helpToStart(nodes: readonly NodeName[], { beam, env, isLong }: StartOptions): StartHelp | undefined {
+/** Returns how to start these nodes, with the first one as the example. Returns undefined if there are none. */
+export function startHelpFor(nodes: readonly NodeName[], { beam, env, isLong }: StartOptions): StartHelp | undefined {
   const [listed] = nodes
   if (listed === undefined) return undefined
   const kind = isLong ? 'name' : 'sname'
@@ -60,17 +61,17 @@ export function helpToStart(nodes: readonly NodeName[], { beam, env, isLong }: S
   }
 }
 
-/** What a shell replaces with the host of its machine, written as in the names of the others. */
+/** A shell expression for the machine's host, in the same form as in the other nodes' names. */
 function ownHost(host: string, isLong: boolean): string {
   if (isLoopback(host)) return host
   if (isIP(host) !== 0 || host === 'ADDRESS') return '$(hostname -i)'
   return isLong ? '$(hostname -f)' : '$(hostname -s)'
 }
 
-/** Describes the help for a person, a line each. */
+/** Formats the help as lines of text. */
 export function describeStart({ nodes, variables, envFile, iex, erl }: StartHelp): string[] {
   const [first = '', ...others] = nodes
-  const more = others.length === 0 ? '' : `, and in the same way ${listNames(others)}`
+  const more = others.length === 0 ? '' : ` (likewise ${listNames(others)})`
   const indent = (lines: readonly string[]) => lines.map((line) => `    ${line}`)
   return [
     `How to start ${first} so that others can connect to it${more}`,
@@ -78,7 +79,7 @@ export function describeStart({ nodes, variables, envFile, iex, erl }: StartHelp
     ...indent(
       Object.entries(variables).map(([name, value]) => `${name}=${value.includes(' ') ? `"${value}"` : value}`),
     ),
-    '  or for all machines, in rel/env.sh.eex (mix release.init makes it):',
+    '  or for all machines, in rel/env.sh.eex (mix release.init creates it):',
     ...indent(envFile),
     '  in a shell:',
     ...indent([iex, erl]),

@@ -1,45 +1,46 @@
+// Generates the text of a rollcall.yaml with a comment on each line.
 import { stringify } from 'yaml'
 import type { FoundSource } from './strategies/translate.ts'
 
-const CONTROLLER = 'one agent connects all nodes to each other'
-const SIDECAR = 'an agent beside each node, because the nodes of this source announce themselves'
+const CONTROLLER = 'one controller connects all nodes to each other'
+const SIDECAR = 'a sidecar for each node, because with this source the nodes announce themselves'
 
 const COOKIE = 'cookie: "${RELEASE_COOKIE}"'
-const WITHOUT_COOKIE = 'if this variable is not set, the cookie in ~/.erlang.cookie, as for erl'
+const WITHOUT_COOKIE = 'falls back to ~/.erlang.cookie, as erl does'
 
-/** The text of a config with one source, or a placeholder for it, and a comment on each line. `boot` is for a controller in a container of its own. */
+/** The text of a config with one source, or a placeholder for it. `boot` is for a controller in its own container. */
 export function configText(source: FoundSource | string, from: string, boot?: string): string {
   const isAnnounced = typeof source !== 'string' && source.isAnnounced === true
-  const entry = typeof source === 'string' ? inOneLine(source) : `${source.kind}: ${inOneLine(source.options)}`
+  const entry = typeof source === 'string' ? toFlowYaml(source) : `${source.kind}: ${toFlowYaml(source.options)}`
   const [mode, why] = isAnnounced ? ['', SIDECAR] : ['mode: controller, ', CONTROLLER]
   const beam =
     boot === undefined
       ? `{ ${mode}${COOKIE} } # ${WITHOUT_COOKIE}`
       : `# the Erlang distribution
-    mode: controller # it is not a node itself
+    mode: controller # rollcall itself does not join the cluster
     ${COOKIE} # ${WITHOUT_COOKIE}
-    boot: ${inOneLine(boot)} # the name that nodes call at boot
-    epmd: { serve: true } # no node runs on this machine, so rollcall can serve its epmd`
+    boot: ${toFlowYaml(boot)} # the name that nodes call at boot
+    epmd: { serve: true } # no node runs on this machine, so rollcall runs its own epmd`
   return `distribution: # ${why}
   beam: ${beam}
-topologies: # the meshes by name${isAnnounced ? '' : ': one for each controller'}
+topologies: # each names a set of nodes to connect${isAnnounced ? '' : '; a controller has one'}
   app: # any name, for logs and metrics
-    sources: # where the nodes are listed
+    sources: # where to discover the nodes
       - ${entry} # ${from.replaceAll(/[^ -~]/g, '?')}
 `
 }
 
 /** A value as YAML in one line. Options that are undefined are left out. */
-export function inOneLine(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(inOneLine).join(', ')}]`
+export function toFlowYaml(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(toFlowYaml).join(', ')}]`
   if (typeof value === 'object' && value !== null) {
     const entries = Object.entries(value).filter(([, each]) => each !== undefined)
-    return `{ ${entries.map(([key, each]) => `${inOneLine(key)}: ${inOneLine(each)}`).join(', ')} }`
+    return `{ ${entries.map(([key, each]) => `${toFlowYaml(key)}: ${toFlowYaml(each)}`).join(', ')} }`
   }
   if (typeof value === 'string' && /[^ -~]/.test(value)) {
     return JSON.stringify(value).replaceAll(/[^ -~]/g, (odd) => `\\u${odd.charCodeAt(0).toString(16).padStart(4, '0')}`)
   }
-  // In a list, a text gets the quotes that it needs beside brackets and commas.
+  // Serializing inside a flow list adds the quotes that a string with brackets or commas needs.
   return stringify([value], { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 })
     .trimEnd()
     .slice(1, -1)

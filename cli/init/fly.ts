@@ -1,5 +1,6 @@
+// `rollcall init fly`: a separate Fly app that runs the controller, and the commands that give both apps the running cluster's cookie.
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { demandedBasename, patternNotes } from './basename.ts'
+import { requiredBasename, patternNotes } from './basename.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'
@@ -7,41 +8,41 @@ import { translate, withoutVariables } from './strategies/translate.ts'
 import type { ElixirProject } from './project/project.ts'
 import { bootNotes } from './boot-notes.ts'
 import { configText } from './config-text.ts'
-import { dockerfileFor, type ProjectFirstFiles, FOLDER, withArchive } from './first-files.ts'
-import { namesKubernetes } from './kubernetes.ts'
+import { dockerfileFor, type ProjectInitOutput, DIRECTORY, withArchive } from './output.ts'
+import { usesKubernetes } from './kubernetes.ts'
 import type { PackageArchive } from './package-archive.ts'
 
 const GUEST = '/etc/rollcall/rollcall.yaml'
 
-/** A small app for Fly.io that connects the machines of another one to each other. */
+/** Generates the controller app for the Fly app `app`. */
 export function flyFiles(
   app: FlyApp | undefined,
   { name: release = 'app', clusterings, release: { node, warnings } }: ElixirProject,
   archive: PackageArchive,
-): ProjectFirstFiles {
+): ProjectInitOutput {
   const name = app?.name ?? release.replaceAll('_', '-')
   const region = app?.region
   const own = `${name}-rollcall`
   const boot = `boot@${own}.internal`
-  const taken = choose(
+  const used = choose(
     clusterings.filter(
-      (each) => rankOf(each) === 'translatable' && !namesKubernetes(each) && translate(each)?.source.kind === 'dns',
+      (each) => rankOf(each) === 'translatable' && !usesKubernetes(each) && translate(each)?.source.kind === 'dns',
     ),
   )
-  const translation = taken && translate(taken)
+  const translation = used && translate(used)
   const env = { ...app?.env, ...(app?.name !== undefined && { FLY_APP_NAME: name }) }
   const { query, ...options } =
     translation === undefined ? ({} as Record<string, unknown>) : withoutVariables(translation.source, env).options
-  const isWritten = query !== undefined && !isPlaceholder(query)
+  const isLiteral = query !== undefined && !isPlaceholder(query)
   const machines =
     app?.name === undefined ? placeholder('the name of your Fly app, followed by .internal') : `${name}.internal`
   const source = {
     kind: 'dns',
-    options: { query: isWritten ? query : machines, basename: demandedBasename(node, clusterings), ...options },
+    options: { query: isLiteral ? query : machines, basename: requiredBasename(node, clusterings), ...options },
   }
   const first = {
     files: {
-      [`${FOLDER}/fly.toml`]: `# Connects the machines of ${name} to each other. They call it over the private network, so it has no service.
+      [`${DIRECTORY}/fly.toml`]: `# Connects the machines of ${name} to each other. They call it over the private network, so it has no service.
 # Run one machine: nodes that boot together must call the same one.
 app = "${own}"
 ${region === undefined ? '' : `primary_region = "${region}"\n`}
@@ -60,20 +61,20 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
   size = "shared-cpu-1x"
   memory = "256mb"
 `,
-      [`${FOLDER}/Dockerfile`]: dockerfileFor(archive),
-      [`${FOLDER}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot),
+      [`${DIRECTORY}/Dockerfile`]: dockerfileFor(archive),
+      [`${DIRECTORY}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot),
     },
     notes: [
       ...(app?.name === undefined
         ? [
-            `No fly.toml here names your app: write its name for ${name}, in fly.toml and rollcall.yaml, and in the commands below.`,
+            `No app name found in fly.toml. Replace ${name} with your app's name in ${DIRECTORY}/fly.toml, ${DIRECTORY}/rollcall.yaml and the commands below.`,
           ]
         : []),
-      `A small app beside ${name} connects its machines to each other. Both apps must be in one Fly organization.`,
+      `A small controller app connects the machines of ${name} to each other. Both apps must be in one Fly organization.`,
       ...placeholderNotes(source),
       ...section('Check:', [
-        ...(taken !== undefined && !isWritten
-          ? [`The query of ${taken.strategy} is not written out, so the source lists all machines of ${name}.`]
+        ...(used !== undefined && !isLiteral
+          ? [`The query of ${used.strategy} is not a literal, so the source lists all machines of ${name}.`]
           : []),
         ...patternNotes(source.options.basename),
         ...(translation?.warnings ?? []),
@@ -83,8 +84,8 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
         ...warnings,
       ]),
       'The cookie must be the same in all builds, but each build makes a new one unless RELEASE_COOKIE is set.',
-      `The commands below pin the cookie that is running. They expect the release at /app/bin/${release}.`,
-      'Only if no machine runs yet, start with COOKIE=$(openssl rand -hex 32) instead: a new cookie splits a running cluster.',
+      `The commands below pin the cookie of the running nodes. They expect the release at /app/bin/${release}.`,
+      'Only if no machine is running yet, use COOKIE=$(openssl rand -hex 32) instead: a new cookie splits a running cluster.',
       ...bootNotes([boot]),
     ],
     // Each command names its app, because FLY_APP overrides fly.toml. `fly ssh console` prints lines of its own, so the cookie is marked.
@@ -94,9 +95,9 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       ...[name, own].map(
         (each) => `test -n "$COOKIE" && fly secrets set --stage RELEASE_COOKIE="$COOKIE" --app ${each}`,
       ),
-      `fly deploy ${FOLDER} --app ${own} --ha=false`,
+      `fly deploy ${DIRECTORY} --app ${own} --ha=false`,
       `fly deploy --app ${name}`,
     ],
   }
-  return { ...withArchive(first, FOLDER, archive), taken }
+  return { ...withArchive(first, DIRECTORY, archive), used }
 }

@@ -1,10 +1,11 @@
+// What `rollcall init worker` and `rollcall init lambda` share: a self-contained npm project that deploys rollcall from a tarball.
 import { createHash, randomBytes } from 'node:crypto'
-import type { RawConfig } from '../deploy/served.ts'
-import { type FirstFiles, withArchive } from './first-files.ts'
+import type { RawConfig } from '../deploy/function-config.ts'
+import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
 
-/** The config that a folder is made for. */
-export interface GivenConfig {
+/** The config that the directory is generated from. */
+export interface ProjectConfig {
   /** Undefined if the project has none. */
   readonly raw: RawConfig | undefined
   readonly file: string
@@ -14,12 +15,12 @@ export interface GivenConfig {
 /** The rollcall and the Node.js that run `init`. */
 export interface Installation {
   readonly archive: PackageArchive
-  /** Whether this Node.js runs TypeScript. wrangler and the CDK app both need one that is so new. */
+  /** Whether this Node.js runs TypeScript. wrangler and the CDK app both need a version that does. */
   readonly runsTypeScript: boolean
 }
 
 /** The content of a directory that deploys a function. Its paths and commands are relative to that directory. */
-export interface FunctionFolder extends FirstFiles {
+export interface FunctionDirectory extends InitOutput {
   /** The npm packages that it needs besides rollcall. */
   readonly packages: Readonly<Record<string, string>>
 }
@@ -27,9 +28,9 @@ export interface FunctionFolder extends FirstFiles {
 // npx puts the commands of a directory's packages first in the PATH, so the tools there run on this Node.js.
 const LOCAL_NODE_VERSION = '24.21.0'
 
-/** The config of the project. Without one it is a first config with this registry and a new token, which only the notes have. */
-export function configOrFirst({ raw, file }: GivenConfig, registry: object): { raw: RawConfig; notes: string[] } {
-  if (raw !== undefined) return { raw, notes: [`The config is a copy from ${file}.`] }
+/** The config of the project. If it has none, a starter config with this registry and a new token, which appears only in the notes. */
+export function configOrStarter({ raw, file }: ProjectConfig, registry: object): { raw: RawConfig; notes: string[] } {
+  if (raw !== undefined) return { raw, notes: [`The config is copied from ${file}.`] }
   const token = randomBytes(32).toString('base64url')
   const sha256 = createHash('sha256').update(token).digest('hex')
   return {
@@ -38,18 +39,18 @@ export function configOrFirst({ raw, file }: GivenConfig, registry: object): { r
       auth: [{ name: 'agents', sha256, verbs: ['read', 'plan', 'register'] }],
     },
     notes: [
-      'Nodes register themselves in the topology web, with this token. Keep it: the config has only its hash.',
+      'Nodes register in the "web" topology with this token. Save it now: the config contains only its hash.',
       `  export ROLLCALL_TOKEN=${token}`,
     ],
   }
 }
 
 /** Makes the directory `name`, with a package.json that installs rollcall from the tarball beside it. */
-export function packageFolder(
+export function packageDirectory(
   name: string,
-  { packages, files, notes, next }: FunctionFolder,
+  { packages, files, notes, next }: FunctionDirectory,
   { archive, runsTypeScript }: Installation,
-): FirstFiles {
+): InitOutput {
   const dependencies = { rollcall: `file:${archive.file}`, ...packages }
   const needs = runsTypeScript
     ? { engines: { node: '>=22.18' }, dependencies }

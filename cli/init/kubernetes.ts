@@ -1,6 +1,7 @@
+// `rollcall init kubernetes`: the manifests of infra/kubernetes/controller, filled in from the project's own manifests and libcluster config.
 import { isNode, parseDocument } from 'yaml'
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { demandedBasename, patternNotes } from './basename.ts'
+import { requiredBasename, patternNotes } from './basename.ts'
 import { placeholderNotes, section } from './report.ts'
 import { rankOf } from './strategies/choose.ts'
 import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'
@@ -8,8 +9,8 @@ import type { Clustering } from './project/clustering.ts'
 import type { ElixirProject } from './project/project.ts'
 import type { Workload } from './project/workload.ts'
 import { bootNotes } from './boot-notes.ts'
-import { inOneLine } from './config-text.ts'
-import { dockerfileFor, type ProjectFirstFiles, FOLDER, withArchive } from './first-files.ts'
+import { toFlowYaml } from './config-text.ts'
+import { dockerfileFor, type ProjectInitOutput, DIRECTORY, withArchive } from './output.ts'
 import { MANIFESTS } from './manifests.ts'
 import type { PackageArchive } from './package-archive.ts'
 
@@ -24,22 +25,21 @@ const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
 const AT_ADDRESS = /@\$[({]?((\w+_)?IP(_\w+)?|hostname -i)\W*$/i
 
 /** Whether libcluster finds the nodes in Kubernetes. */
-export function namesKubernetes(clustering: Clustering): boolean {
+export function usesKubernetes(clustering: Clustering): boolean {
   return rankOf(clustering) === 'translatable' && (clustering.strategy ?? '').startsWith('Cluster.Strategy.Kubernetes')
 }
 
 /**
- * The manifests of infra/kubernetes/controller, with the labels, the names and the secret of this project, as far as its manifests and its libcluster
- * say them.
+ * Generates the manifests, with as much of the project's labels, names and cookie secret as could be read.
  */
 export function kubernetesFiles(
   workloads: readonly Workload[],
   { clusterings, release }: ElixirProject,
   archive: PackageArchive,
-): ProjectFirstFiles {
+): ProjectInitOutput {
   const image = `${REPOSITORY}:${archive.tag}`
-  const taken = clusterings.find(namesKubernetes)
-  const translation = taken && translate(taken)
+  const used = clusterings.find(usesKubernetes)
+  const translation = used && translate(used)
   const titles = workloads.map(({ title, file }) => `${title} in ${file}`).join(', ')
   /** Undefined if no workload has the value, and a placeholder if they differ or have a template. */
   const agreed = (what: string, values: readonly (string | undefined)[]): string | undefined => {
@@ -52,17 +52,17 @@ export function kubernetesFiles(
     workloads.map((each) => each.selector),
   )
   const nodes = workloads.length === 0 ? [release.node] : workloads.map(({ node }) => node ?? release.node)
-  const basename = nodes.map((node) => demandedBasename(node, clusterings)).find((pattern) => pattern !== undefined)
+  const basename = nodes.map((node) => requiredBasename(node, clusterings)).find((pattern) => pattern !== undefined)
   const pods: FoundSource = {
     kind: 'kubernetes',
     options: { resource: 'pods', selector: selector ?? 'app=app', basename },
   }
   const {
     kind,
-    options: { namespace: told, ...options },
+    options: { namespace: configured, ...options },
   } = translation === undefined ? pods : withoutVariables(translation.source)
   const namespace =
-    told ??
+    configured ??
     agreed(
       'the namespace',
       workloads.flatMap((each) => each.namespaces),
@@ -92,48 +92,48 @@ export function kubernetesFiles(
     ]),
   }
   const first = {
-    files: Object.fromEntries(Object.entries(files).map(([name, text]) => [`${FOLDER}/${name}`, text])),
+    files: Object.fromEntries(Object.entries(files).map(([name, text]) => [`${DIRECTORY}/${name}`, text])),
     notes: [
-      `Two pods of rollcall connect the pods of ${titles === '' ? 'your app' : titles}.`,
+      `Two controller pods connect the pods of ${titles === '' ? 'your app' : titles}.`,
       ...placeholderNotes(
         { kind, options },
         {
-          [`namespace in ${FOLDER}/kustomization.yaml`]: namespace,
-          [`secretName in ${FOLDER}/statefulset.yaml`]: secret,
-          [`key in ${FOLDER}/statefulset.yaml`]: key,
+          [`namespace in ${DIRECTORY}/kustomization.yaml`]: namespace,
+          [`secretName in ${DIRECTORY}/statefulset.yaml`]: secret,
+          [`key in ${DIRECTORY}/statefulset.yaml`]: key,
         },
       ),
       ...section('Check:', [
-        ...(taken === undefined && selector === undefined
-          ? [`init found no manifest of the release. Write the label of your pods into ${FOLDER}/rollcall.yaml.`]
+        ...(used === undefined && selector === undefined
+          ? [`No manifest of the release was found. Set the label selector of your pods in ${DIRECTORY}/rollcall.yaml.`]
           : []),
         ...(namespace === undefined
-          ? [`The namespace is default. If the app has another one, write it into ${FOLDER}/kustomization.yaml.`]
+          ? [`The namespace is default. If the app uses a different one, set it in ${DIRECTORY}/kustomization.yaml.`]
           : []),
         ...(secret === undefined
-          ? [`The cookie of the nodes must be in the secret that ${FOLDER}/statefulset.yaml names.`]
+          ? [`The secret named in ${DIRECTORY}/statefulset.yaml must contain the nodes' cookie.`]
           : []),
         ...(workloads.some(({ isRenamed }) => isRenamed)
-          ? [`kustomize may rename the cookie secret. ${FOLDER}/statefulset.yaml needs its final name.`]
+          ? [`kustomize may rename the cookie secret. ${DIRECTORY}/statefulset.yaml needs its final name.`]
           : []),
         ...(isPlaceholder(options['resource'])
-          ? [`For endpointslices, change the rule in ${FOLDER}/rbac.yaml too.`]
+          ? [`For endpointslices, change the rule in ${DIRECTORY}/rbac.yaml too.`]
           : []),
         ...hostNotes(nodes),
         ...patternNotes(options['basename']),
         ...(translation?.warnings ?? []),
         ...release.warnings,
       ]),
-      `Replace ${REPOSITORY} with your own image name, below and in ${FOLDER}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
+      `Replace ${REPOSITORY} with your own image name, below and in ${DIRECTORY}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
       ...bootNotes(BOOT_NAMES),
     ],
     next: [
-      `docker build --platform ${PLATFORM} -t ${image} ${FOLDER}`,
+      `docker build --platform ${PLATFORM} -t ${image} ${DIRECTORY}`,
       `docker push ${image}`,
-      `kubectl apply -k ${FOLDER}`,
+      `kubectl apply -k ${DIRECTORY}`,
     ],
   }
-  return { ...withArchive(first, FOLDER, archive), taken }
+  return { ...withArchive(first, DIRECTORY, archive), used }
 }
 
 /** The permissions for a source. A `dns` source does not call the API server, so it gets only the ServiceAccount, which comes first. */
@@ -150,13 +150,11 @@ function rbacFor({ kind, options }: FoundSource): string {
 function hostNotes(nodes: readonly (string | undefined)[]): string[] {
   if (nodes.includes(undefined)) {
     return [
-      "init found no RELEASE_NODE. By default a node is named after its pod, which other pods do not resolve. Use the pod's address: docs/guides/kubernetes.md.",
+      "init found no RELEASE_NODE. By default a node is named after its pod, which other pods cannot resolve. Use the pod's address: docs/guides/kubernetes.md.",
     ]
   }
   if (nodes.every((node) => AT_ADDRESS.test(node ?? ''))) return []
-  return [
-    'RELEASE_NODE has a host name. The nodes must be named after hosts that the other pods resolve, also before they are ready.',
-  ]
+  return ['RELEASE_NODE has a host name. The other pods must be able to resolve it, even before the pod is ready.']
 }
 
 /** The text of a manifest with other values at these paths. Everything else stays as it is written there. */
@@ -167,8 +165,8 @@ function edited(
   return values.reduce((text, [path, value]) => {
     const node = parseDocument(text).getIn(path, true)
     if (value === undefined) return text
-    if (!isNode(node) || !node.range) throw new TypeError(`expected ${path.join('.')} in ${file}, got nothing there`)
+    if (!isNode(node) || !node.range) throw new TypeError(`The template ${file} has no ${path.join('.')}.`)
     const [start, end] = node.range
-    return text.slice(0, start) + inOneLine(value) + text.slice(end)
+    return text.slice(0, start) + toFlowYaml(value) + text.slice(end)
   }, MANIFESTS[file] ?? '')
 }

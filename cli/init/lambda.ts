@@ -1,29 +1,36 @@
+// `rollcall init lambda`: a CDK project with a copy of the stack in infra/aws.
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
-import type { RawConfig } from '../deploy/served.ts'
-import { CONFIG, type FirstFiles } from './first-files.ts'
-import { configOrFirst, type GivenConfig, type Installation, jsonText, packageFolder } from './function-folder.ts'
+import type { RawConfig } from '../deploy/function-config.ts'
+import { CONFIG, type InitOutput } from './output.ts'
+import {
+  configOrStarter,
+  type ProjectConfig,
+  type Installation,
+  jsonText,
+  packageDirectory,
+} from './function-folder.ts'
 import { TEMPLATES } from './templates.ts'
 
-const FOLDER = 'rollcall-lambda'
+const DIRECTORY = 'rollcall-lambda'
 const SCHEDULED_NOTES = [
-  'Lambda runs this controller once a minute. Write the ids of its subnets and security groups into cdk.json.',
-  'They must reach the nodes, and Parameter Store through NAT or an endpoint.',
+  'Lambda runs this controller once a minute. Add the IDs of its subnets and security groups to cdk.json.',
+  'They must allow access to the nodes, and to Parameter Store through NAT or a VPC endpoint.',
 ]
 
 /**
- * A folder for `cdk deploy`, with the stack of infra/aws. The config of a controller without `auth` gets a schedule, any other one a URL. Throws
- * `config` if it cannot work on Lambda.
+ * Generates the directory for `cdk deploy`. A controller config without `auth` gets a schedule, and any other config a function URL. Throws `config`
+ * if it cannot work on Lambda.
  */
-export function lambdaFiles(given: GivenConfig, installation: Installation): FirstFiles {
-  const { raw, notes } = configOrFirst(given, { store: 'dynamodb', table: OWN_TABLE })
+export function lambdaFiles(given: ProjectConfig, installation: Installation): InitOutput {
+  const { raw, notes } = configOrStarter(given, { store: 'dynamodb', table: OWN_TABLE })
   const { mode } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const isScheduled = mode === 'controller' && raw['auth'] === undefined
   const { config, variables } = (isScheduled ? readScheduled : readDeployment)(stringify(raw), given)
   const { cdk, stack, stackPackages } = TEMPLATES
   const name = isScheduled ? 'rollcall-controller' : 'rollcall'
   const context = { ...cdk.context, config: CONFIG, name, ...(isScheduled && { subnets: [], securityGroups: [] }) }
-  const folder = {
+  const directory = {
     packages: stackPackages,
     files: {
       [CONFIG]: stringify(JSON.parse(config), { lineWidth: 0 }),
@@ -33,7 +40,7 @@ export function lambdaFiles(given: GivenConfig, installation: Installation): Fir
     },
     notes: [
       ...notes,
-      `Change the config in ${FOLDER}/${CONFIG}. Each deployment checks it first.`,
+      `Change the config in ${DIRECTORY}/${CONFIG}. It is validated before each deployment.`,
       ...(isScheduled ? SCHEDULED_NOTES : []),
     ],
     next: [
@@ -44,5 +51,5 @@ export function lambdaFiles(given: GivenConfig, installation: Installation): Fir
       'npx cdk deploy',
     ],
   }
-  return packageFolder(FOLDER, folder, installation)
+  return packageDirectory(DIRECTORY, directory, installation)
 }

@@ -1,3 +1,4 @@
+// `rollcall init local`: asks the local epmd which nodes are running, and writes a controller config for them.
 import type { BeamConfig } from '../../core/config/config.ts'
 import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
@@ -10,15 +11,15 @@ import { doctorIdentity, STEP_MS } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
 import { configText } from './config-text.ts'
-import { CONFIG, type FirstFiles } from './first-files.ts'
+import { CONFIG, type InitOutput } from './output.ts'
 
 const HOST = 'localhost'
-const NEEDS_COOKIE = 'Their cookie is not that of this user. Write it into RELEASE_COOKIE.'
+const NEEDS_COOKIE = 'These nodes rejected the cookie. Set RELEASE_COOKIE to their cookie.'
 
 /** A config for the nodes that run on this machine: those with the same host and the same cookie. */
 export async function localFiles(
   env: NodeJS.ProcessEnv,
-): Promise<FirstFiles & { readonly nodes: readonly NodeName[] }> {
+): Promise<InitOutput & { readonly nodes: readonly NodeName[] }> {
   const beam: BeamConfig = { mode: 'controller', cookie: withCookie(env)['RELEASE_COOKIE'] ?? '' }
   const self = requireSelf({ distribution: { beam } }, { file: CONFIG, env })
   const registered = await findNodes(self, env)
@@ -45,19 +46,21 @@ export async function localFiles(
   }
 }
 
-/** Says what runs here, and what of it stays outside. */
+/** Lists the nodes that were found, and those that the config excludes. */
 function describe(nodes: readonly NodeName[], others: readonly EpmdEntry[]): string[] {
   const left = listNames(others.map(({ name, node }) => node ?? name))
   if (nodes.length > 0) {
-    const found = `On this machine run ${listNames(nodes)}.`
-    return others.length === 0 ? [found] : [found, `Left out, because they have another host or cookie: ${left}.`]
+    const found = `Nodes running on this machine: ${listNames(nodes)}.`
+    return others.length === 0 ? [found] : [found, `Excluded, because their host or cookie differs: ${left}.`]
   }
-  if (others.length === 0) return ['No node with a name runs on this machine. To start one: erl -name a@127.0.0.1']
-  return [`These nodes do not say their whole names, maybe because they use TLS: ${left}. Write their host into hosts.`]
+  if (others.length === 0) return ['No named node is running on this machine. To start one: erl -name a@127.0.0.1']
+  return [
+    `These nodes did not report their full names, possibly because they use TLS: ${left}. Add their host to hosts.`,
+  ]
 }
 
 function sourceOf(host: string, nodes: readonly NodeName[], others: readonly EpmdEntry[]) {
-  // A controller asks no epmd for the nodes of localhost, because that is another machine for each of them.
+  // A controller's epmd source does not accept localhost, which means a different machine to each node.
   if (host === 'localhost') return { kind: 'static', options: { nodes } }
   const match = nodes.length > 0 && others.length > 0 ? patternsFor(nodes, others) : undefined
   return { kind: 'epmd', options: { hosts: [host], match } }
@@ -75,13 +78,13 @@ function patternsFor(nodes: readonly NodeName[], others: readonly EpmdEntry[]): 
   return others.some(({ name }) => patterns.some((pattern) => matches(pattern, name))) ? names : patterns
 }
 
-/** A node that epmd knows by the part of its name before the `@`. Undefined if it does not say its whole name. */
+/** A node that epmd knows by the part of its name before the `@`. Undefined if it does not report its full name. */
 interface EpmdEntry {
   readonly name: string
   readonly node: NodeName | undefined
 }
 
-/** Asks the epmd of this machine for its nodes, and each of these for its whole name. */
+/** Asks the epmd of this machine for its nodes, and each of these for its full name. */
 async function findNodes(self: NodeName, env: NodeJS.ProcessEnv): Promise<EpmdEntry[]> {
   const epmd = { host: HOST, port: epmdPortIn(env), timeoutMs: STEP_MS }
   const registered = await registeredNames(epmd).catch((error: unknown) => {

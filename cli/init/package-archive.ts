@@ -83,7 +83,7 @@ async function packClone(root: string): Promise<PackageArchive> {
     await promisify(execFile)(process.execPath, [join(root, 'scripts/build.ts'), join(buildRoot, 'dist')]).catch(
       (cause: Error) => {
         const advice = `Run "npm ci" in ${root}, then run init again.`
-        throw new RollcallError('usage', `[init] Cannot build the package. ${advice}\n${cause.message}`, { cause })
+        throw new RollcallError('usage', `Cannot build the package. ${advice}\n${cause.message}`, { cause })
       },
     )
     return packDirectory(root, buildRoot)

@@ -1,3 +1,4 @@
+// Detects where a project's nodes run, and calls the generator for that platform.
 import { readFlyApp } from './project/fly-app.ts'
 import { type ElixirProject, readProject } from './project/project.ts'
 import { openProject, type ProjectFiles } from './project/project-files.ts'
@@ -7,14 +8,14 @@ import { sourceFiles, unsetVariables } from './source-files.ts'
 import { choose, isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { translate } from './strategies/translate.ts'
-import type { FirstFiles, ProjectFirstFiles } from './first-files.ts'
+import type { InitOutput, ProjectInitOutput } from './output.ts'
 import { flyFiles } from './fly.ts'
-import { kubernetesFiles, namesKubernetes } from './kubernetes.ts'
+import { kubernetesFiles, usesKubernetes } from './kubernetes.ts'
 import { localFiles } from './local-nodes.ts'
 import type { PackageArchive } from './package-archive.ts'
 
 /** Where the nodes run: in Kubernetes, on Fly.io or on this machine. */
-export type InitPlace = 'kubernetes' | 'fly' | 'local'
+export type InitPlatform = 'kubernetes' | 'fly' | 'local'
 
 /** Where `init` runs. */
 export interface InitContext {
@@ -25,56 +26,56 @@ export interface InitContext {
 }
 
 /**
- * Makes the first files for the project in a folder. Without `place` the project decides: a fly.toml, then manifests of Kubernetes, then the config
- * of libcluster or dns_cluster. If it says nothing, the files are for the nodes on this machine.
+ * Generates the files for a project. Without `platform`, it is detected from a fly.toml, then Kubernetes manifests, then the config of libcluster or
+ * dns_cluster. If there is none of these, the config is for the nodes on this machine.
  */
-export async function firstFiles(place: InitPlace | undefined, context: InitContext): Promise<FirstFiles> {
+export async function firstFiles(platform: InitPlatform | undefined, context: InitContext): Promise<InitOutput> {
   const files = openProject(context.folder)
   const project = readProject(files, (module) => strategyNamed(module)?.library)
-  const { taken, ...first } = await filesAt(place, { ...context, files, project })
+  const { used, ...first } = await filesForPlatform(platform, { ...context, files, project })
   const skipped = [...files.skipped].map(([file, reason]) => `${file}: ${reason}`)
   return {
     ...first,
-    notes: [...clusteringNotes(project.clusterings, taken), ...section('Skipped:', skipped), ...first.notes],
+    notes: [...clusteringNotes(project.clusterings, used), ...section('Skipped:', skipped), ...first.notes],
   }
 }
 
-async function filesAt(
-  place: InitPlace | undefined,
+async function filesForPlatform(
+  platform: InitPlatform | undefined,
   { files, project, env, pack }: InitContext & { readonly files: ProjectFiles; readonly project: ElixirProject },
-): Promise<ProjectFirstFiles> {
-  if (place === 'local') return await thisMachine(project, env)
-  const app = place === 'kubernetes' ? undefined : readFlyApp(files)
-  if (place === 'fly' || app !== undefined) return flyFiles(app, project, await pack())
+): Promise<ProjectInitOutput> {
+  if (platform === 'local') return await filesForThisMachine(project, env)
+  const app = platform === 'kubernetes' ? undefined : readFlyApp(files)
+  if (platform === 'fly' || app !== undefined) return flyFiles(app, project, await pack())
   const workloads = findWorkloads(files, project.name)
   for (const { file, title, isRelease } of workloads) {
     if (!isRelease) files.skip(`${title} in ${file}`, 'it does not look like the release')
   }
   const releases = workloads.filter(({ isRelease }) => isRelease)
-  if (place === 'kubernetes' || releases.length > 0 || project.clusterings.some(namesKubernetes)) {
+  if (platform === 'kubernetes' || releases.length > 0 || project.clusterings.some(usesKubernetes)) {
     return kubernetesFiles(releases, project, await pack())
   }
-  const taken = choose(project.clusterings)
-  if (taken === undefined) return await thisMachine(project, env)
-  if (taken.strategy === 'Cluster.Strategy.LocalEpmd') return { ...(await thisMachine(project, env)), taken }
-  const source = translate(taken)?.source
+  const used = choose(project.clusterings)
+  if (used === undefined) return await filesForThisMachine(project, env)
+  if (used.strategy === 'Cluster.Strategy.LocalEpmd') return { ...(await filesForThisMachine(project, env)), used }
+  const source = translate(used)?.source
   // In development, Phoenix leaves the query of dns_cluster unset.
-  if (taken.strategy === 'DNSCluster' && source !== undefined && unsetVariables(source, env).length > 0) {
-    const local = await thisMachine(project, env)
+  if (used.strategy === 'DNSCluster' && source !== undefined && unsetVariables(source, env).length > 0) {
+    const local = await filesForThisMachine(project, env)
     const why = `For production, set ${unsetVariables(source, env).join(' and ')} and run init again.`
     if (local.hasNodes) return { ...local, notes: [...local.notes, why] }
   }
   const more = [
     ...project.release.warnings,
-    ...(isForProduction(taken) ? [] : ['This config is not for production: init found no topology for it.']),
+    ...(isForProduction(used) ? [] : ['This config is not for production: init found no topology for it.']),
   ]
-  return { ...sourceFiles(taken, more, env), taken }
+  return { ...sourceFiles(used, more, env), used }
 }
 
-async function thisMachine(
+async function filesForThisMachine(
   { name, clusterings }: ElixirProject,
   env: NodeJS.ProcessEnv,
-): Promise<FirstFiles & { readonly hasNodes: boolean }> {
+): Promise<InitOutput & { readonly hasNodes: boolean }> {
   const { nodes, ...local } = await localFiles(env)
   const isProject = name !== undefined || clusterings.length > 0
   const only = isProject

@@ -1,3 +1,4 @@
+// The notes that `rollcall init` prints: which clustering setups it found, which one it used, and what is left to fill in.
 import { isPlaceholder } from '../../core/config/text/placeholders.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'
 import { type ClusteringRank, isForProduction, rankOf } from './strategies/choose.ts'
@@ -17,15 +18,15 @@ export function section(heading: string, lines: readonly string[]): string[] {
   return lines.length === 0 ? [] : [heading, ...lines.map((line) => `  ${line}`)]
 }
 
-/** Names every sign of clustering, and which one the config is made of. */
-export function clusteringNotes(all: readonly Clustering[], taken: Clustering | undefined): string[] {
+/** Lists every clustering setup, and marks the one that the config was translated from. */
+export function clusteringNotes(all: readonly Clustering[], used: Clustering | undefined): string[] {
   const lines = all.map(
-    (each) => `${each === taken ? 'taken:    ' : 'not taken:'} ${describeClustering(each)}${REMARKS[rankOf(each)]}`,
+    (each) => `${each === used ? 'used:    ' : 'not used:'} ${describeClustering(each)}${REMARKS[rankOf(each)]}`,
   )
   const production = all.filter(isForProduction)
   return [
     ...section('Clustering in this project:', lines),
-    ...(production.some((each) => each !== taken)
+    ...(production.some((each) => each !== used)
       ? [
           'init cannot tell what production uses. If the config misses nodes, add or change a source: docs/guides/migrating.md.',
         ]
@@ -33,7 +34,7 @@ export function clusteringNotes(all: readonly Clustering[], taken: Clustering | 
     ...(production.some(({ library, strategy = library }) => /postgres/i.test(strategy))
       ? [
           'Nodes that announce themselves through PostgreSQL stop doing so when you remove the old library.',
-          'Then either a sidecar beside each node announces it (the postgres source), or a controller uses a source that lists addresses, such as dns, kubernetes or ec2.',
+          'Then either run a sidecar for each node, which announces it (the postgres source), or run a controller with a source that lists addresses, such as dns, kubernetes or ec2.',
         ]
       : []),
   ]

@@ -1,6 +1,7 @@
+// Generates a plain rollcall.yaml from the project's libcluster or dns_cluster config, for a project that is not on Kubernetes or Fly.io.
 import { placeholder } from '../../core/config/text/placeholders.ts'
 import { configText } from './config-text.ts'
-import { CONFIG, type FirstFiles } from './first-files.ts'
+import { CONFIG, type InitOutput } from './output.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'
 import { placeholderNotes, section } from './report.ts'
 import { type FoundSource, translate } from './strategies/translate.ts'
@@ -12,9 +13,9 @@ export function unsetVariables({ options }: FoundSource, env: NodeJS.ProcessEnv)
 }
 
 /** A config that finds the nodes as the project does. If `init` cannot translate that, the whole source is a placeholder. */
-export function sourceFiles(taken: Clustering, more: readonly string[], env: NodeJS.ProcessEnv): FirstFiles {
-  const from = describeClustering(taken)
-  const { source, warnings = [] } = (taken.evidence === 'config' && translate(taken)) || {}
+export function sourceFiles(used: Clustering, more: readonly string[], env: NodeJS.ProcessEnv): InitOutput {
+  const from = describeClustering(used)
+  const { source, warnings = [] } = (used.evidence === 'config' && translate(used)) || {}
   if (source === undefined) {
     const open = placeholder(`a source from docs/reference/sources.md that replaces ${from}`)
     return {
@@ -28,12 +29,12 @@ export function sourceFiles(taken: Clustering, more: readonly string[], env: Nod
     }
   }
   return {
-    files: { [CONFIG]: configText(source, `as ${from}`) },
+    files: { [CONFIG]: configText(source, `translated from ${from}`) },
     notes: [
       ...placeholderNotes(source),
       ...section('Check:', [...warnings, ...more]),
       source.isAnnounced
-        ? 'Run an agent beside each node, with the name and the cookie of that node.'
+        ? 'Run a sidecar for each node, with the name and cookie of that node.'
         : 'The controller needs the cookie of the nodes in RELEASE_COOKIE. It must be the same in all builds.',
     ],
     next: [

@@ -16,7 +16,7 @@ function read(path: string): string {
 function withEntries(path: string): string {
   return read(path).replaceAll(/(?<=')\.\.\/\.\.\/([^']+)/g, (_whole, module: string) => {
     const entry = ENTRIES[module]
-    if (entry === undefined) throw new Error(`expected ${path} to import only entries of the package, got ${module}`)
+    if (entry === undefined) throw new Error(`${path} imports ${module}, which is not an entry of the package.`)
     return entry
   })
 }
@@ -26,7 +26,7 @@ const bundled = [...Object.keys(peerDependencies), 'esbuild'].map((name) => [nam
 // Only tests use template.ts.
 const stack = readdirSync(new URL('infra/aws/', ROOT)).filter((name) => name.endsWith('.ts') && name !== 'template.ts')
 
-/** What deploys a function from the repository, for a folder beside the package. The bundle has the texts in the place of this module: see `scripts/bundling.ts`. */
+/** The repository's deployment files, adapted to import the installed package. The build replaces this module with the contents: see `scripts/bundling.ts`. */
 export const TEMPLATES = {
   wrangler: read('wrangler.toml'),
   cdk: JSON.parse(read('infra/aws/cdk.json')) as { context: object },

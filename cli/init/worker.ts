@@ -1,12 +1,19 @@
+// `rollcall init worker`: a wrangler project that deploys the discovery function to Cloudflare Workers.
 import { configForFunction } from '../config/config.ts'
-import { servedPart, variablesOf } from '../deploy/served.ts'
+import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
-import type { FirstFiles } from './first-files.ts'
-import { configOrFirst, type GivenConfig, type Installation, jsonText, packageFolder } from './function-folder.ts'
+import type { InitOutput } from './output.ts'
+import {
+  configOrStarter,
+  type ProjectConfig,
+  type Installation,
+  jsonText,
+  packageDirectory,
+} from './function-folder.ts'
 import { TEMPLATES } from './templates.ts'
 
-const FOLDER = 'rollcall-worker'
-// The check uses a function that wrangler calls experimental, so this is the version of the tests.
+const DIRECTORY = 'rollcall-worker'
+// The check uses a function that wrangler calls experimental, so this pins the version that the tests use.
 const PACKAGES = { wrangler: '4.155.0' }
 
 const WORKER = `import { createWorker } from 'rollcall/functions/worker'
@@ -15,7 +22,7 @@ export { RegistryObject } from 'rollcall/functions/worker'
 export default createWorker()
 `
 
-const CHECK = `// wrangler runs this before it deploys. With a wrong config, the Worker would answer every call with 503.
+const CHECK = `// wrangler runs this before it deploys. With an invalid config, the Worker would respond to every request with 503.
 import { RollcallError } from 'rollcall/core'
 import { checkWorker } from 'rollcall/deploy'
 import { experimental_readRawConfig } from 'wrangler'
@@ -35,20 +42,20 @@ try {
 }
 `
 
-/** A folder for `wrangler deploy`. Throws `config` if the config cannot work on a Worker, or has a secret that is written out. */
-export function workerFiles(given: GivenConfig, installation: Installation): FirstFiles {
-  const { raw, notes } = configOrFirst(given, { store: 'durable-object' })
-  const config = variableText(servedPart(raw))
+/** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker, or contains a literal secret. */
+export function workerFiles(given: ProjectConfig, installation: Installation): InitOutput {
+  const { raw, notes } = configOrStarter(given, { store: 'durable-object' })
+  const config = variableText(functionPart(raw))
   const required = variablesOf(config)
   const bindings = [{ name: 'REGISTRY' }]
   checkWorker({ vars: { ROLLCALL_CONFIG: config }, secrets: { required }, durable_objects: { bindings } }, given)
-  // It refuses a secret that is written out.
+  // Called only because it throws for a literal secret.
   configForFunction(raw, given.file)
   const settings = TEMPLATES.wrangler
     .replace('functions/worker.ts', 'worker.js')
     .replace('functions/public', 'node_modules/rollcall/dist/functions/public')
     .replace(/'''.*'''/s, () => `'''\n${config}'''`)
-  const folder = {
+  const directory = {
     packages: PACKAGES,
     files: {
       'wrangler.toml': `${settings}
@@ -64,7 +71,7 @@ watch_dir = "worker.js"
       'check.js': CHECK,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
     },
-    notes: [...notes, `Change the config in ${FOLDER}/wrangler.toml. Each deployment checks it first.`],
+    notes: [...notes, `Change the config in ${DIRECTORY}/wrangler.toml. It is validated before each deployment.`],
     next: [
       'npx wrangler login',
       // A Worker that does not exist yet gets its secrets only from a file.
@@ -72,10 +79,10 @@ watch_dir = "worker.js"
       `npx wrangler deploy${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
-  return packageFolder(FOLDER, folder, installation)
+  return packageDirectory(DIRECTORY, directory, installation)
 }
 
-/** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a text in TOML. */
+/** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a string in TOML. */
 function variableText(config: object): string {
   const escape = (text: string) => text.replaceAll("'", '\\u0027')
   const indented = escape(jsonText(config))

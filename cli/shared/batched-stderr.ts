@@ -1,4 +1,4 @@
-// A pipe takes so many bytes in one piece (PIPE_BUF), so the lines of processes that share it do not mix.
+// A write of up to this size to a pipe is atomic (PIPE_BUF), so lines from processes that share the pipe do not interleave.
 const MAX_BATCH_BYTES = 4_096
 
 /**

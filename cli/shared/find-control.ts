@@ -6,31 +6,33 @@ import { controlPathOf, MAX_CONTROL_BYTES } from '../../core/config/control-path
 import { hash64 } from '../../core/common/hash.ts'
 
 /**
- * Returns the control socket of the agent that runs with this config file: as configured, else in a folder of this user among the temporary
- * files. Undefined if the folder cannot be made there, or belongs to another user: that user could answer instead of the agent. Only the agent
- * makes the folder.
+ * Returns the path of the control socket for this config file: the configured one, or else one in a private directory under the system's temporary
+ * directory. Returns undefined if that directory cannot be created or belongs to another user, who could then impersonate the agent. Only the agent
+ * creates the directory.
  */
 export function findControl(
   { agent, node }: Config,
   file: string,
-  { makesFolder = false }: { makesFolder?: boolean } = {},
+  { createsDirectory = false }: { createsDirectory?: boolean } = {},
 ): string | undefined {
   const configured = controlPathOf(agent)
   if (configured !== undefined) return configured
-  const folder = join(tmpdir(), `rollcall-${process.getuid?.() ?? 'user'}`)
+  const directory = join(tmpdir(), `rollcall-${process.getuid?.() ?? 'user'}`)
   // Several agents may share a config file and get their names from the environment.
-  const path = join(folder, `${hash64(`${resolve(file)} ${node}`)}.sock`)
-  return Buffer.byteLength(path) <= MAX_CONTROL_BYTES && isOwnFolder(folder, makesFolder) ? path : undefined
+  const path = join(directory, `${hash64(`${resolve(file)} ${node}`)}.sock`)
+  return Buffer.byteLength(path) <= MAX_CONTROL_BYTES && isPrivateDirectory(directory, createsDirectory)
+    ? path
+    : undefined
 }
 
-function isOwnFolder(folder: string, makesFolder: boolean): boolean {
+function isPrivateDirectory(directory: string, createsDirectory: boolean): boolean {
   try {
-    if (makesFolder) mkdirSync(folder, { mode: 0o700 })
+    if (createsDirectory) mkdirSync(directory, { mode: 0o700 })
   } catch {
-    // It exists, or it cannot be made. The next line shows which.
+    // It already exists, or it cannot be created. The check below tells which.
   }
-  const found = lstatSync(folder, { throwIfNoEntry: false })
-  if (found === undefined) return !makesFolder
+  const found = lstatSync(directory, { throwIfNoEntry: false })
+  if (found === undefined) return !createsDirectory
   if (process.getuid === undefined) return true
   return found.uid === process.getuid() && (found.mode & 0o170077) === 0o040000
 }

@@ -1,3 +1,4 @@
+// Loads the config for a command. There are three loaders, by what the command needs: any config, also the node's name, or also a distribution.
 import type { Config, TopologyConfig } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -11,11 +12,11 @@ import { requireSelf } from '../../agent/config/node-name.ts'
 export interface CommonOptions {
   config: string
   /**
-   * Whether to log every line, at any level of the config.
+   * Whether to log everything, whatever level the config sets.
    * @default false
    */
   debug?: boolean
-  /** The lowest level that is logged. @default the level in the config */
+  /** The minimum log level. @default the level in the config */
   logLevel?: Config['log']['level']
   /**
    * Whether to print JSON instead of text.
@@ -24,45 +25,53 @@ export interface CommonOptions {
   json?: boolean
 }
 
-/** Reads the config, and creates a log on stderr at its level. `read` is for a command that does without a part of the config. */
-export async function open(given: CommonOptions, read = readConfig): Promise<{ config: Config; log: Log }> {
-  const config = await read(given.config, process.env)
-  return { config, log: createLog(logLevelOf(given, config)) }
+/** Reads the config, and creates a log on stderr at its level. `read` is for a command that needs only part of the config. */
+export async function loadConfig(options: CommonOptions, read = readConfig): Promise<{ config: Config; log: Log }> {
+  const config = await read(options.config, process.env)
+  return { config, log: createLog(logLevelOf(options, config)) }
 }
 
-/** The lowest level that is logged: the flags win over the config. */
+/** The minimum log level. The flags override the config. */
 export function logLevelOf({ debug, logLevel }: CommonOptions, config: Config): Config['log']['level'] {
   return debug ? 'debug' : (logLevel ?? config.log.level)
 }
 
-/** As {@link open}, for a command that needs the name of this node: `config.node` is set. */
-export async function openAsNode(given: CommonOptions): Promise<{ config: Config & { node: NodeName }; log: Log }> {
-  const { config, log } = await open(given)
-  const node = requireSelf(config, { file: given.config, env: process.env })
+/** Like {@link loadConfig}, for a command that needs the name of this node: `config.node` is set. */
+export async function loadNodeConfig(
+  options: CommonOptions,
+): Promise<{ config: Config & { node: NodeName }; log: Log }> {
+  const { config, log } = await loadConfig(options)
+  const node = requireSelf(config, { file: options.config, env: process.env })
   return { config: { ...config, node, isDefaultName: config.node === undefined }, log }
 }
 
-/** As {@link openAsNode}, for a command that dials. Throws `config` if the config has no distribution. */
-export async function openToDial(given: CommonOptions): ReturnType<typeof openAsNode> {
-  const opened = await openAsNode(given)
+/** Like {@link loadNodeConfig}, for a command that dials. Throws `config` if the config has no distribution. */
+export async function loadAgentConfig(options: CommonOptions): ReturnType<typeof loadNodeConfig> {
+  const opened = await loadNodeConfig(options)
   if (opened.config.distribution !== undefined) return opened
-  throw configError(given.config, ['distribution'], 'expected beam or exec, got none: an agent needs a mesh to dial in')
+  throw missingDistributionError(options.config)
 }
 
-/** Throws `config` if the mode is `member`: a command that ends at once would end the node and its connections too. */
+/** The error for a config that has no `distribution`, which says how to connect nodes. */
+export function missingDistributionError(file: string): RollcallError {
+  const example = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
+  return configError(file, ['distribution'], `missing section. For Erlang or Elixir nodes add: ${example}`)
+}
+
+/** Throws `config` if the mode is `member`: that process is the node, so a short-lived command would take its connections with it. */
 export function refuseMember({ distribution }: Config, { file, command }: { file: string; command: string }): void {
   if (distribution === undefined || !('beam' in distribution) || distribution.beam.mode !== 'member') return
-  const sentence = `expected sidecar for rollcall ${command}, got member: that process is the node, and its links end with it; run rollcall agent`
+  const sentence = `cannot run rollcall ${command} in member mode, where the process is the node and its connections close when it exits. Run rollcall agent.`
   throw configError(file, ['distribution', 'beam', 'mode'], sentence)
 }
 
-/** The topology with the given name, else the only one in the config, with its name. Throws `usage` if there is none, or more than one. */
-export function chooseTopology({ topologies }: Config, given: string | undefined): [string, TopologyConfig] {
+/** Returns the named topology, or the only one if no name is given. Throws `usage` if the name is unknown, or is needed and missing. */
+export function chooseTopology({ topologies }: Config, name: string | undefined): [string, TopologyConfig] {
   const entries = Object.entries(topologies)
-  const chosen = given === undefined ? entries : entries.filter(([name]) => name === given)
+  const chosen = name === undefined ? entries : entries.filter(([key]) => key === name)
   const [first, ...others] = chosen
   if (first !== undefined && others.length === 0) return first
-  const names = entries.map(([name]) => name).join(', ')
-  const got = given === undefined ? 'none' : JSON.stringify(given)
-  throw new RollcallError('usage', `[rollcall] expected the name of a topology (${names}), got ${got}`)
+  const names = Object.keys(topologies).join(', ')
+  const problem = name === undefined ? 'Missing topology name' : `Unknown topology ${JSON.stringify(name)}`
+  throw new RollcallError('usage', `${problem}. Pass one of: ${names}.`)
 }

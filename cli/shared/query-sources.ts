@@ -1,3 +1,4 @@
+// Queries the sources once, without an agent, for `look`, `plan` and `doctor`.
 import { type Config, controllerOf, nameRuleOf, type TopologyConfig } from '../../core/config/config.ts'
 import type { PlanTopology } from '../../core/plan/types.ts'
 import type { Observation } from '../../core/model/member.ts'
@@ -5,22 +6,25 @@ import type { Log } from '../../runtime/log.ts'
 import { findSelf, ownNode } from '../../agent/config/node-name.ts'
 import { openSource } from '../../agent/plugins/open.ts'
 
-/** How long to listen to a source that sends its nodes: longer than the gossip heartbeat, so that every node is heard. */
+/** How long to listen to a passive source. It is longer than the gossip heartbeat, so that every node is heard. */
 export const LISTEN_MS = 6_000
 
 /** How to query the sources of a topology once. */
-export interface AskOptions {
+export interface SourceQueryOptions {
   topology: string
   config: Config
   /** Whether the config has the real cookie. Without it, a controller's sources also list nodes that have another one. */
   hasCookie: boolean
   log: Log
-  /** How long to listen to a source that sends its nodes and cannot be queried. */
+  /** How long to listen to a passive source, which cannot be queried. */
   listenMs: number
 }
 
 /** Queries all sources of a topology once, in parallel. Returns one observation for each source, in the order of the config. */
-export async function ask({ sources, intervalMs }: TopologyConfig, options: AskOptions): Promise<Observation[]> {
+export async function querySources(
+  { sources, intervalMs }: TopologyConfig,
+  options: SourceQueryOptions,
+): Promise<Observation[]> {
   const { config, topology, log, listenMs } = options
   const open = await openerOf(options)
   const self = ownNode(config, findSelf(config, process.env))
@@ -30,7 +34,7 @@ export async function ask({ sources, intervalMs }: TopologyConfig, options: AskO
 }
 
 /** For a controller, the nodes at the listed addresses are asked for their names. */
-async function openerOf({ config, hasCookie, log }: AskOptions): Promise<typeof openSource> {
+async function openerOf({ config, hasCookie, log }: SourceQueryOptions): Promise<typeof openSource> {
   const [beam, self] = [controllerOf(config), findSelf(config, process.env)]
   if (beam === undefined || self === undefined) return openSource
   const [{ createSourceOpener }, { createCookies }] = await Promise.all([
@@ -40,15 +44,15 @@ async function openerOf({ config, hasCookie, log }: AskOptions): Promise<typeof 
   return createSourceOpener(config, { self, asker: 'look', cookies: hasCookie ? createCookies(beam, log) : undefined })
 }
 
-/** Queries all sources of these topologies once. Returns the topologies with their observations, as `plan` takes them. */
-export async function askAll(
+/** Queries all sources of these topologies once. Returns the topologies with their observations, as input for `plan()`. */
+export async function queryTopologies(
   topologies: readonly (readonly [string, TopologyConfig])[],
-  options: Omit<AskOptions, 'topology'>,
+  options: Omit<SourceQueryOptions, 'topology'>,
 ): Promise<Record<string, PlanTopology>> {
   const names = nameRuleOf(options.config)
-  const asked = topologies.map(async ([topology, config]): Promise<[string, PlanTopology]> => {
-    const observations = await ask(config, { ...options, topology })
+  const queried = topologies.map(async ([topology, config]): Promise<[string, PlanTopology]> => {
+    const observations = await querySources(config, { ...options, topology })
     return [topology, { ...config, names, sources: config.sources.map(({ id }) => id), observations }]
   })
-  return Object.fromEntries(await Promise.all(asked))
+  return Object.fromEntries(await Promise.all(queried))
 }

@@ -1,3 +1,5 @@
+// Reads the reports of a running agent (/v1/status, /v1/plan, /v1/mesh, /v1/events) over its control socket, or over `agent.listen` as a fallback.
+// Commands that change the agent use only the socket: see agent/server/control-client.ts.
 import { get, type IncomingMessage, type RequestOptions } from 'node:http'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { Config } from '../../core/config/config.ts'
@@ -6,42 +8,41 @@ import { parseJson } from '../../core/common/json.ts'
 import { addressOf } from '../../agent/server/control-client.ts'
 import { findControl } from './find-control.ts'
 
-// Longer than the 10 s in which the members list their connections for /v1/mesh. Everything else is there at once.
+// Longer than the 10 s that the nodes have to list their connections for /v1/mesh. The other reports respond immediately.
 const HEAD_TIMEOUT_MS = 12_000
 
-/** The place of the running agent: its config, and the file that the config is in. */
-export interface AgentPlace {
+/** What is needed to find the running agent: its config and the path of the config file. */
+export interface AgentLocation {
   readonly config: Config
   readonly file: string
 }
 
 /**
- * Requests a report of the running agent, as /v1/status: from its control socket, else from `agent.listen`. Throws the code of the agent if it
- * has no such report, and `agent_unreachable` if no agent answers.
+ * Requests a report such as /v1/status. Throws the agent's error code if it refuses the request, and `agent_unreachable` if no agent responds.
  */
-export async function requestReport(path: string, { config, file }: AgentPlace): Promise<IncomingMessage> {
+export async function requestReport(path: string, { config, file }: AgentLocation): Promise<IncomingMessage> {
   const control = findControl(config, file)
   const { listen, token } = config.agent
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
-  const places: [string, RequestOptions][] = [
+  const targets: [string, RequestOptions][] = [
     ...(control === undefined ? [] : [[control, { socketPath: addressOf(control) }] as [string, RequestOptions]]),
-    ...(listen === undefined ? [] : [[listen, { ...nearbyAddress(listen), headers }] as [string, RequestOptions]]),
+    ...(listen === undefined ? [] : [[listen, { ...localAddress(listen), headers }] as [string, RequestOptions]]),
   ]
   const failures: string[] = []
   let socketError: unknown
-  for (const [place, options] of places) {
+  for (const [address, options] of targets) {
     try {
-      return await requireSuccess(await request({ ...options, path }), { path, place })
+      return await requireSuccess(await request({ ...options, path }), { path, address })
     } catch (error) {
       if (error instanceof RollcallError) throw error
-      if (place === control) socketError = error
+      if (address === control) socketError = error
       const { code, message } = error as NodeJS.ErrnoException
-      failures.push(`${code ?? message} from ${place}`)
+      failures.push(`${code ?? message} from ${address}`)
     }
   }
-  const got = failures.length === 0 ? 'no place to ask' : failures.join(' and ')
-  const advice = 'start rollcall agent with this config, and run this command as its user'
-  throw new RollcallError('agent_unreachable', `[rollcall] expected a running agent, got ${got}: ${advice}`, {
+  const tried = failures.length === 0 ? 'no control socket and no agent.listen' : failures.join(' and ')
+  const advice = 'Start rollcall agent with this config, and run this command as the same user.'
+  throw new RollcallError('agent_unreachable', `Cannot reach a running agent (${tried}). ${advice}`, {
     cause: socketError,
   })
 }
@@ -52,13 +53,13 @@ export function isStaleSocket(error: unknown): boolean {
 }
 
 /** Reads a whole report, which is JSON. */
-export async function readReport<Report>(path: string, place: AgentPlace): Promise<Report> {
-  const response = await requestReport(path, place)
+export async function readReport<Report>(path: string, address: AgentLocation): Promise<Report> {
+  const response = await requestReport(path, address)
   return JSON.parse(Buffer.concat(await response.toArray()).toString()) as Report
 }
 
 /** The address at which a program on this machine reaches a server that listens on `listen` (`host:port`). */
-export function nearbyAddress(listen: string): HostPort {
+export function localAddress(listen: string): HostPort {
   const [, host = '', port] = /^(.+):(\d+)$/.exec(listen) ?? []
   const bound = host.replace(/^\[|\]$/g, '')
   return { host: { '0.0.0.0': '127.0.0.1', '::': '::1' }[bound] ?? bound, port: Number(port) }
@@ -66,13 +67,13 @@ export function nearbyAddress(listen: string): HostPort {
 
 function request(options: RequestOptions): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    const giveUp = () => asked.destroy(new Error(`nothing for ${HEAD_TIMEOUT_MS / 1_000} s`))
+    const giveUp = () => pending.destroy(new Error(`no response for ${HEAD_TIMEOUT_MS / 1_000} s`))
     const timer = setTimeout(giveUp, HEAD_TIMEOUT_MS)
-    const asked = get({ ...options, agent: false }, (response) => {
+    const pending = get({ ...options, agent: false }, (response) => {
       clearTimeout(timer)
       resolve(response)
     })
-    asked.on('error', (error) => {
+    pending.on('error', (error) => {
       clearTimeout(timer)
       reject(error)
     })
@@ -81,12 +82,12 @@ function request(options: RequestOptions): Promise<IncomingMessage> {
 
 async function requireSuccess(
   response: IncomingMessage,
-  { path, place }: { path: string; place: string },
+  { path, address }: { path: string; address: string },
 ): Promise<IncomingMessage> {
   if (response.statusCode === 200) return response
   const text = Buffer.concat(await response.toArray()).toString()
   const { code = 'agent_refused', detail = text } = (parseJson(text) ?? {}) as { code?: string; detail?: string }
-  const advice = response.statusCode === 404 ? ': restart the agent with this version of rollcall' : ''
-  const expected = `[rollcall] expected ${path} from the agent on ${place}`
-  throw new AnyCodeError(code, `${expected}, got ${response.statusCode}${advice || `: ${detail}`}`)
+  const failure = `The agent on ${address} responded to ${path} with HTTP ${response.statusCode}.`
+  const advice = response.statusCode === 404 ? 'Restart the agent with this version of rollcall.' : detail
+  throw new AnyCodeError(code, `${failure} ${advice}`)
 }

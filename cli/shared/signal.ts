@@ -6,7 +6,7 @@ let isListening = false
 let onSignal = (signal: NodeJS.Signals): void => process.exit(CODES[signal])
 
 /**
- * Ends the process at Ctrl-C with the exit code 130, and at SIGTERM with 143. Without this, the first process of a container ignores both.
+ * Exits with 130 on SIGINT and with 143 on SIGTERM. Without a handler, PID 1 in a container ignores both signals.
  */
 export function endAtSignal(): void {
   if (isListening) return
@@ -15,13 +15,13 @@ export function endAtSignal(): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => onSignal(signal))
 }
 
-/** Resolves at the first SIGINT or SIGTERM. A second signal ends the process at once with the exit code 130. */
+/** Resolves on the first SIGINT or SIGTERM. A second signal exits immediately with 130. */
 export function untilSignal(log: Log): Promise<void> {
   endAtSignal()
   return new Promise((resolve) => {
     onSignal = (signal) => {
       onSignal = () => process.exit(CODES.SIGINT)
-      log.info({ signal }, 'stopping; a second signal stops at once')
+      log.info({ signal }, 'shutting down; a second signal exits immediately')
       resolve()
     }
   })

@@ -21,11 +21,11 @@ const LAZY = {
   pg: 'SCRAM-SERVER-FIRST-MESSAGE',
 }
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let directory: Awaited<ReturnType<typeof temporaryFolder>>
 let bin: string
 
 before(async () => {
-  folder = await temporaryFolder({
+  directory = await temporaryFolder({
     // The bundle must run alone: without node_modules and without the package.json of another package.
     'package.json': '{ "type": "module" }',
     'rollcall.yaml': `topologies:
@@ -38,16 +38,16 @@ before(async () => {
       - postgres: { url: "postgres://a:b@127.0.0.1:1/c" }
 `,
   })
-  bin = join(folder.path, 'dist/agent/cli.js')
-  await run(process.execPath, [join(ROOT, 'scripts/build.ts'), join(folder.path, 'dist')])
+  bin = join(directory.path, 'dist/agent/cli.js')
+  await run(process.execPath, [join(ROOT, 'scripts/build.ts'), join(directory.path, 'dist')])
 })
-after(() => folder.remove())
+after(() => directory.remove())
 
 /** Runs the built command line. It may fail. */
 async function rollcall(...args: string[]): Promise<{ stdout: string; stderr: string }> {
   const aws = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' }
-  const env = { PATH: process.env['PATH'] ?? '', HOME: folder.path, ...aws }
-  return await run(process.execPath, [bin, ...args], { cwd: folder.path, env }).catch((error) => error)
+  const env = { PATH: process.env['PATH'] ?? '', HOME: directory.path, ...aws }
+  return await run(process.execPath, [bin, ...args], { cwd: directory.path, env }).catch((error) => error)
 }
 
 /** The code that is loaded with `file`: the file itself and its static imports, recursively. */
@@ -60,7 +60,7 @@ async function codeOf(file: string, seen = new Set<string>()): Promise<string> {
   return [code, ...others].join('\n')
 }
 
-test('the built command line runs with nothing beside it, from another folder', async () => {
+test('the built command line runs with nothing beside it, from another directory', async () => {
   assert.match((await rollcall('--help')).stdout, /^Usage: rollcall/)
   const { version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'))
   assert.equal((await rollcall('--version')).stdout, `${version}\n`)
@@ -77,7 +77,7 @@ test('the built command line reads YAML, and queries DNS, AWS and PostgreSQL', a
 })
 
 test('the built agent serves what it measures', async () => {
-  const file = join(folder.path, 'member.yaml')
+  const file = join(directory.path, 'member.yaml')
   await writeFile(
     file,
     `node: cart@127.0.0.1
@@ -104,19 +104,19 @@ agent: { listen: "127.0.0.1:0" }
 })
 
 test('compiled code is kept for the next start, and a start that cannot keep it logs nothing about it', async () => {
-  const home = join(folder.path, 'home')
+  const home = join(directory.path, 'home')
   const version = (env: Record<string, string>) => run(process.execPath, [bin, '--version'], { env })
   const { stdout } = await version({ HOME: home })
   const [kept = ''] = await readdir(join(home, '.cache/rollcall'))
   assert.notDeepEqual(await readdir(join(home, '.cache/rollcall', kept)), [])
-  // A file. Not even root can create a folder inside it.
+  // A file. Not even root can create a directory inside it.
   for (const HOME of [home, bin]) assert.deepEqual(await version({ HOME }), { stdout, stderr: '' })
   assert.deepEqual(await version({}), { stdout, stderr: '' })
 })
 
 /** The chunks: their whole text, and the code that is loaded with the chunk of a given name. */
 async function readChunks(): Promise<{ all: string; startOf: (name: string) => Promise<string> }> {
-  const chunks = join(folder.path, 'dist/agent/chunks')
+  const chunks = join(directory.path, 'dist/agent/chunks')
   const names = await readdir(chunks)
   const texts = await Promise.all(names.map((name) => readFile(join(chunks, name), 'utf8')))
   const startOf = (name: string) => codeOf(join(chunks, names.find((each) => each.startsWith(`${name}-`)) ?? 'none'))
@@ -134,9 +134,9 @@ test('the chunks of the start contain nothing that an idle agent does not need',
 })
 
 test('an agent loads no module of Node that it does not use', async () => {
-  const script = join(folder.path, 'loaded.cjs')
+  const script = join(directory.path, 'loaded.cjs')
   await writeFile(script, `process.on('exit', () => console.log(process.moduleLoadList.join('\\n')))`)
-  const config = join(folder.path, 'idle.yaml')
+  const config = join(directory.path, 'idle.yaml')
   const distribution = '{ exec: { connect: ["true"], disconnect: ["true"], list: ["true"] } }'
   await writeFile(
     config,
@@ -159,13 +159,13 @@ test('leaving through a running agent loads a socket, but not the core, the comm
 })
 
 test('the licences of all bundled packages are beside the built command line', async () => {
-  const notices = await readFile(join(folder.path, 'dist/agent/THIRD-PARTY-NOTICES'), 'utf8')
+  const notices = await readFile(join(directory.path, 'dist/agent/THIRD-PARTY-NOTICES'), 'utf8')
   const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['cli/main.ts'],
     bundle: true,
     splitting: true,
-    outdir: folder.path,
+    outdir: directory.path,
     write: false,
     metafile: true,
     format: 'esm',
@@ -187,7 +187,7 @@ test('the licences of all bundled packages are beside the built command line', a
 })
 
 test('the bill of materials lists all bundled and installed packages, and no development tool', async () => {
-  const { stdout } = await run(process.execPath, ['scripts/sbom.ts', join(folder.path, 'dist')], {
+  const { stdout } = await run(process.execPath, ['scripts/sbom.ts', join(directory.path, 'dist')], {
     cwd: ROOT,
     maxBuffer: 1e8,
   })

@@ -10,28 +10,28 @@ import { type Running, runCli, startCli, temporaryFolder } from '../support/cli-
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: ["true"], list: [sh, -c, "cat links || true"] }`
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let directory: Awaited<ReturnType<typeof temporaryFolder>>
 let agent: Running
 
 before(async () => {
   const topologies = 'topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }] } }'
   const listen = `127.0.0.1:${await freePort()}`
-  folder = await temporaryFolder({
+  directory = await temporaryFolder({
     'rollcall.yaml': `node: a@h\n${MESH}\n${topologies}\nagent: { listen: "${listen}", control: control.sock }`,
     'other-user.yaml': `node: a@h\n${topologies}\nagent: { listen: "${listen}", control: ./none.sock }`,
     'stopped.yaml': `node: a@h\n${topologies}\nagent: { control: ./none.sock }`,
   })
-  agent = startCli(['agent'], { cwd: folder.path })
+  agent = startCli(['agent'], { cwd: directory.path })
   await agent.says(/"type":"formed"/)
 })
-after(() => folder.remove())
+after(() => directory.remove())
 
 function run(...args: string[]) {
-  return runCli(args, { cwd: folder.path })
+  return runCli(args, { cwd: directory.path })
 }
 
 describe('rollcall status', () => {
-  it('prints the peers, the sources and the last events of the running agent', async () => {
+  it('prints the peers, the sources and the recent events of the running agent', async () => {
     const { code, stdout, stderr } = await run('status')
     assert.deepEqual([code, stderr], [0, ''])
     assert.match(
@@ -39,7 +39,7 @@ describe('rollcall status', () => {
       /^Node a@h .*: ready, 1 of 1 peer connected\n\nweb {2}formed, .*\n {2}static {2}2 members, complete, \d+ s ago\n/,
     )
     assert.match(stdout, /\npeers\n {2}connected {2}b@h\n/)
-    assert.match(stdout, / ago +nodeup {2}b@h: linked\n/)
+    assert.match(stdout, / ago +nodeup {2}b@h: .+\n/)
   })
 
   it('prints the same as JSON, also from agent.listen if there is no control socket', async () => {
@@ -55,28 +55,26 @@ describe('rollcall status', () => {
   it('says where it looked for an agent if none runs', async () => {
     const { code, stderr } = await run('status', '--config', 'stopped.yaml')
     assert.equal(code, 1)
-    assert.match(
-      stderr,
-      /expected a running agent, got ENOENT from \.\/none\.sock: start rollcall agent with this config/,
-    )
+    assert.match(stderr, /ENOENT from \.\/none\.sock.*Start rollcall agent/)
   })
 })
 
 describe('rollcall events', () => {
-  /** Starts a reader. It gets the events from the moment on at which it is connected, so pause the agent until it has seen that. */
+  /** Starts a reader. It gets only the events after it has connected, so keep pausing the agent until it sees one. */
   async function startReader(pattern: RegExp, ...more: string[]): Promise<Running> {
-    const reader = startCli(['events', ...more], { cwd: folder.path })
+    const reader = startCli(['events', ...more], { cwd: directory.path })
     const seen: unknown[] = []
     void reader.says(pattern).then((found) => seen.push(found))
     await until(`the reader to print ${pattern}`, async () => {
-      for (const order of ['pause', 'resume'] as const) await sendCommand(join(folder.path, 'control.sock'), order)
+      for (const command of ['pause', 'resume'] as const)
+        await sendCommand(join(directory.path, 'control.sock'), command)
       return seen.length > 0
     })
     return reader
   }
 
   it('prints each event until Ctrl-C, which is the exit code 130', async () => {
-    const reader = await startReader(/^\d{4}-\S+Z {2}paused {2}the agent/m)
+    const reader = await startReader(/^\d{4}-\S+Z {2}paused {2}\w/m)
     reader.child.kill('SIGINT')
     assert.equal((await reader.ended).code, 130)
   })

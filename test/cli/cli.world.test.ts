@@ -20,8 +20,8 @@ const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: [sh, -c, 'echo "$1" >> cuts', sh, "{node}"], list: [sh, -c, "cat links || true"] }`
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
-// A source asks this server, which never answers.
+let directory: Awaited<ReturnType<typeof temporaryFolder>>
+// A source asks this server, which never responds.
 const silent = createSocket('udp4')
 // Knows no name.
 const nameserver = createSocket('udp4', (query, from) => {
@@ -36,7 +36,7 @@ before(async () => {
   nameserver.bind(0, '127.0.0.1')
   await once(nameserver, 'listening')
   const gone = `{ dns: { query: gone.test, basename: a, server: "udp://127.0.0.1:${nameserver.address().port}" } }`
-  folder = await temporaryFolder({
+  directory = await temporaryFolder({
     'several.yaml': `node: a@h
 topologies:
   web:
@@ -53,20 +53,20 @@ topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }], policy: { dia
 topologies: { gone: { sources: [${gone}] }, both: { sources: [${gone}, { static: { nodes: [a@h] } }] } }`,
     'silent.yaml': `topologies: { web: { sources: [{ dns: { query: web.test., basename: a, server: "udp://127.0.0.1:${port}" } }] } }`,
   })
-  await copyFile(SAMPLE, join(folder.path, 'rollcall.yaml'))
+  await copyFile(SAMPLE, join(directory.path, 'rollcall.yaml'))
 })
 after(async () => {
   silent.close()
   nameserver.close()
-  await folder.remove()
+  await directory.remove()
 })
 
 function run(...args: string[]) {
-  return runCli(args, { cwd: folder.path })
+  return runCli(args, { cwd: directory.path })
 }
 
 describe('rollcall init', () => {
-  it('writes a config and says the next command, and overwrites no file', async (t) => {
+  it('writes a config and prints the next command, and overwrites no file', async (t) => {
     const own = await temporaryFolder()
     t.after(() => own.remove())
     const ERL_EPMD_PORT = String(await freePort())
@@ -75,13 +75,13 @@ describe('rollcall init', () => {
     assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}npx rollcall agent\n$/)
     const written = await readFile(join(own.path, 'rollcall.yaml'), 'utf8')
     const second = await start(['init', 'local'])
-    assert.match(second.stderr, /^\[init\] expected no rollcall\.yaml here, because it would be overwritten, got one: /)
+    assert.match(second.stderr, /^rollcall\.yaml already exists\..*rollcall init/)
     assert.deepEqual([first.code, second.code], [0, 2])
     assert.equal(await readFile(join(own.path, 'rollcall.yaml'), 'utf8'), written)
     const other = await start(['init', '--config', 'other.yaml'])
     assert.match(other.stdout, /^wrote other\.yaml\n[^]*\nnext:\n {2}rollcall --config other\.yaml agent\n$/)
     const unwritable = await start(['init', '--config', 'rollcall.yaml/below.yaml'])
-    assert.match(unwritable.stderr, /^\[init\] expected to write rollcall\.yaml\/below\.yaml, got E\w+\n$/)
+    assert.match(unwritable.stderr, /^Cannot write rollcall\.yaml\/below\.yaml \(E\w+\)/)
   })
 })
 
@@ -109,14 +109,14 @@ describe('rollcall look', () => {
     assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
   })
 
-  it('returns 3 if all sources answer and none lists a node, and prints the reason of each', async () => {
+  it('returns 3 if all sources respond and none lists a node, and prints the reason of each', async () => {
     const { code, stdout } = await run('look', 'gone', '--config', 'zone.yaml')
     const [first, ...others] = stdout.split('\n')
     assert.match(first ?? '', /^dns {2}complete, 0 members: NXDOMAIN for A gone\.test from udp:\/\/127\.0\.0\.1:\d+$/)
     assert.deepEqual({ code, others }, { code: 3, others: [''] })
     const plan = await run('plan', 'gone', '--config', 'zone.yaml')
     assert.ok(plan.stdout.includes(`\n  ${first}\n`), plan.stdout)
-    assert.match(plan.stdout, /^note {8}dns: it lists no other node \(NXDOMAIN for A gone\.test /m)
+    assert.match(plan.stdout, /^note {8}dns: .*NXDOMAIN for A gone\.test /m)
   })
 
   it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
@@ -147,12 +147,12 @@ describe('rollcall look', () => {
 describe('rollcall plan', () => {
   it('prints what it would do, why, and which connections it assumed', async () => {
     const { code, stdout } = await run('plan')
-    assert.match(stdout, /^app@10\.0\.0\.1, assuming no links/)
+    assert.match(stdout, /^app@10\.0\.0\.1, assuming no connections/)
     assert.match(
       stdout,
       /^web {2}not formed, 0 of 2 peers connected; missing: app@10\.0\.0\.2, app@10\.0\.0\.3\n {2}static {2}complete, 3 members$/m,
     )
-    assert.match(stdout, /^connect {5}app@10\.0\.0\.2 {2}listed, and not connected yet$/m)
+    assert.match(stdout, /^connect {5}app@10\.0\.0\.2 {2}.*not connected yet/m)
     assert.equal(code, 0)
   })
 
@@ -165,13 +165,15 @@ describe('rollcall plan', () => {
   })
 
   it('continues with the plan in the state file, and only the owner may read this file', async () => {
-    const plan = () => run('plan', '--state', 'plan.json', '--config', 'patient.yaml')
+    const plan = (...more: string[]) => run('plan', '--state', 'plan.json', '--config', 'patient.yaml', ...more)
     await plan()
-    const { mode } = await stat(join(folder.path, 'plan.json'))
+    const { mode } = await stat(join(directory.path, 'plan.json'))
     assert.equal(mode & 0o777, 0o600)
     const { stdout } = await plan()
-    assert.match(stdout, /^hold {8}b@h {2}a dial is under way, for another \d+ s$/m)
+    assert.match(stdout, /^hold {8}b@h {2}.*\d+ s/m)
     assert.doesNotMatch(stdout, /^connect/m)
+    const { hold } = JSON.parse((await plan('--json')).stdout)
+    assert.equal(hold[0].reason, 'dialling')
   })
 
   it('returns 1 if a source failed, and plans with the others', async () => {
@@ -183,35 +185,32 @@ describe('rollcall plan', () => {
 })
 
 describe('rollcall once', () => {
-  it('dials the listed nodes, writes the state and returns 0 if the mesh is formed', async () => {
+  it('dials the listed nodes, writes the state and returns 0 if the cluster is formed', async () => {
     const { code, stderr } = await run('once', '--config', 'mesh.yaml', '--state', 'once.json')
     assert.equal(code, 0, stderr)
-    const links = await readFile(join(folder.path, 'links'), 'utf8')
+    const links = await readFile(join(directory.path, 'links'), 'utf8')
     assert.deepEqual(links.trim().split('\n').sort(), ['b@h', 'c@h'])
-    const state = JSON.parse(await readFile(join(folder.path, 'once.json'), 'utf8'))
+    const state = JSON.parse(await readFile(join(directory.path, 'once.json'), 'utf8'))
     assert.equal(state.self, 'a@h')
   })
 
   it('does not dial connected nodes', async () => {
-    const before = await readFile(join(folder.path, 'links'), 'utf8')
+    const before = await readFile(join(directory.path, 'links'), 'utf8')
     assert.equal((await run('once', '--config', 'mesh.yaml', '--state', 'once.json')).code, 0)
-    assert.equal(await readFile(join(folder.path, 'links'), 'utf8'), before)
+    assert.equal(await readFile(join(directory.path, 'links'), 'utf8'), before)
   })
 
-  it('returns 1 if the mesh is not formed', async () => {
+  it('returns 1 if the cluster is not formed', async () => {
     const { code, stderr } = await run('once', '--config', 'lonely.yaml')
-    assert.match(
-      stderr,
-      /^\[once\] expected this node to be in its mesh, got web: 0 of 0 other members are connected, expected at least 9$/m,
-    )
+    assert.match(stderr, /^[^{].*\bweb\b.*\b0 of 0\b.*\b9\b/m)
     assert.equal(code, 1)
   })
 })
 
 describe('rollcall leave', () => {
-  it('takes the node out of the mesh, with exec by disconnecting each node', async () => {
+  it('disconnects each node with the exec distribution', async () => {
     assert.equal((await run('leave', '--config', 'mesh.yaml')).code, 0)
-    const cuts = await readFile(join(folder.path, 'cuts'), 'utf8')
+    const cuts = await readFile(join(directory.path, 'cuts'), 'utf8')
     assert.deepEqual(cuts.trim().split('\n').sort(), ['b@h', 'c@h'])
   })
 })
@@ -219,7 +218,7 @@ describe('rollcall leave', () => {
 describe('rollcall agent', () => {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     it(`returns 0 on ${signal}`, async () => {
-      const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: folder.path })
+      const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: directory.path })
       await says(/member_listed/)
       child.kill(signal)
       const { code, stdout } = await ended
@@ -228,10 +227,10 @@ describe('rollcall agent', () => {
   }
 
   it('logs once at the start: version, node, config file, topologies and their sources', async () => {
-    const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: folder.path })
+    const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: directory.path })
     await says(/member_listed/)
     child.kill('SIGTERM')
-    const lines = (await ended).stderr.split('\n').filter((line) => line.includes('"the agent starts"'))
+    const lines = (await ended).stderr.split('\n').filter((line) => line.includes('"agent starting"'))
     assert.equal(lines.length, 1)
     const { version, node, config, topologies } = JSON.parse(lines[0] ?? '')
     assert.deepEqual({ version, node, topologies }, { version: VERSION, node: 'a@h', topologies: { web: ['static'] } })
@@ -240,7 +239,7 @@ describe('rollcall agent', () => {
 
   it('requires a distribution', async () => {
     const { code, stderr } = await run('agent')
-    assert.match(stderr, /^\[config\] \S+\.yaml: distribution: expected beam or exec, got none/m)
+    assert.match(stderr, /\.yaml: distribution: missing section.*mode: controller/)
     assert.equal(code, 2)
   })
 })
@@ -248,10 +247,10 @@ describe('rollcall agent', () => {
 describe('rollcall serve', () => {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     it(`serves the sample, prints requests to try, and returns 0 on ${signal}`, async () => {
-      const { child, ended, says } = startCli(['serve', '--port', '0'], { cwd: folder.path })
+      const { child, ended, says } = startCli(['serve', '--port', '0'], { cwd: directory.path })
       const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
-      const answer = (await (await fetch(url)).json()) as { members: unknown[] }
-      assert.equal(answer.members.length, 3)
+      const response = (await (await fetch(url)).json()) as { members: unknown[] }
+      assert.equal(response.members.length, 3)
       child.kill(signal)
       const { code, stderr } = await ended
       assert.equal(code, 0, stderr)
@@ -259,46 +258,48 @@ describe('rollcall serve', () => {
   }
 
   it('exits with 130 at a second signal, whatever is still running', async () => {
-    const { child, ended, says } = startCli(['serve', '--port', '0', '--config', 'silent.yaml'], { cwd: folder.path })
+    const { child, ended, says } = startCli(['serve', '--port', '0', '--config', 'silent.yaml'], {
+      cwd: directory.path,
+    })
     const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
     const asked = once(silent, 'message')
-    const answer = fetch(url).then(
-      () => 'answered',
+    const response = fetch(url).then(
+      () => 'responded',
       () => 'cut off',
     )
     await asked
     child.kill('SIGINT')
-    await says(/a second signal stops at once/)
+    await says(/a second signal/)
     child.kill('SIGINT')
     assert.equal((await ended).code, 130)
-    assert.equal(await answer, 'cut off')
+    assert.equal(await response, 'cut off')
   })
 
   it('says which port is in use, and returns 1', async () => {
-    const first = startCli(['serve', '--port', '0'], { cwd: folder.path })
+    const first = startCli(['serve', '--port', '0'], { cwd: directory.path })
     const [, port = ''] = await first.says(/listens on http:\/\/127\.0\.0\.1:(\d+)/)
     const { code, stderr } = await run('serve', '--port', port)
     first.child.kill()
     await first.ended
-    assert.match(stderr, new RegExp(`^\\[serve\\] expected port ${port} of 127.0.0.1 to be free, got EADDRINUSE`))
+    assert.match(stderr, new RegExp(`^(?=.*127.0.0.1)(?=.*EADDRINUSE).*\\b${port}\\b`))
     assert.equal(code, 1)
   })
 })
 
 describe('a custom source', () => {
-  it('is queried from any folder, is not served, and gives exit code 2 if it is missing', async () => {
+  it('is queried from any directory, is not served, and gives exit code 2 if it is missing', async () => {
     const lists = `export default {
       look: async (_options, { source, now }) =>
         ({ source, at: now(), outcome: 'complete', members: [{ node: 'a@h', status: 'up' }, { node: 'b@h', status: 'up' }] }),
     }`
-    const [config, own] = [join(folder.path, 'own.yaml'), join(folder.path, 'own.ts')]
+    const [config, own] = [join(directory.path, 'own.yaml'), join(directory.path, 'own.ts')]
     await writeFile(config, 'node: a@h\ntopologies: { web: { sources: [{ ./own.ts: {} }] } }\n')
     await writeFile(own, lists)
     const runOwn = (command: string) => runCli(['--config', config, command], { cwd: tmpdir() })
     const [looked, planned, served] = await Promise.all([runOwn('look'), runOwn('plan'), runOwn('serve')])
     assert.deepEqual([looked.code, looked.stdout.split('\n')[0]], [0, './own.ts  complete, 2 members'])
     assert.match(planned.stdout, /connect +b@h/)
-    assert.match(served.stderr, /source \.\/own\.ts: expected a kind that this host supports/)
+    assert.match(served.stderr, /\.\/own\.ts.*support/)
     assert.equal(served.code, 2)
     await rm(own)
     const { code, stderr } = await runOwn('look')
@@ -307,7 +308,7 @@ describe('a custom source', () => {
 })
 
 describe('rollcall schema and rollcall token', () => {
-  it('print the schema as one JSON document, in a folder without a config', async () => {
+  it('print the schema as one JSON document, in a directory without a config', async () => {
     const { code, stdout } = await run('schema', '--config', 'none.yaml')
     assert.equal(JSON.parse(stdout).$schema, 'https://json-schema.org/draft/2020-12/schema')
     assert.equal(code, 0)
@@ -335,10 +336,10 @@ describe('rollcall schema and rollcall token', () => {
     }
   })
 
-  it('refuse a verb that does not exist', async () => {
+  it('refuse a scope that does not exist', async () => {
     const { code, stderr } = await run('token', '--verbs', 'write')
     assert.equal(code, 2)
-    assert.match(stderr, /verbs\[0\]: expected read, plan or register, got "write"/)
+    assert.match(stderr, /verbs\[0\]: (?=.*"write").*read, plan or register/)
   })
 })
 

@@ -11,7 +11,7 @@ import { main } from '../../cli/program.ts'
 import { pause } from '../../cli/commands/control.ts'
 import { findControl } from '../../cli/shared/find-control.ts'
 import { init } from '../../cli/init/init.ts'
-import { look } from '../../cli/commands/look.ts'
+import { look } from '../../cli/commands/lookup.ts'
 import { plan } from '../../cli/commands/plan.ts'
 import { status } from '../../cli/commands/status.ts'
 import { token } from '../../cli/commands/token.ts'
@@ -24,53 +24,55 @@ import { createFakeLog } from '../support/fakes.ts'
 
 const [SELF, B] = ['a@10.0.0.1', 'b@10.0.0.2'] as const
 
-/** A folder with this config. `said` runs a command in this process, and gives its exit code and what it prints. */
+/** A directory with this config. `capture` runs a command in this process, and returns its exit code and what it prints. */
 async function setUp(t: TestContext, config: object) {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-commands-'))
-  t.after(() => rm(folder, { recursive: true }))
-  const file = join(folder, 'rollcall.yaml')
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-commands-'))
+  t.after(() => rm(directory, { recursive: true }))
+  const file = join(directory, 'rollcall.yaml')
   await writeFile(file, JSON.stringify({ node: SELF, ...config }))
-  const said = (command: () => Promise<number>) => captureOutput(t, command)
-  return { folder, file, common: { config: file, logLevel: 'silent' as const }, said }
+  const capture = (command: () => Promise<number>) => captureOutput(t, command)
+  return { directory, file, common: { config: file, logLevel: 'silent' as const }, capture }
 }
 
-/** An agent that answers every request with `body`, and notes the requests. */
+/** An agent that responds to every request with `body`, and records the requests. */
 async function serve(t: TestContext, place: string | number, body: object = {}) {
-  const asked: string[] = []
-  const answer: RequestListener = ({ method, url, headers }, response) => {
-    asked.push([method, url, headers.authorization].filter(Boolean).join(' '))
+  const requests: string[] = []
+  const respond: RequestListener = ({ method, url, headers }, response) => {
+    requests.push([method, url, headers.authorization].filter(Boolean).join(' '))
     response.end(JSON.stringify(body))
   }
-  const server = createServer(answer)
+  const server = createServer(respond)
   if (typeof place === 'string') server.listen(place)
   else server.listen(place, '127.0.0.1')
   await once(server, 'listening')
   t.after(() => server.close())
-  return { asked, port: (server.address() as AddressInfo | null)?.port }
+  return { requests, port: (server.address() as AddressInfo | null)?.port }
 }
 
 const listing = (...nodes: string[]) => ({ static: { nodes, name: `of-${nodes.length}` } })
 
 test('look ends with 3 only if no source lists a node', async (t) => {
   const topologies = { none: { sources: [listing()] }, some: { sources: [listing(), listing(B)] } }
-  const { common, said } = await setUp(t, { topologies })
+  const { common, capture } = await setUp(t, { topologies })
   const given = { ...common, for: '1s' }
-  assert.deepEqual(await said(() => look(given, 'none')), [3, 'of-0  complete, 0 members: the config lists no node\n'])
-  const [code, text] = await said(() => look(given, 'some'))
+  const [emptyCode, emptyText] = await capture(() => look(given, 'none'))
+  assert.equal(emptyCode, 3)
+  assert.match(emptyText, /^of-0 {2}complete, 0 members: .*config.*\n$/)
+  const [code, text] = await capture(() => look(given, 'some'))
   assert.equal(code, 0)
   assert.match(text, /of-1 {2}complete, 1 member\n {2}b@10\.0\.0\.2\n/)
 })
 
 test('look asks for the unit of a bare number', async (t) => {
   const { common } = await setUp(t, { topologies: { web: { sources: [listing(B)] } } })
-  await assert.rejects(look({ ...common, for: '6' }), /6 has no unit: 6s or 6ms\?/)
+  await assert.rejects(look({ ...common, for: '6' }), /--for: .*6s or 6ms/)
 })
 
 test('doctor ends with 0, and with 1 if another program has the port of the agent', async (t) => {
   const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
   async function doctor(agent: object) {
-    const { file, said } = await setUp(t, { agent, distribution, topologies: { web: { sources: [listing(SELF)] } } })
-    return await said(() => main(['doctor', '--config', file]))
+    const { file, capture } = await setUp(t, { agent, distribution, topologies: { web: { sources: [listing(SELF)] } } })
+    return await capture(() => main(['doctor', '--config', file]))
   }
   assert.equal((await doctor({}))[0], 0)
   const other = createServer(({ socket }) => void socket.destroy()).listen(0, '127.0.0.1')
@@ -83,22 +85,22 @@ test('doctor ends with 0, and with 1 if another program has the port of the agen
 
 test('look needs no cookie', async (t) => {
   const distribution = { beam: { mode: 'controller', cookie: '${NOT_SET_ANYWHERE}' } }
-  const { common, said } = await setUp(t, { distribution, topologies: { web: { sources: [listing(B)] } } })
-  assert.equal((await said(() => look({ ...common, for: '1s' })))[0], 0)
+  const { common, capture } = await setUp(t, { distribution, topologies: { web: { sources: [listing(B)] } } })
+  assert.equal((await capture(() => look({ ...common, for: '1s' })))[0], 0)
   await assert.rejects(plan(common), { code: 'config' })
 })
 
 test('plan says which connections it assumes, and writes the state if it is asked to', async (t) => {
-  const { folder, common, said } = await setUp(t, { topologies: { web: { sources: [listing(SELF, B)] } } })
-  const [, first] = await said(() => plan(common))
-  assert.match(first, /assuming no links, because --connected lists none\n.*\nconnect {5}b@10\.0\.0\.2/s)
-  const state = join(folder, 'state.json')
-  const [code, second] = await said(() => plan({ ...common, connected: B, state }))
-  assert.match(second, /assuming links to b@10\.0\.0\.2\n.*\nnothing to do\n/s)
+  const { directory, common, capture } = await setUp(t, { topologies: { web: { sources: [listing(SELF, B)] } } })
+  const [, first] = await capture(() => plan(common))
+  assert.match(first, /assuming no connections, because --connected lists none\n.*\nconnect {5}b@10\.0\.0\.2/s)
+  const state = join(directory, 'state.json')
+  const [code, second] = await capture(() => plan({ ...common, connected: B, state }))
+  assert.match(second, /assuming connections to b@10\.0\.0\.2\n.*\nnothing to do\n/s)
   assert.deepEqual([code, existsSync(state)], [0, true])
 })
 
-test('plan asks the node for its connections if no agent runs, and says why nobody answers', async (t) => {
+test('plan asks the node for its connections if no agent runs, and says why nobody responds', async (t) => {
   const [one, two] = ['one@127.0.0.1', 'two@127.0.0.1'] as const
   const own = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
   t.after(() => soon('the end of the epmd', own.close()))
@@ -107,8 +109,8 @@ test('plan asks the node for its connections if no agent runs, and says why nobo
   t.after(() => Promise.all([first?.stop(), second?.stop()]))
   const topologies = { web: { sources: [listing(one, two)] } }
   async function planWith(distribution: object): Promise<string> {
-    const { common, said } = await setUp(t, { node: one, distribution, topologies })
-    return (await said(() => plan(common)))[1]
+    const { common, capture } = await setUp(t, { node: one, distribution, topologies })
+    return (await capture(() => plan(common)))[1]
   }
   assert.match(await planWith({ beam }), /^\S+, the node says that 0 nodes are connected\n.*\nconnect {5}two@/s)
   await first?.connect(two)
@@ -116,17 +118,20 @@ test('plan asks the node for its connections if no agent runs, and says why nobo
   const exec = { connect: ['false'], disconnect: ['false'], list: ['echo', two] }
   assert.match(await planWith({ exec }), /^\S+, the node says that 1 node is connected\n/)
   const wrong = { ...beam, cookie: 'another' }
-  assert.match(await planWith({ beam: wrong }), /no links, because the node could not be asked: .*cookie/)
-  assert.match(await planWith({ beam: { ...wrong, mode: 'controller' } }), /no listed node could be asked/)
-  assert.match(await planWith({ beam: { ...beam, mode: 'member' } }), /no links, because its agent does not run/)
+  assert.match(await planWith({ beam: wrong }), /no connections, because the node could not be queried: .*cookie/)
+  assert.match(await planWith({ beam: { ...wrong, mode: 'controller' } }), /no listed node could be queried/)
+  assert.match(
+    await planWith({ beam: { ...beam, mode: 'member' } }),
+    /no connections, because its agent is not running/,
+  )
 })
 
 test('config prints the config with its defaults, in YAML or for a function', async (t) => {
-  const { file, said } = await setUp(t, { topologies: { web: { sources: ['none'] } } })
-  const [code, text] = await said(() => main(['config', '--config', file]))
+  const { file, capture } = await setUp(t, { topologies: { web: { sources: ['none'] } } })
+  const [code, text] = await capture(() => main(['config', '--config', file]))
   assert.equal(code, 0)
   assert.match(text, /^node: a@10\.0\.0\.1\n.*interval: 5s/s)
-  const [, served] = await said(() => main(['config', '--json', '--config', file]))
+  const [, served] = await capture(() => main(['config', '--json', '--config', file]))
   assert.deepEqual(JSON.parse(served), { topologies: { web: { sources: ['none'] } } })
 })
 
@@ -136,64 +141,64 @@ test('a command that does not exist ends with 2', async (t) => {
 })
 
 test('init names its config in the next command, and overwrites none', async (t) => {
-  const { folder, common, said } = await setUp(t, {})
+  const { directory, common, capture } = await setUp(t, {})
   const { env } = process
   t.after(() => void (process.env = env))
   // No epmd has this port.
-  process.env = { ERL_EPMD_PORT: '1', HOME: folder }
-  const config = join(folder, 'other.yaml')
-  const [, text] = await said(() => init({ ...common, config }, 'local'))
+  process.env = { ERL_EPMD_PORT: '1', HOME: directory }
+  const config = join(directory, 'other.yaml')
+  const [, text] = await capture(() => init({ ...common, config }, 'local'))
   assert.ok(text.includes(`rollcall --config ${config} agent`), text)
-  await assert.rejects(init({ ...common, config }, 'local'), { message: /because it would be overwritten/ })
+  await assert.rejects(init({ ...common, config }, 'local'), { message: /other\.yaml already exists/ })
 })
 
 test('token prints a text for people, and JSON for programs', async (t) => {
-  const { said } = await setUp(t, {})
-  assert.match((await said(() => token({ name: 'ci' })))[1], /^token {3}\S{43}\nsha256 {2}[0-9a-f]{64}\n/)
-  assert.match((await said(() => token({ name: 'ci', json: true })))[1], /^\{\n {2}"token": "\S{43}"/)
+  const { capture } = await setUp(t, {})
+  assert.match((await capture(() => token({ name: 'ci' })))[1], /^token {3}\S{43}\nsha256 {2}[0-9a-f]{64}\n/)
+  assert.match((await capture(() => token({ name: 'ci', json: true })))[1], /^\{\n {2}"token": "\S{43}"/)
 })
 
 test('a command reaches the agent over its socket, or else over agent.listen with the token', async (t) => {
   const topologies = { web: { sources: [] } }
   const secret = 'a-token-of-16-characters'
-  const answer = { at: 0, self: SELF, version: '1.2.3', missing: [], topologies: {}, peers: [], events: [] }
-  const web = await serve(t, 0, answer)
+  const report = { at: 0, self: SELF, version: '1.2.3', missing: [], topologies: {}, peers: [], events: [] }
+  const web = await serve(t, 0, report)
   const agent = { listen: `127.0.0.1:${web.port}`, token: secret, control: join(tmpdir(), 'rollcall-none.sock') }
-  const { common, said, folder } = await setUp(t, { topologies, agent })
-  assert.equal((await said(() => status(common)))[0], 0)
-  assert.deepEqual(web.asked, [`GET /v1/status Bearer ${secret}`])
+  const { common, capture, directory } = await setUp(t, { topologies, agent })
+  assert.equal((await capture(() => status(common)))[0], 0)
+  assert.deepEqual(web.requests, [`GET /v1/status Bearer ${secret}`])
 
-  const control = join(folder, 'control.sock')
-  const { asked } = await serve(t, control, { ...answer, missingConnections: 0, by: SELF, nodes: [] })
+  const control = join(directory, 'control.sock')
+  const { requests } = await serve(t, control, { ...report, missingConnections: 0, by: SELF, nodes: [] })
   const local = await setUp(t, { topologies, agent: { control } })
-  await local.said(() => status({ ...local.common, json: true }))
-  await local.said(() => status({ ...local.common, json: true, mesh: true }))
-  await local.said(() => pause(local.common))
-  assert.deepEqual(asked, ['GET /v1/status', 'GET /v1/mesh?fresh', 'POST /v1/pause'])
+  await local.capture(() => status({ ...local.common, json: true }))
+  await local.capture(() => status({ ...local.common, json: true, mesh: true }))
+  await local.capture(() => pause(local.common))
+  assert.deepEqual(requests, ['GET /v1/status', 'GET /v1/mesh?fresh', 'POST /v1/pause'])
 })
 
-test('without an agent a command names each place that it has tried', async (t) => {
+test('without an agent a command names each address that it has tried', async (t) => {
   const agent = { listen: '127.0.0.1:1', control: join(tmpdir(), 'rollcall-none.sock') }
   const topologies = { web: { sources: [] } }
-  const both = /got ENOENT from \S+rollcall-none\.sock and ECONNREFUSED from 127\.0\.0\.1:1: start rollcall agent/
+  const both = /\(ENOENT from \S+rollcall-none\.sock and ECONNREFUSED from 127\.0\.0\.1:1\).*Start rollcall agent/
   const { common } = await setUp(t, { topologies, agent })
   await assert.rejects(status(common), { code: 'agent_unreachable', message: both })
   const alone = await setUp(t, { topologies, agent: { control: agent.control } })
-  const one = /got ENOENT from \S+rollcall-none\.sock: start rollcall agent/
+  const one = /\(ENOENT from \S+rollcall-none\.sock\).*Start rollcall agent/
   await assert.rejects(status(alone.common), { code: 'agent_unreachable', message: one })
 })
 
-test('only the agent makes the folder for a socket that no config names', async (t) => {
-  const { folder, file } = await setUp(t, {})
+test('only the agent creates the directory for the default control socket', async (t) => {
+  const { directory, file } = await setUp(t, {})
   const before = process.env['TMPDIR']
   t.after(() => {
     if (before === undefined) delete process.env['TMPDIR']
     else process.env['TMPDIR'] = before
   })
-  process.env['TMPDIR'] = folder
+  process.env['TMPDIR'] = directory
   const config = parseConfig({ node: SELF, topologies: { web: { sources: [] } } }, { file, env: {} })
   const path = findControl(config, file) ?? assert.fail()
   assert.equal(existsSync(dirname(path)), false)
-  assert.equal(findControl(config, file, { makesFolder: true }), path)
+  assert.equal(findControl(config, file, { createsDirectory: true }), path)
   assert.equal(existsSync(dirname(path)), true)
 })

@@ -5,8 +5,8 @@ import { missing, playStory, stayLive } from '../../demo/story.ts'
 
 const NAMES = ['ada', 'bob', 'cyd']
 
-/** A cluster in which every change happens at once. `look` may change what the nodes say, given the names of the killed processes. */
-function createFakeCluster(look = (nodes: NodeView[], _killed: readonly string[]) => nodes): Cluster {
+/** A cluster in which every change happens at once. `alter` may change what the nodes say, given the names of the killed processes. */
+function createFakeCluster(alter = (nodes: NodeView[], _killed: readonly string[]) => nodes): Cluster {
   const running = new Set<string>()
   const killed: string[] = []
   const startOnce = (name: string) => (running.has(name) ? undefined : running.add(name) && `rollcall ${name}`)
@@ -19,12 +19,12 @@ function createFakeCluster(look = (nodes: NodeView[], _killed: readonly string[]
       running.delete(name)
       killed.push(name)
     },
-    async look() {
+    async listNodes() {
       const links = (name: string) => NAMES.filter((peer) => peer !== name && running.has(peer))
       const nodes = NAMES.map((name) => (running.has(name) ? { name, pid: 4711, links: links(name) } : { name }))
-      return look(nodes, killed)
+      return alter(nodes, killed)
     },
-    lookAtFunction: () => ({ url: 'http://f', ...(running.has(FUNCTION) ? { pid: 4712 } : { failure: 'refused' }) }),
+    functionStatus: () => ({ url: 'http://f', ...(running.has(FUNCTION) ? { pid: 4712 } : { failure: 'refused' }) }),
     endOf: () => 'exit code 1',
     end: async () => {},
   }
@@ -43,7 +43,7 @@ test('the demo says which nodes are missing, and which connections', () => {
     { name: 'bob' },
     { name: 'cyd', pid: 3, links: ['ada', 'bob'] },
   ]
-  assert.deepEqual(missing(nodes), ['ada is not connected to bob', 'bob does not run'])
+  assert.deepEqual(missing(nodes), ['ada is not connected to bob', 'bob is not running'])
 })
 
 test('the demo starts the function, the nodes and the agent, then kills a node and the function', async () => {
@@ -51,7 +51,7 @@ test('the demo starts the function, the nodes and the agent, then kills a node a
   await playStory(stage)
   assert.match(
     stage.told(),
-    /^starts the discovery function.*starts 3 Erlang nodes.*starts one agent.*connected after.*kills ada.*still connected.*starts ada again\nwhole again after.*kills the discovery function.*refused\nthe cluster stays up/s,
+    /^starting the discovery function.*starting 3 plain Erlang nodes.*starting a controller.*connected after.*killing ada.*still connected.*restarting ada\nreconnected after.*killing the discovery function.*refused\nthe cluster stays up/s,
   )
 })
 
@@ -67,32 +67,32 @@ for (const victim of ['ada', FUNCTION]) {
   })
 }
 
-test('the demo says that the cluster stays up only after an agent has noticed the outage, and every node has answered since', async () => {
-  let looks = 0
+test('the demo says that the cluster stays up only after an agent has noticed the outage, and every node has responded since', async () => {
+  let polls = 0
   const cluster = createFakeCluster((nodes, killed) => {
-    if (killed.includes(FUNCTION)) looks++
-    return nodes.map((node) => (looks === 3 ? { ...node, links: undefined } : node))
+    if (killed.includes(FUNCTION)) polls++
+    return nodes.map((node) => (polls === 3 ? { ...node, links: undefined } : node))
   })
-  const lookAtFunction = () => ({ ...cluster.lookAtFunction(), ...(looks < 2 && { failure: undefined }) })
-  await playStory(stageOf({ ...cluster, lookAtFunction }))
-  assert.equal(looks, 4)
+  const functionStatus = () => ({ ...cluster.functionStatus(), ...(polls < 2 && { failure: undefined }) })
+  await playStory(stageOf({ ...cluster, functionStatus }))
+  assert.equal(polls, 4)
 })
 
 test('the demo fails if the function ends before it listens', async () => {
-  const stage = stageOf({ ...createFakeCluster(), lookAtFunction: () => ({}) })
+  const stage = stageOf({ ...createFakeCluster(), functionStatus: () => ({}) })
   await assert.rejects(playStory(stage), { message: /The discovery function did not start: exit code 1/ })
 })
 
-test('after its story the demo starts a function again that the user has killed', async () => {
+test('after its story the demo restarts a function that the user has killed', async () => {
   const ending = new AbortController()
-  let looks = 0
+  let polls = 0
   const cluster = createFakeCluster((nodes) => {
-    if (++looks === 1) void cluster.kill(FUNCTION)
+    if (++polls === 1) void cluster.kill(FUNCTION)
     else ending.abort()
     return nodes
   })
   for (const name of NAMES) cluster.start(name)
   const stage = stageOf(cluster, ending.signal)
   await assert.rejects(stayLive(stage), { name: 'AbortError' })
-  assert.match(stage.told(), /now kill.*the discovery function stopped: exit code 1\nstarts the discovery function/s)
+  assert.match(stage.told(), /now kill.*the discovery function stopped: exit code 1\nstarting the discovery function/s)
 })

@@ -21,7 +21,7 @@ export interface Command {
   readonly env?: () => Readonly<Record<string, string>>
 }
 
-/** The command in its own folder. */
+/** The command in its own directory. */
 export interface Shell {
   /** Writes a file and returns its path. An object is written as JSON. */
   write(name: string, content: string | object): Promise<string>
@@ -47,22 +47,22 @@ export const ALONE = {
 
 // Messages that show a mistake in the bundle, never a network failure. Node 22 has warnings that a user must not see either.
 const BUG =
-  /a bug:|ExperimentalWarning|dynamic require|is not a (function|constructor)|is not defined|\bundefined\b|cannot (find|read)/i
+  /Internal error:|ExperimentalWarning|dynamic require|is not a (function|constructor)|is not defined|\bundefined\b|cannot (find|read)/i
 
-/** Gives a suite the command in a folder, which is removed after the tests. */
+/** Gives a suite the command in a directory, which is removed after the tests. */
 export function openShell({ program, env = () => ({}) }: Command): Shell {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>> | undefined
+  let directory: Awaited<ReturnType<typeof temporaryFolder>> | undefined
   before(async () => {
-    folder = await temporaryFolder()
+    directory = await temporaryFolder()
   })
-  after(() => folder?.remove())
+  after(() => directory?.remove())
 
   function start(args: readonly string[]): Running {
-    return startCli(args, { cwd: folder?.path ?? assert.fail(), program: program(), env: env() })
+    return startCli(args, { cwd: directory?.path ?? assert.fail(), program: program(), env: env() })
   }
   return {
     async write(name, content) {
-      const file = join(folder?.path ?? assert.fail(), name)
+      const file = join(directory?.path ?? assert.fail(), name)
       await writeFile(file, typeof content === 'string' ? content : JSON.stringify(content))
       return file
     },
@@ -108,7 +108,7 @@ export function checkFirstSteps(command: Command): void {
     assert.match(printed, command.isAlone ? /^Cannot write \S+\.tgz: .*single executable/m : tarball)
   })
 
-  it('looks at a list and at DNS', async (t) => {
+  it('looks up a static list and DNS', async (t) => {
     const server = await serveNames(t, '10.0.0.2')
     const dns = { query: 'web.test.', types: ['A'], basename: 'app', server }
     const found = await lookAt(shell, [{ static: { nodes: ['app@10.0.0.1'] } }, { dns }])
@@ -137,7 +137,7 @@ export function checkFirstSteps(command: Command): void {
   })
 }
 
-/** The nodes that each of these sources lists, by the source's id. Every source must answer. */
+/** The nodes that each of these sources lists, by the source's id. Every source must respond. */
 export async function lookAt(
   shell: Shell,
   sources: readonly (string | object)[],
@@ -161,11 +161,11 @@ export async function statusUrl(agent: Running): Promise<string> {
 /** The agent's current plan. Throws if there is none yet. */
 export async function planAt(url: string): Promise<StatusPlan> {
   const response = await fetch(`${url}/v1/plan`)
-  if (!response.ok) throw new Error(`expected a plan, got ${response.status}: ${await response.text()}`)
+  if (!response.ok) throw new Error(`No plan: HTTP ${response.status}: ${await response.text()}`)
   return (await response.json()) as StatusPlan
 }
 
-/** A nameserver on the loopback that answers every query with one address. */
+/** A nameserver on the loopback that responds to every query with one address. */
 export async function serveNames(t: TestContext, data: string): Promise<string> {
   const socket = createSocket('udp4')
   t.after(() => socket.close())

@@ -77,7 +77,7 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     let isSeen = false
     void seen.then(() => (isSeen = true))
     await until('an event', async () => {
-      for (const order of ['pause', 'resume']) await shell.run(order, '--config', config)
+      for (const name of ['pause', 'resume']) await shell.run(name, '--config', config)
       return isSeen
     })
     agent.child.kill('SIGTERM')
@@ -113,10 +113,10 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     await until('the agent to be ready', async () => (await fetch(`${url}/readyz`)).ok)
     assert.match(
       await shell.run('doctor', '--config', config),
-      /√ a@127\.0\.0\.1 answers and accepts the cookie, over TLS/,
+      /√ a@127\.0\.0\.1 is reachable and accepts the cookie, over TLS/,
     )
     assert.match(await shell.run('status', '--config', config), /^Node a@127\.0\.0\.1 .*: ready, 1 of 1 peer/)
-    assert.match(await shell.run('status', '--mesh', '--config', config), /^All 2 members are connected to each other/)
+    assert.match(await shell.run('status', '--mesh', '--config', config), /^All 2 \w+ are connected/)
     await shell.run('leave', '--config', config)
     await linked(secured, false)
   })

@@ -1,8 +1,8 @@
-import type { CodePlace } from './elixir-code.ts'
+import type { ElixirPosition } from './elixir-code.ts'
 import type { KeywordList } from './elixir.ts'
 
-/** A sign of how the project clusters: a topology of libcluster, a query of dns_cluster, a strategy module or only a dependency. */
-export interface Clustering extends CodePlace {
+/** Evidence of how the project forms a cluster: a topology of libcluster, a query of dns_cluster, a strategy module or only a dependency. */
+export interface Clustering extends ElixirPosition {
   readonly library: string
   /** The module, without `Elixir.`. Undefined if it is computed, or if only the dependency was found. */
   readonly strategy: string | undefined

@@ -1,5 +1,5 @@
 import type { Clustering } from './clustering.ts'
-import { type ElixirCode, openBracketAt, placeAt } from './elixir-code.ts'
+import { type ElixirCode, openBracketAt, positionAt } from './elixir-code.ts'
 import { type ElixirTerm, type KeywordList, keywordsOf, readTerm } from './elixir.ts'
 
 const CHILD = /(?<![\w.]|alias )(?:Elixir\.)?DNSCluster(?!\w|\.[A-Z])/g
@@ -12,7 +12,7 @@ const DNS_CLUSTER = { library: 'dns_cluster', strategy: 'DNSCluster', evidence: 
 export function dnsClusterIn(sources: readonly ElixirCode[]): Clustering[] {
   const children = sources.flatMap((source) =>
     [...source.bare.matchAll(CHILD)].map(({ index }) => ({
-      found: { ...DNS_CLUSTER, ...placeAt(source, index), options: childOptionsAt(source, index) },
+      found: { ...DNS_CLUSTER, ...positionAt(source, index), options: childOptionsAt(source, index) },
       readsSetting: READS_SETTING.test(source.bare.slice(index)),
     })),
   )
@@ -20,7 +20,7 @@ export function dnsClusterIn(sources: readonly ElixirCode[]): Clustering[] {
   const settings = sources.flatMap((source) =>
     [...source.bare.matchAll(SETTING)].map(({ 0: { length }, index }) => ({
       ...DNS_CLUSTER,
-      ...placeAt(source, index),
+      ...positionAt(source, index),
       options: { ...shared, query: queryAt(source, index + length) },
     })),
   )

@@ -1,3 +1,4 @@
+// Prepares Elixir source for searching with regular expressions, and tells whether a position is in development-only code. It is not a full parser.
 import type { ProjectFile } from './project-files.ts'
 
 /** An Elixir file in two forms of the same length, so that a position in one is valid in the other. */
@@ -9,8 +10,8 @@ export interface ElixirCode {
   readonly bare: string
 }
 
-/** Where something stands in the project. */
-export interface CodePlace {
+/** A position in a file of the project. */
+export interface ElixirPosition {
   readonly file: string
   readonly line: number
   /** Whether the file or a condition around it is only for development or tests. */
@@ -60,7 +61,7 @@ export function openBracketAt({ bare }: ElixirCode, index: number): number | und
 }
 
 /** Describes a position in a file. */
-export function placeAt({ file, bare }: ElixirCode, index: number): CodePlace {
+export function positionAt({ file, bare }: ElixirCode, index: number): ElixirPosition {
   const lines = bare.slice(0, index).split('\n')
   return { file, line: lines.length, isDevelopment: DEVELOPMENT_FILE.test(file) || isInDevelopmentBranch(lines) }
 }

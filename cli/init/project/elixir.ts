@@ -1,6 +1,8 @@
+// Reads literal Elixir terms from source code, without running it. Anything that is computed becomes undefined.
+
 /**
- * A term that is written out in Elixir code: atoms and module names as text, a keyword list as a mapping, and `System.get_env("NAME")` as
- * `${NAME}`, which means the same in rollcall.yaml. No other text contains `${`. `nil` is null. Undefined if its value depends on other code.
+ * A literal term in Elixir code: atoms and module names as strings, a keyword list as a map, and `System.get_env("NAME")` as
+ * `${NAME}`, which means the same in rollcall.yaml. No other string contains `${`. `nil` is null. Undefined if its value depends on other code.
  */
 export type ElixirTerm = string | number | boolean | null | ElixirTerm[] | KeywordList | undefined
 
@@ -76,7 +78,7 @@ export function readTerm(code: string, start: number): ElixirTerm {
     return word === 'true' || word === 'false' ? word === 'true' : word === 'nil' ? null : word
   }
 
-  /** The entries up to `close`: a mapping if all have keys, else a list. As in Elixir, keys after other entries are its last entry. */
+  /** The entries up to `close`: a map if all have keys, else a list. As in Elixir, keys after other entries are its last entry. */
   function entries(close: string): ElixirTerm {
     at++
     const keyed: [string, ElixirTerm][] = []
@@ -96,7 +98,7 @@ export function readTerm(code: string, start: number): ElixirTerm {
     return plain.length === 0 ? keywords : [...plain, keywords]
   }
 
-  /** Goes to the end of a value that is not written out. */
+  /** Skips to the end of a computed value. */
   function skip(): void {
     let depth = 0
     while (at < code.length) {

@@ -28,7 +28,7 @@ export function kustomized(path: string, kustomizations: readonly YamlDocument[]
   if (including.length === 0) return [{ namespace: undefined, renames: false }]
   return including.flatMap((kustomization) => {
     const fields = fieldsOf(kustomization.content)
-    // Without this one, so that a circle ends.
+    // Without this one, so that a cycle ends.
     const rest = kustomizations.filter((each) => each !== kustomization)
     return kustomized(posix.dirname(kustomization.file), rest).map(({ namespace, renames }) => ({
       namespace: namespace ?? fields['namespace'],

@@ -1,5 +1,6 @@
+// Finds libcluster topologies and strategy modules in Elixir source.
 import type { Clustering } from './clustering.ts'
-import { type ElixirCode, openBracketAt, placeAt } from './elixir-code.ts'
+import { type ElixirCode, openBracketAt, positionAt } from './elixir-code.ts'
 import { type KeywordList, keywordsOf, readTerm } from './elixir.ts'
 
 const MODULE = String.raw`[A-Z]\w*(?:\.[A-Z]\w*)*`
@@ -16,7 +17,7 @@ const USUAL_CALLBACKS: Readonly<Record<string, RegExp>> = {
 /** The library that a strategy module belongs to. Undefined if the module is not known. */
 export type LibraryOf = (module: string | undefined) => string | undefined
 
-/** Finds the topologies of libcluster in a file, wherever they stand, and strategies that it names or defines in other ways. */
+/** Finds the topologies of libcluster in a file, wherever they are, and strategies that it names or defines in other ways. */
 export function libclusterIn(source: ElixirCode, libraryOf: LibraryOf): Clustering[] {
   const found = [...topologiesIn(source), ...mentionsIn(source, libraryOf), ...definitionsIn(source)]
   return found.map((each) => ({ ...each, library: libraryOf(each.strategy) ?? 'libcluster' }))
@@ -36,7 +37,7 @@ function topologiesIn(source: ElixirCode): StrategyUse[] {
     const isTopology = /cluster/i.test(strategy ?? '') || (isAboutTopologies && hasItsShape)
     if (!isTopology) return []
     return {
-      ...placeAt(source, index),
+      ...positionAt(source, index),
       strategy,
       evidence: 'config',
       options: topology && ('config' in topology ? keywordsOf(topology['config']) : {}),
@@ -51,14 +52,14 @@ function mentionsIn(source: ElixirCode, libraryOf: LibraryOf): StrategyUse[] {
     const strategy = withoutPrefix(module)
     const library = libraryOf(strategy)
     if (before !== undefined || library === undefined || library === 'dns_cluster') return []
-    return { ...placeAt(source, index), strategy, evidence: 'module', options: undefined }
+    return { ...positionAt(source, index), strategy, evidence: 'module', options: undefined }
   })
 }
 
 function definitionsIn(source: ElixirCode): StrategyUse[] {
   return [...source.bare.matchAll(/(?:\buse|@behaviour) Cluster\.Strategy(?![\w.])/g)].map(({ index }) => {
     const modules = [...source.bare.slice(0, index).matchAll(/\bdefmodule\s+([\w.]+)/g)]
-    return { ...placeAt(source, index), strategy: modules.at(-1)?.[1], evidence: 'module', options: undefined }
+    return { ...positionAt(source, index), strategy: modules.at(-1)?.[1], evidence: 'module', options: undefined }
   })
 }
 

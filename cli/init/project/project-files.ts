@@ -34,12 +34,12 @@ const MAX_BYTES = 1024 * 1024
 const ABSENT = new Set(['ENOENT', 'ENOTDIR'])
 
 /** Opens the project in a directory. Follows symbolic links. It does not use `fs.globSync`, which Node.js 20 lacks. */
-export function openProject(folder: string): ProjectFiles {
+export function openProject(root: string): ProjectFiles {
   const skipped = new Map<string, string>()
 
   function names(directory: string): string[] {
     try {
-      return readdirSync(join(folder, directory))
+      return readdirSync(join(root, directory))
         .filter((name) => !name.startsWith('.'))
         .toSorted()
     } catch (error) {
@@ -50,12 +50,12 @@ export function openProject(folder: string): ProjectFiles {
 
   function read(file: string): ProjectFile[] {
     try {
-      const entry = statSync(join(folder, file))
+      const entry = statSync(join(root, file))
       // Reading a named pipe would never end.
       if (!entry.isFile()) skipped.set(file, 'it is not a regular file')
       else if (entry.size > MAX_BYTES) skipped.set(file, 'it is larger than 1 MB')
       else {
-        const text = decodeText(readFileSync(join(folder, file)))
+        const text = decodeText(readFileSync(join(root, file)))
         if (!text.includes('\0')) return [{ file, text }]
         skipped.set(file, 'it is not text')
       }
@@ -66,10 +66,10 @@ export function openProject(folder: string): ProjectFiles {
   }
 
   function find(start: string, wanted: RegExp, { depth = 0, skip = [] }: SearchLimits = {}): ProjectFile[] {
-    // Symbolic links can lead to a directory twice, or in a circle.
+    // Symbolic links can lead to a directory twice, or form a cycle.
     const visited = new Set<string>()
     function below(directory: string, levels: number): ProjectFile[] {
-      const real = realPathOf(join(folder, directory))
+      const real = realPathOf(join(root, directory))
       if (visited.has(real)) return []
       visited.add(real)
       return names(directory).flatMap((name) => {

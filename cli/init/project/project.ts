@@ -11,7 +11,7 @@ import { type ReleaseSettings, readRelease } from './release.ts'
 export interface ElixirProject {
   /** The name of its first release, else of its application. */
   readonly name: string | undefined
-  /** Every sign of clustering, with the config for production first. */
+  /** All clustering setups that were found, with the production config first. */
   readonly clusterings: readonly Clustering[]
   readonly release: ReleaseSettings
 }

@@ -4,7 +4,7 @@ import type { ProjectFile } from './project-files.ts'
 export interface ReleaseSettings {
   /** The value of RELEASE_NODE, with its shell variables as they are written. */
   readonly node: string | undefined
-  /** Settings that a first config does not cover, each with what to do. */
+  /** Settings that the generated config does not cover, each with what to do. */
   readonly warnings: readonly string[]
 }
 

@@ -1,3 +1,4 @@
+// Finds the project's Deployments and StatefulSets, and reads the labels, namespace and cookie secret that the controller's manifests need.
 import { documentsOf } from '../../../core/config/text/yaml-documents.ts'
 import { valuesOf } from '../../../core/config/text/yaml-values.ts'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
@@ -31,7 +32,7 @@ const RELEASE_VARIABLE = /^(RELEASE_(NODE|COOKIE|DISTRIBUTION)|PHX_(SERVER|HOST)
 // What Kubernetes allows in names and labels. No template or variable fits.
 const LITERAL = /^[A-Za-z\d]([\w./-]*[A-Za-z\d])?$/
 const TEMPLATE = '$template'
-// A template on a line of its own can add labels to those that are written out.
+// A template on a line of its own can add labels to the literal ones.
 const TEMPLATED_LABELS = /matchLabels:(?:(?!template:)[^])*?^[ \t]*\{\{/m
 
 /** Finds the Deployments and StatefulSets of a project with this name, also in Helm templates. */

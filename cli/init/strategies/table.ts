@@ -37,12 +37,12 @@ export interface StrategyRule {
   readonly ignored: readonly string[]
   /** Whether the nodes announce themselves. Then each of them needs a sidecar, which does it. */
   readonly isAnnounced?: boolean
-  /** What the user has to check, because the source runs in another place than the strategy did. */
+  /** What the user has to check, because the source runs in the controller, while the strategy ran in each node. */
   readonly caveat?: string
 }
 
 const basenameFrom = (option: string): OptionRule => ({ from: [option], read: read.basename, role: 'names' })
-const RESOLVER: OptionRule = { from: ['resolver'], read: read.unreadable, asks: 'the DNS server that resolver asks' }
+const RESOLVER: OptionRule = { from: ['resolver'], read: read.unreadable, asks: 'the DNS server used by resolver' }
 
 /** The strategies, in the order of docs/guides/migrating.md. */
 export const STRATEGIES: readonly StrategyRule[] = [
@@ -113,7 +113,7 @@ export const STRATEGIES: readonly StrategyRule[] = [
       server: RESOLVER,
     },
     ignored: ['polling_interval'],
-    caveat: 'If your pods set CLUSTER_DOMAIN, write its value for cluster.local in the query.',
+    caveat: 'If your pods set CLUSTER_DOMAIN, replace cluster.local in the query with its value.',
   },
   {
     modules: ['Cluster.Strategy.Kubernetes'],

@@ -1,3 +1,4 @@
+// Applies the rules of table.ts to one strategy. It never guesses: a value that it cannot read becomes a placeholder, which the config check refuses.
 import { placeholder } from '../../../core/config/text/placeholders.ts'
 import type { Clustering } from '../project/clustering.ts'
 import type { KeywordList } from '../project/elixir.ts'

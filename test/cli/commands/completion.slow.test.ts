@@ -21,23 +21,23 @@ const CASES: readonly [readonly string[], readonly string[]][] = [
 ]
 
 describe('rollcall completion', () => {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   before(async () => {
-    folder = await temporaryFolder({ 'my config.yaml': '' })
+    directory = await temporaryFolder({ 'my config.yaml': '' })
   })
-  after(() => folder.remove())
+  after(() => directory.remove())
 
   /** The path of the script for a shell. */
   async function scriptOf(shell: string): Promise<string> {
-    const { code, stdout } = await runCli(['completion', shell], { cwd: folder.path })
+    const { code, stdout } = await runCli(['completion', shell], { cwd: directory.path })
     assert.equal(code, 0)
-    const path = join(folder.path, `completion.${shell}`)
+    const path = join(directory.path, `completion.${shell}`)
     await writeFile(path, stdout)
     return path
   }
 
   async function run(program: string, ...args: string[]): Promise<string> {
-    return (await execute(program, args, { cwd: folder.path, timeout: 30_000, killSignal: 'SIGKILL' })).stdout
+    return (await execute(program, args, { cwd: directory.path, timeout: 30_000, killSignal: 'SIGKILL' })).stdout
   }
 
   it('completes commands, options, their values and files in bash', async () => {

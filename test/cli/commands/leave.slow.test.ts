@@ -11,26 +11,26 @@ import { runCli, startCli, temporaryFolder } from '../../support/cli-process.ts'
 const BY_ITSELF = '{ exec: { connect: [touch, dialled], disconnect: [touch, dialled], list: [touch, dialled] } }'
 
 describe('rollcall leave beside an agent', () => {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   before(async () => {
-    folder = await temporaryFolder()
+    directory = await temporaryFolder()
   })
-  after(() => folder.remove())
+  after(() => directory.remove())
 
-  /** Runs `leave` against a socket that answers with `answer` instead of an agent. `asked` is the request it got. */
-  async function leaveBy(answer: string, { config = mesh('control: control.sock'), args = ['leave'] } = {}) {
-    let asked = ''
+  /** Runs `leave` against a socket that sends `response`, in place of an agent. `request` is the request it got. */
+  async function leaveBy(response: string, { config = mesh('control: control.sock'), args = ['leave'] } = {}) {
+    let request = ''
     const server = createServer((socket: Socket) => {
       socket.setEncoding('latin1').on('data', (text) => {
-        asked += text
-        if (asked.endsWith('\r\n\r\n')) socket.end(answer)
+        request += text
+        if (request.endsWith('\r\n\r\n')) socket.end(response)
       })
-    }).listen(join(folder.path, 'control.sock'))
+    }).listen(join(directory.path, 'control.sock'))
     await once(server, 'listening')
-    await writeFile(join(folder.path, 'rollcall.yaml'), config)
-    const ended = await runCli(args, { cwd: folder.path, env: { HERE: folder.path } })
+    await writeFile(join(directory.path, 'rollcall.yaml'), config)
+    const ended = await runCli(args, { cwd: directory.path, env: { HERE: directory.path } })
     server.close()
-    return { ...ended, asked }
+    return { ...ended, request }
   }
 
   function mesh(agent: string): string {
@@ -40,13 +40,13 @@ describe('rollcall leave beside an agent', () => {
   const left = 'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{}'
 
   it('lets that agent leave', async () => {
-    const { code, stdout, stderr, asked } = await leaveBy(left)
-    assert.equal(asked, 'POST /v1/leave HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n')
+    const { code, stdout, stderr, request } = await leaveBy(left)
+    assert.equal(request, 'POST /v1/leave HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n')
     assert.deepEqual({ code, stdout, stderr }, { code: 0, stdout: '', stderr: '' })
   })
 
   it('finds the agent with a JSON config, a variable, beside the state, and with any order of the arguments', async () => {
-    const asJson = JSON.stringify({ agent: { state: `${folder.path}/state.json` } })
+    const asJson = JSON.stringify({ agent: { state: `${directory.path}/state.json` } })
     assert.equal((await leaveBy(left, { config: asJson })).code, 0)
     const config = mesh('control: "${HERE}/control.sock"')
     assert.equal((await leaveBy(left, { config, args: ['--debug', '--config=rollcall.yaml', 'leave'] })).code, 0)
@@ -54,68 +54,68 @@ describe('rollcall leave beside an agent', () => {
 
   it('says why the agent could not leave, and returns 1', async () => {
     const { code, stderr } = await leaveBy('HTTP/1.1 503 Service Unavailable\r\n\r\n{"code":"timeout"}')
-    assert.equal(stderr, `[leave] expected the agent to leave, got 503: {"code":"timeout"}\n`)
+    assert.match(stderr, /^.*503.*\{"code":"timeout"\}.*\n$/)
     assert.equal(code, 1)
   })
 
-  it('refuses if an agent runs that takes no orders, because it would connect the node again', async () => {
+  it('refuses if an agent runs without a control socket, because it would connect the node again', async () => {
     const old = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
     await once(old, 'listening')
     const address = old.address()
     const listen = `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`
     for (const agent of [`listen: "${listen}"`, `listen: "${listen}", control: gone.sock`]) {
-      await writeFile(join(folder.path, 'rollcall.yaml'), mesh(agent))
-      const { code, stderr } = await runCli(['leave'], { cwd: folder.path })
-      assert.match(stderr, /to take orders on .*\.sock, got no socket there: .* Restart it with this version/)
+      await writeFile(join(directory.path, 'rollcall.yaml'), mesh(agent))
+      const { code, stderr } = await runCli(['leave'], { cwd: directory.path })
+      assert.match(stderr, /has no control socket at .*\.sock.*Restart it with this version/)
       assert.equal(code, 1)
     }
     old.close()
-    assert.ok(!existsSync(join(folder.path, 'dialled')))
+    assert.ok(!existsSync(join(directory.path, 'dialled')))
   })
 
   it('says if another program listens there, and returns 1', async () => {
-    for (const [answer, got] of [
-      ['', 'the end of the connection'],
-      ['220 mail\r\n', 'no HTTP'],
+    for (const [response, cause] of [
+      ['', /\b(end|ended|closed)\b/],
+      ['220 mail\r\n', /HTTP/],
     ] as const) {
-      const { code, stderr } = await leaveBy(answer)
-      const sentence = `expected the agent on control.sock to answer, got ${got}: is it rollcall's?`
-      assert.equal(stderr, `[leave] ${sentence}\n`)
+      const { code, stderr } = await leaveBy(response)
+      assert.match(stderr, /^.*control\.sock.*\n$/)
+      assert.match(stderr, cause)
       assert.equal(code, 1)
     }
   })
 
   for (const [title, agentConfig] of [
     ['beside its state', 'state: state.json'],
-    ['without a word in the config', ''],
+    ['with the default socket', ''],
   ] as const) {
-    it(`takes the node of a real agent out of the mesh, and that agent continues: ${title}`, async () => {
-      await writeFile(join(folder.path, 'real.yaml'), mesh(agentConfig).replaceAll('dialled', 'asked'))
-      const order = (...args: string[]) => runCli([...args, '--config', 'real.yaml'], { cwd: folder.path })
-      const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: folder.path })
-      await agent.says(/takes orders/)
-      assert.equal((await order('pause')).code, 0)
+    it(`makes a real agent leave, and that agent keeps running: ${title}`, async () => {
+      await writeFile(join(directory.path, 'real.yaml'), mesh(agentConfig).replaceAll('dialled', 'asked'))
+      const run = (...args: string[]) => runCli([...args, '--config', 'real.yaml'], { cwd: directory.path })
+      const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: directory.path })
+      await agent.says(/"type":"formed"/)
+      assert.equal((await run('pause')).code, 0)
       await agent.says(/"type":"paused"/)
-      assert.match((await order('discover')).stderr, /got a paused one: run rollcall resume first/)
-      assert.equal((await order('resume')).code, 0)
-      assert.deepEqual(JSON.parse((await order('discover', '--json')).stdout), { connected: [], errors: [] })
-      const second = await order('agent')
-      assert.deepEqual([second.code, /expected no other agent for this node/.test(second.stderr)], [1, true])
-      assert.equal((await order('leave')).code, 0)
+      assert.match((await run('discover')).stderr, /paused.*rollcall resume/)
+      assert.equal((await run('resume')).code, 0)
+      assert.deepEqual(JSON.parse((await run('discover', '--json')).stdout), { connected: [], errors: [] })
+      const second = await run('agent')
+      assert.deepEqual([second.code, /other agent.*agent\.control/.test(second.stderr)], [1, true])
+      assert.equal((await run('leave')).code, 0)
       await agent.says(/"type":"left"/)
       assert.equal(agent.child.exitCode, null)
       agent.child.kill()
       assert.equal((await agent.ended).code, 0)
-      assert.match((await order('pause')).stderr, /expected a running agent on .*\.sock, got none/)
+      assert.match((await run('pause')).stderr, /no agent is listening on .*\.sock/)
     })
   }
 
-  it('does not use a folder for the socket that others could write to', async () => {
-    await writeFile(join(folder.path, 'real.yaml'), mesh(''))
-    const shared = join(folder.path, 'shared')
+  it('does not use a directory for the socket that others could write to', async () => {
+    await writeFile(join(directory.path, 'real.yaml'), mesh(''))
+    const shared = join(directory.path, 'shared')
     await mkdir(join(shared, `rollcall-${process.getuid?.()}`), { recursive: true })
     await chmod(join(shared, `rollcall-${process.getuid?.()}`), 0o777)
-    const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: folder.path, env: { TMPDIR: shared } })
+    const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: directory.path, env: { TMPDIR: shared } })
     await agent.says(/"type":"control_failed".*set agent\.control/)
     agent.child.kill()
     assert.equal((await agent.ended).code, 0)

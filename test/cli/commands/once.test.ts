@@ -6,10 +6,10 @@ import { once } from '../../../cli/commands/once.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
-  const config = join(folder.path, 'rollcall.json')
-  const inFolder = (name: string) => join(folder.path, name)
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
+  const config = join(directory.path, 'rollcall.json')
+  const inFolder = (name: string) => join(directory.path, name)
   const topologies = { web: { sources: [{ static: { nodes: ['a@h'] } }] } }
   const exec = { connect: ['true'], disconnect: ['true'], list: ['true'] }
   const agent = { state: inFolder('from-config.json') }
@@ -17,7 +17,7 @@ test('`once` writes its state to the file of --state, else to that of the config
     config,
     JSON.stringify({ node: 'a@h', topologies, agent, distribution: { exec }, log: { level: 'silent' } }),
   )
-  const files = async () => (await readdir(folder.path)).filter((name) => name.startsWith('from-'))
+  const files = async () => (await readdir(directory.path)).filter((name) => name.startsWith('from-'))
 
   await once({ config, state: inFolder('from-flag.json') })
   assert.deepEqual(await files(), ['from-flag.json'])

@@ -9,7 +9,7 @@ import { createFakeLog } from '../../support/fakes.ts'
 
 const view = controllerOf({ count: 30, down: Array.from({ length: 20 }, (_, index) => index + 1), apart: [29] })
 
-test('status names a pair that cannot meet, however many other peers are missing', () => {
+test('status names a pair that cannot connect, however many other peers are missing', () => {
   assert.match(describeStatus({ ...statusOf(view), events: [] }).join(), /0\.39 and shop@10\.0\.0\.10 cannot connect/)
 })
 

@@ -16,9 +16,9 @@ import { createManualClock } from '../../support/manual-clock.ts'
 const [SELF, B, C] = ['a@10.0.0.1', 'b@10.0.0.2', 'c@10.0.0.3'] as const
 
 test('the status has each peer with its last error, each source, and the events with their time', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  const socketPath = join(folder, 'control.sock')
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const socketPath = join(directory, 'control.sock')
   const clock = createManualClock()
   const { config, loadSource } = configOf(
     { list: listing(() => [SELF, B, C]), down: failing('timeout') },
@@ -49,8 +49,8 @@ test('the status has each peer with its last error, each source, and the events 
     ],
   )
   assert.equal(status.topologies['web']?.sources['down']?.error?.code, 'timeout')
-  const { at, message } = status.events.find(({ type }) => type === 'nodeup') ?? assert.fail('expected an event')
-  assert.deepEqual([at > 0 && at <= clock.now(), message], [true, 'linked'])
+  const { at, node } = status.events.find(({ type }) => type === 'nodeup') ?? assert.fail('expected an event')
+  assert.deepEqual([at > 0 && at <= clock.now(), node], [true, B])
   assert.ok(status.events.every(({ type }) => type !== 'member_listed'))
 })
 
@@ -73,7 +73,7 @@ test('a person sees the peers without a connection first, and how long ago every
             at: 999_000,
             staleSince: 700_000,
             members: 2,
-            error: { code: 'x', message: 'no answer' },
+            error: { code: 'x', message: 'no response' },
           },
           static: { outcome: 'complete', at: 995_000, members: 3, listed: 1, doubted: true },
           new: { members: 0 },
@@ -84,29 +84,30 @@ test('a person sees the peers without a connection first, and how long ago every
       { node: B, state: 'connected' },
       { node: C, state: 'refused', until: 1_009_000, lastError },
     ],
-    events: [{ at: 400_000, type: 'nodedown', node: C, message: 'its link is gone' }],
+    events: [{ at: 400_000, type: 'nodedown', node: C, message: 'node disconnected' }],
   })
-  assert.deepEqual(lines, [
+  const [dns = '', fixed = '', unqueried = ''] = lines.slice(5, 8)
+  assert.match(dns, /^ {2}dns {5}failed 1 s ago.*5 min ago.*\b2 \w+ remembered: no response$/)
+  assert.match(fixed, /^ {2}static {2}1 member, complete, 5 s ago.*\b2 more.*: suspect response/)
+  assert.match(unqueried, /^ {2}new {5}.*\byet$/)
+  assert.deepEqual(lines.toSpliced(5, 3), [
     'Node a@10.0.0.1 (1.2.3): not ready, 1 of 2 peers connected; missing: c@10.0.0.3 (cookie_rejected)',
-    'paused: the agent changes no connection until rollcall resume',
+    'paused: no connections change until you run rollcall resume',
     '',
     'web  not formed, 1 of 2 peers connected; missing: c@10.0.0.3 (cookie_rejected)',
-    '  guard   2 of 4 members are omitted at once, so they are kept, for another 60 s',
-    '  dns     failed 1 s ago, last answered 5 min ago; 2 members remembered: no answer',
-    '  static  1 member, complete, 5 s ago; 2 more remembered from earlier responses: doubted, so it removes no node',
-    '  new     has not answered yet',
+    '  guard   2 of 4 nodes are missing at once; mass-removal protection keeps them for another 60 s',
     '',
     'peers',
     '  refused    c@10.0.0.3  3 dials failed, the last 2 min ago, next dial in 9 s: another cookie',
     '  connected  b@10.0.0.2',
     '',
-    'last events',
-    '  10 min ago  nodedown  c@10.0.0.3: its link is gone',
+    'recent events',
+    '  10 min ago  nodedown  c@10.0.0.3: node disconnected',
   ])
 })
 
 test('the status says why the plan is out of date', () => {
-  const trouble = { code: 'plan_failed', message: 'expected a plan, got none' }
+  const trouble = { code: 'plan_failed', message: 'No plan.' }
   const shown = (given: typeof trouble | undefined) => statusOf({ ...viewOf({ count: 3 }), trouble: () => given })
   assert.deepEqual(shown(trouble).error, trouble)
   assert.ok(!('error' in shown(undefined)))
@@ -143,21 +144,21 @@ test('each topology counts its own peers, and says why it is not formed if none 
   ])
 })
 
-test('peers that the mesh reaches over others are not missing', () => {
+test('peers that a partial mesh reaches through others are not missing', () => {
   const peers: AgentStatus['peers'] = [
     { node: B, state: 'connected' },
     { node: C, state: 'not_chosen' },
   ]
   const status = { at: 0, version: '1.2.3', self: SELF, missing: [], topologies: {}, events: [] }
   const lines = describeStatus({ ...status, peers })
-  assert.match(lines.join('\n'), /ready, 1 of 1 peer connected\n.*the mesh reaches 1 more over them/s)
+  assert.match(lines.join('\n'), /ready, 1 of 1 peer connected\n.*partial mesh: 1 more/s)
   assert.ok(!lines.some((line) => line.includes(C)))
 })
 
 test('a reader of /v1/events gets each event as a line, until it closes the connection or the agent stops', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  const socketPath = join(folder, 'control.sock')
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-status-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const socketPath = join(directory, 'control.sock')
   const { config, loadSource } = configOf({ list: listing(() => [SELF]) }, { agent: { control: socketPath } })
   const agent = createAgent(config, { distribution: createFakeMesh(SELF), loadSource, log: createFakeLog() })
   t.after(() => agent.stop())

@@ -12,7 +12,7 @@ import { describeClocks } from '../../../cli/doctor/clock.ts'
 import { checkListedNodes } from '../../../cli/doctor/listed-nodes.ts'
 import { checkPeers } from '../../../cli/doctor/peers.ts'
 import { describeSources } from '../../../cli/doctor/sources.ts'
-import { describeStart, helpToStart } from '../../../cli/doctor/start-help.ts'
+import { describeStart, startHelpFor } from '../../../cli/doctor/start-help.ts'
 import type { AgentStatus } from '../../../agent/status/status.ts'
 import { serveEpmd } from '../../../beam/epmd/server.ts'
 import { startMember } from '../../../beam/member.ts'
@@ -36,11 +36,11 @@ test('a wrong clock is that of the machine which differs from most others', () =
   assert.deepEqual(describe(), [])
   assert.deepEqual(describe(ahead(B, 1), ahead(C, -2)), ['the clock of this machine agrees with 2 nodes'])
   const [peer, ...others] = describe(ahead(B, 600), ahead(C, 0), ahead(D, 0))
-  assert.match(peer ?? '', /^the clock of b@127\.0\.0\.1 is 10 min ahead: check that NTP runs there/)
+  assert.match(peer ?? '', /clock of b@127\.0\.0\.1 is 10 min ahead.*NTP/)
   assert.deepEqual(others, [])
   const own = describe(ahead(B, 600), ahead(C, 599), ahead(D, 0))
   assert.equal(own.length, 1)
-  assert.match(own[0] ?? '', /^the clock of this machine is 10 min behind, compared with 2 nodes: check that NTP runs,/)
+  assert.match(own[0] ?? '', /clock of this machine is 10 min behind.*2 nodes.*NTP/)
 })
 
 test('a peer that the check can reach, and this node cannot, is an error with what the agent says', async (t) => {
@@ -57,15 +57,15 @@ test('a peer that the check can reach, and this node cannot, is an error with wh
   }
   const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
   const plan = { connect: [{ node: B, attempt: 1, reason: 'new' as const }], state: emptyState(SELF, 0) }
-  const lastError = { code: 'connect_refused', message: '[beam] expected a route, got none', at: 0, attempt: 1 }
+  const lastError = { code: 'connect_refused', message: 'No route.', at: 0, attempt: 1 }
   const status = { peers: [{ node: B, state: 'refused', lastError }] } as unknown as AgentStatus
   const check = (running?: AgentStatus) => checkPeers(plan, { config, file: '', env: {}, log, running, links: [] })
-  const reached = 'b@127.0.0.1 answers and accepts the cookie'
+  const reached = 'b@127.0.0.1 is reachable and accepts the cookie'
   assert.deepEqual(await check(status), [
     {
       status: 'error',
       code: 'connect_refused',
-      message: `${reached}, but a@127.0.0.1 cannot connect to it: expected a route, got none`,
+      message: `${reached}, but a@127.0.0.1 cannot connect to it: No route.`,
     },
   ])
   const [{ status: without, message } = assert.fail()] = await check()
@@ -73,7 +73,7 @@ test('a peer that the check can reach, and this node cannot, is an error with wh
   await until('the check to be gone', () => peer.nodes().length === 0)
 })
 
-test('a listed node that is no Erlang node connects itself, and one that is connected needs no other check', async (t) => {
+test('a listed node that is not an Erlang node connects itself, and one that is connected needs no other check', async (t) => {
   const log = createFakeLog()
   const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
   t.after(() => soon('the end of the epmd', epmd.close()))
@@ -97,13 +97,13 @@ test('a listed node that is no Erlang node connects itself, and one that is conn
       ['error', 'port_unreachable'],
     ],
   )
-  assert.match(results[0]?.message ?? '', /no Erlang node, so it connects itself$/)
-  assert.deepEqual(start?.nodes, [D], 'a firewall needs no other start')
+  assert.match(results[0]?.message ?? '', /not an Erlang node, so it connects itself$/)
+  assert.deepEqual(start?.nodes, [D], 'a restart does not fix a firewall')
 })
 
-test('a node that is not ready for a mesh gets what its environment needs, as docs/guides/troubleshooting.md shows', async () => {
+test('a node that cannot join gets the settings to start it with, as docs/guides/troubleshooting.md shows', async () => {
   const help = (nodes: string[], beam = {}, isLong = true) => {
-    return helpToStart(nodes, { beam: { mode: 'controller', cookie: 'secret', ...beam }, env: {}, isLong })
+    return startHelpFor(nodes, { beam: { mode: 'controller', cookie: 'secret', ...beam }, env: {}, isLong })
   }
   const shown = help(['app@10.0.0.5'])
   const page = await readFile(new URL('../../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
@@ -140,54 +140,48 @@ test('the check says of each source whether it listed all nodes, some, or none',
     'web/dns: No node runs at 10.0.0.9.',
   ])
   const part = { ...head, outcome: 'partial' as const, members, reason: 'the first page' }
-  assert.deepEqual(describe(part), ['warning', 'web/dns lists 2 members, and not all: the first page'])
-  // A source that only listens can never know all.
+  assert.deepEqual(describe(part), ['warning', 'web/dns lists 2 members, but the response is partial: the first page'])
+  // A passive source never knows all nodes, so that is not a warning.
   assert.deepEqual(describe({ ...part, listens: true }), ['ok', 'web/dns lists 2 members: the first page'])
-  assert.match(
-    describe({ ...head, outcome: 'complete', members: [] }).join(),
-    /^warning,web\/dns answers, and lists no node:/,
-  )
+  assert.match(describe({ ...head, outcome: 'complete', members: [] }).join(), /^warning,web\/dns lists no nodes\./)
 })
 
 test('the check tells an agent that has died from one that was never started', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(folder, { recursive: true }))
-  const control = join(folder, 'control.sock')
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(directory, { recursive: true }))
+  const control = join(directory, 'control.sock')
   const raw = { node: SELF, topologies: { web: { sources: [] } } }
   const context = { config: { ...parseConfig(raw, { file: '', env: {} }), node: SELF }, file: '', env: {} }
   const codeOf = async () => {
-    const cause = new RollcallError('agent_unreachable', 'No agent answers.', { cause: { code: 'ECONNREFUSED' } })
+    const cause = new RollcallError('agent_unreachable', 'No agent responds.', { cause: { code: 'ECONNREFUSED' } })
     const [result] = await checkAgent({ ...context, log: createFakeLog(), running: undefined }, { control, cause })
     return result?.code
   }
   assert.equal(await codeOf(), 'agent_unreachable')
-  const server = createServer().listen(join(folder, 'first.sock'))
+  const server = createServer().listen(join(directory, 'first.sock'))
   await once(server, 'listening')
-  await rename(join(folder, 'first.sock'), control)
+  await rename(join(directory, 'first.sock'), control)
   server.close()
   assert.equal(await codeOf(), 'agent_dead')
 })
 
 test('the check goes on to the sources if one cannot be opened, and says why', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(folder, { recursive: true }))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(directory, { recursive: true }))
   const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
   const config = { node: SELF, distribution, topologies: { web: { sources: [{ './missing.ts': {} }] } } }
-  await writeFile(join(folder, 'rollcall.yaml'), JSON.stringify(config))
+  await writeFile(join(directory, 'rollcall.yaml'), JSON.stringify(config))
   const groups = new Map<string, readonly CheckResult[]>()
-  for await (const { group, results } of examine({ config: join(folder, 'rollcall.yaml') }, () => undefined))
+  for await (const { group, results } of examine({ config: join(directory, 'rollcall.yaml') }, () => undefined))
     groups.set(group, results)
   assert.deepEqual([...groups.keys()], ['config', 'agent', 'node', 'sources'])
-  assert.match(
-    groups.get('sources')?.[0]?.message ?? '',
-    /expected a file that can be read at .*missing\.ts, got ENOENT/,
-  )
+  assert.match(groups.get('sources')?.[0]?.message ?? '', /missing\.ts.*ENOENT/)
 })
 
-test('the check tells an agent that takes orders from one that does not, and reads the state file', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(folder, { recursive: true }))
-  const state = join(folder, 'state.json')
+test('the check tells an agent with a control socket from one without, and reads the state file', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
+  t.after(() => rm(directory, { recursive: true }))
+  const state = join(directory, 'state.json')
   const raw = { node: SELF, topologies: { web: { sources: [] } }, agent: { state } }
   const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
   const running = { version: '1.2.3', missing: [], topologies: {}, peers: [] } as unknown as AgentStatus
@@ -196,11 +190,11 @@ test('the check tells an agent that takes orders from one that does not, and rea
     return (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])
   }
   await writeFile(state, JSON.stringify(emptyState(B, 0)))
-  const [agent, file] = await check(folder)
-  assert.deepEqual(agent, ['ok', 'the agent 1.2.3 answers'])
+  const [agent, file] = await check(directory)
+  assert.deepEqual(agent, ['ok', 'the agent (1.2.3) is running'])
   assert.match(String(file), /b@127\.0\.0\.1/)
-  const [deaf] = await check(join(folder, 'none.sock'))
-  assert.match(String(deaf), /^warning,the agent answers on .*, and has no control socket/)
+  const [withoutSocket] = await check(join(directory, 'none.sock'))
+  assert.match(String(withoutSocket), /^warning,.*no control socket.*--config/)
 })
 
 test('the check names the members that are connected, and no other node', async () => {

@@ -23,13 +23,13 @@ const COOKIE = 'a-cookie-of-32-random-characters'
 // A distribution that always works, for the faults of other parts.
 const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
 
-/** A config whose topology has this source, and which is right otherwise. */
+/** A config whose topology has this source, and which is otherwise valid. */
 function configOf(source: object = { static: { nodes: [SELF] } }, more: object = {}): object {
   return { node: SELF, distribution, topologies: { web: { sources: [source] } }, ...more }
 }
 
-/** A nameserver that answers every question with this code, as 2 for SERVFAIL. */
-async function answerWith(t: TestContext, code: number): Promise<BrokenSetup> {
+/** A nameserver that responds to every query with this code, such as 2 for SERVFAIL. */
+async function respondWith(t: TestContext, code: number, finding: string, name: string): Promise<BrokenSetup> {
   const socket = createSocket('udp4', (packet, { port, address }) => {
     const { id = 0, questions = [] } = decode(packet)
     socket.send(encode({ type: 'response', id, flags: 0x0400 | code, questions }), port, address)
@@ -39,10 +39,10 @@ async function answerWith(t: TestContext, code: number): Promise<BrokenSetup> {
   await once(socket, 'listening')
   const { port } = socket.address()
   const dns = { query: 'web.internal.', server: `udp://127.0.0.1:${port}`, basename: 'app' }
-  return { config: configOf({ dns }), shown: { [`127.0.0.1:${port}`]: '10.0.0.2:53' } }
+  return { config: configOf({ dns }), finding, facts: ['web/dns', name, 'web.internal', `127.0.0.1:${port}`] }
 }
 
-/** Serves a function with this config. Gives its address. */
+/** Serves a function with this config. Returns its URL. */
 async function serveConfig(t: TestContext, served: object): Promise<string> {
   const config = parseConfig(served, { file: '', env: {} })
   const { url, close } = await serve({ config, log: createFakeLog(), port: 0 })
@@ -54,57 +54,105 @@ function stateOf(self: string, at: number): string {
   return JSON.stringify(emptyState(self, at))
 }
 
-const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => BrokenSetup | Promise<BrokenSetup>>> = {
-  'an option is misspelt': () => ({ config: { ...configOf(), topologys: {} } }),
+const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => BrokenSetup | Promise<BrokenSetup>>> = {
+  'an option is misspelt': () => ({
+    config: { ...configOf(), topologys: {} },
+    finding: 'config × config',
+    facts: ['line 16', 'topologys', 'topologies'],
+  }),
   'an environment variable is not set': () => ({
     config: { ...configOf(), distribution: { beam: { cookie: '${RELEASE_COOKIE}' } } },
+    finding: 'config × config',
+    facts: ['line 4', 'distribution.beam.cookie', 'RELEASE_COOKIE'],
   }),
-  'the node has no name': () => ({ config: { ...configOf(), node: undefined } }),
-  'the config has no distribution': () => ({ config: { ...configOf(), distribution: undefined } }),
+  'the node has no name': () => ({
+    config: { ...configOf(), node: undefined },
+    finding: 'config × config',
+    facts: ['ROLLCALL_NODE', 'RELEASE_NODE'],
+  }),
+  'the config has no distribution': () => ({
+    config: { ...configOf(), distribution: undefined },
+    finding: 'node × config',
+    facts: ['distribution:', 'mode: controller'],
+  }),
   'another program uses the port of `agent.listen`': async (t) => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     t.after(() => server.close())
     const { port } = server.address() as AddressInfo
-    return { config: configOf(undefined, { agent: { listen: `127.0.0.1:${port}` } }), shown: { [port]: '8788' } }
+    return {
+      config: configOf(undefined, { agent: { listen: `127.0.0.1:${port}` } }),
+      finding: 'agent × port_in_use',
+      facts: [`127.0.0.1:${port}`, 'agent.listen'],
+    }
   },
-  'the folder of the state file does not exist': () => ({
+  'the directory of the state file does not exist': () => ({
     config: configOf(undefined, { agent: { state: 'missing/state.json', control: 'control.sock' } }),
+    finding: 'agent × state_not_written',
+    facts: ['missing/state.json', 'ENOENT', 'agent.state'],
   }),
-  'the state file is a folder': async (_t, folder) => {
-    await mkdir(join(folder, 'state'))
-    return { config: configOf(undefined, { agent: { state: 'state' } }) }
+  'the state file is a directory': async (_t, directory) => {
+    await mkdir(join(directory, 'state'))
+    return {
+      config: configOf(undefined, { agent: { state: 'state' } }),
+      finding: 'agent × state_unreadable',
+      facts: ['regular file'],
+    }
   },
-  'the state file is damaged': async (_t, folder) => {
-    await writeFile(join(folder, 'state.json'), '{"version":1')
-    return { config: configOf(undefined, { agent: { state: 'state.json' } }) }
+  'the state file is damaged': async (_t, directory) => {
+    await writeFile(join(directory, 'state.json'), '{"version":1')
+    return {
+      config: configOf(undefined, { agent: { state: 'state.json' } }),
+      finding: 'agent ! state_discarded',
+      facts: ['state.json', 'not a valid state file'],
+    }
   },
-  'two nodes share a state file': async (_t, folder) => {
-    await writeFile(join(folder, 'shared.json'), stateOf('other@127.0.0.1', Date.now()))
-    return { config: configOf(undefined, { agent: { state: 'shared.json' } }) }
+  'two nodes share a state file': async (_t, directory) => {
+    await writeFile(join(directory, 'shared.json'), stateOf('other@127.0.0.1', Date.now()))
+    return {
+      config: configOf(undefined, { agent: { state: 'shared.json' } }),
+      finding: 'agent ! state_discarded',
+      facts: ['shared.json', 'other@127.0.0.1', SELF],
+    }
   },
-  'the clock was set back': async (_t, folder) => {
-    await writeFile(join(folder, 'state.json'), stateOf(SELF, Date.now() + 3 * 3_600_000))
-    return { config: configOf(undefined, { agent: { state: 'state.json' } }) }
+  'the clock was set back': async (_t, directory) => {
+    await writeFile(join(directory, 'state.json'), stateOf(SELF, Date.now() + 3 * 3_600_000))
+    return {
+      config: configOf(undefined, { agent: { state: 'state.json' } }),
+      finding: 'agent ! clock_wrong',
+      facts: ['state.json', '3 h', 'NTP'],
+    }
   },
-  'the agent was killed': async (_t, folder) => {
+  'the agent was killed': async (_t, directory) => {
     // A moved socket stays when its server closes, and a dead one refuses connections.
-    const server = createServer().listen(join(folder, 'left.sock'))
+    const server = createServer().listen(join(directory, 'left.sock'))
     await once(server, 'listening')
-    await rename(join(folder, 'left.sock'), join(folder, 'control.sock'))
+    await rename(join(directory, 'left.sock'), join(directory, 'control.sock'))
     server.close()
-    return { config: configOf(undefined, { agent: { control: 'control.sock' } }) }
+    return {
+      config: configOf(undefined, { agent: { control: 'control.sock' } }),
+      finding: 'agent ! agent_dead',
+      facts: ['control.sock', 'rollcall agent'],
+    }
   },
-  'another file is at the path of the control socket': async (_t, folder) => {
-    await writeFile(join(folder, 'notes.txt'), '')
-    return { config: configOf(undefined, { agent: { control: 'notes.txt' } }) }
+  'another file is at the path of the control socket': async (_t, directory) => {
+    await writeFile(join(directory, 'notes.txt'), '')
+    return {
+      config: configOf(undefined, { agent: { control: 'notes.txt' } }),
+      finding: 'agent × control_failed',
+      facts: ['notes.txt', 'agent.control'],
+    }
   },
-  'the DNS name does not exist': (t) => answerWith(t, 3),
-  'the DNS server fails': (t) => answerWith(t, 2),
+  'the DNS name does not exist': (t) => respondWith(t, 3, 'sources ! source_empty', 'NXDOMAIN'),
+  'the DNS server fails': (t) => respondWith(t, 2, 'sources × dns_servfail', 'SERVFAIL'),
   'no DNS server listens there': async () => {
     const port = await freePort()
     const dns = { query: 'web.internal.', server: `udp://127.0.0.1:${port}`, basename: 'app' }
-    return { config: configOf({ dns }), shown: { [`127.0.0.1:${port}`]: '10.0.0.2:53' } }
+    return {
+      config: configOf({ dns }),
+      finding: 'sources × dns_unreachable',
+      facts: ['web/dns', `127.0.0.1:${port}`, 'ECONNREFUSED'],
+    }
   },
   'no database listens there': async () => {
     const port = await freePort()
@@ -112,10 +160,15 @@ const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => Broken
     return {
       config: configOf({ postgres }),
       env: { DATABASE_URL: `postgres://app:secret@127.0.0.1:${port}/app` },
-      shown: { [`127.0.0.1:${port}`]: 'db.internal:5432' },
+      finding: 'sources × unreachable',
+      facts: ['web/postgres', `127.0.0.1:${port}`, 'ECONNREFUSED'],
     }
   },
-  'the source lists nobody': () => ({ config: configOf({ static: { nodes: [] } }) }),
+  'the source lists no nodes': () => ({
+    config: configOf({ static: { nodes: [] } }),
+    finding: 'sources ! source_empty',
+    facts: ['web/static'],
+  }),
   'the token may not register the node': async (t) => {
     const auth = [{ name: 'agents', sha256: createHash('sha256').update('a-token').digest('hex'), verbs: ['read'] }]
     const served = {
@@ -126,7 +179,8 @@ const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => Broken
     return {
       config: configOf({ function: { url, token: '${TOKEN}', register: true } }),
       env: { TOKEN: 'a-token' },
-      shown: { [url]: 'https://discovery.example.com' },
+      finding: 'sources × verb_forbidden',
+      facts: [url, '403', 'register'],
     }
   },
   'the Role lacks the verb `watch`': async (t) => {
@@ -137,7 +191,11 @@ const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => Broken
     const endpoints = [{ addresses: [address], conditions: { ready: true } }]
     const labels = { 'kubernetes.io/service-name': 'app' }
     server.put({ metadata: { name: 'app-a', namespace: 'web', labels }, addressType: 'IPv4', endpoints })
-    return { config: configOf({ kubernetes: { service: 'app', namespace: 'web', server: server.url } }) }
+    return {
+      config: configOf({ kubernetes: { service: 'app', namespace: 'web', server: server.url } }),
+      finding: 'sources ! watch_refused',
+      facts: ['watch', 'endpointslices'],
+    }
   },
   'the token of the function is wrong': async (t) => {
     const auth = [{ name: 'agents', sha256: 'a1'.repeat(32) }]
@@ -146,56 +204,69 @@ const SETUPS: Readonly<Record<string, (t: TestContext, folder: string) => Broken
     return {
       config: configOf({ function: { url, token: '${TOKEN}' } }),
       env: { TOKEN: 'another-token' },
-      shown: { [url]: 'https://discovery.example.com' },
+      finding: 'sources × unauthenticated',
+      facts: [url, '401', 'rollcall token'],
     }
   },
   'the sources list this node under another name': () => ({
     config: configOf({ static: { nodes: [{ node: 'app@web-1.internal', status: 'leaving' }] } }),
+    finding: 'sources ! self_not_listed',
+    facts: ['app@web-1.internal', SELF],
   }),
   'a listed node is outside `hosts`': () => ({
     config: {
       ...configOf(),
       topologies: { web: { hosts: ['127.0.0.0/8'], sources: [{ static: { nodes: [SELF, 'app@192.0.2.1'] } }] } },
     },
+    finding: 'sources ! members_skipped',
+    facts: ['app@192.0.2.1', 'under hosts'],
   }),
   'no epmd runs': async () => {
     const port = await freePort()
     const beam = { cookie: COOKIE, epmd: { port } }
-    return { config: configOf(undefined, { distribution: { beam } }), shown: { [port]: '4369' } }
+    return {
+      config: configOf(undefined, { distribution: { beam } }),
+      finding: 'node × epmd_unreachable',
+      facts: [`127.0.0.1:${port}`, 'ECONNREFUSED'],
+    }
   },
   'the node is not started': async (t) => {
     const server = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
     t.after(() => server.close())
     const { port } = server
     const beam = { cookie: COOKIE, epmd: { port } }
-    return { config: configOf(undefined, { distribution: { beam } }), shown: { [port]: '4369' } }
+    return {
+      config: configOf(undefined, { distribution: { beam } }),
+      finding: 'node × not_registered',
+      facts: ['app', `127.0.0.1:${port}`],
+    }
   },
   'the host in the name of the node does not exist': () => {
     const node = 'app@web-1.invalid'
     const distribution = { beam: { cookie: COOKIE } }
     return {
       config: { node, distribution, topologies: { web: { sources: [{ static: { nodes: [node] } }] } } },
-      // A machine without a nameserver says that it cannot ask.
-      shown: { EAI_AGAIN: 'ENOTFOUND' },
+      finding: 'node × epmd_unreachable',
+      facts: ['web-1.invalid', 'resolve'],
     }
   },
 }
 
-describe('rollcall doctor says what is wrong and what to do, as docs/guides/troubleshooting.md shows', () => {
+describe('rollcall doctor reports each fault with a code that docs/guides/troubleshooting.md explains', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
-      const folder = await temporaryFolder()
-      t.after(() => folder.remove())
-      await requireRow(fault, folder.path, await prepare(t, folder.path))
+      const directory = await temporaryFolder()
+      t.after(() => directory.remove())
+      await requireRow(fault, directory.path, await prepare(t, directory.path))
     })
   }
 })
 
 describe('rollcall doctor', () => {
   it('prints a line for each check, and changes no file', async (t) => {
-    const folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(configOf()) })
-    t.after(() => folder.remove())
-    const { code, stdout, stderr } = await runCli(['doctor'], { cwd: folder.path })
+    const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(configOf()) })
+    t.after(() => directory.remove())
+    const { code, stdout, stderr } = await runCli(['doctor'], { cwd: directory.path })
     assert.deepEqual([code, stderr], [0, ''])
     assert.match(
       stdout,

@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { checkWorker, type WorkerSettings } from '../../../cli/deploy/index.ts'
-import type { GivenConfig } from '../../../cli/init/function-folder.ts'
-import { lambdaFiles as lambdaFolder } from '../../../cli/init/lambda.ts'
-import { workerFiles as workerFolder } from '../../../cli/init/worker.ts'
+import type { ProjectConfig } from '../../../cli/init/function-folder.ts'
+import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
+import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
 import tools from '../../package.json' with { type: 'json' }
 
 const STATIC = 'static: { nodes: [a@h] }'
@@ -13,8 +13,8 @@ const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE
 const origin = { file: 'rollcall.yaml', env: {} }
 const archive = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
 const INSTALLED = { archive, runsTypeScript: true }
-const workerFiles = (config: GivenConfig, installation = INSTALLED) => workerFolder(config, installation)
-const lambdaFiles = (config: GivenConfig, installation = INSTALLED) => lambdaFolder(config, installation)
+const workerFiles = (config: ProjectConfig, installation = INSTALLED) => generateWorker(config, installation)
+const lambdaFiles = (config: ProjectConfig, installation = INSTALLED) => generateLambda(config, installation)
 
 function given(source: string, rest = 'auth: none') {
   return { ...origin, raw: parse(`topologies: { web: { sources: [{ ${source} }] } }\n${rest}`) }
@@ -57,13 +57,13 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
       assert.doesNotMatch(Object.values(files).join(), /hunter2/)
     })
 
-    it('refuses a config with which the function could not answer', () => {
+    it('refuses a config with which the function could not run', () => {
       for (const [config, message] of [
-        [given(STATIC, ''), /expected auth, got none/],
-        [given('dns: { query: app.internal }'), /expected basename/],
-        [given('registry: {}'), /got (store: )?memory/],
+        [given(STATIC, ''), /missing section auth.*rollcall token/],
+        [given('dns: { query: app.internal }'), /basename/],
+        [given('registry: {}'), /\bmemory\b/],
         [given('kubernetes: { service: app }'), /kubernetes/],
-        [given(manyNodes(400)), /expected at most \d+ bytes/],
+        [given(manyNodes(400)), /at most \d+ bytes/],
       ] as const) {
         assert.throws(() => filesOf(config), { code: 'config', message })
       }
@@ -71,7 +71,7 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
   })
 }
 
-describe('the folder of a Worker', () => {
+describe('the directory for a Worker', () => {
   const check = (source: string, { vars, ...settings }: WorkerSettings = {}, env = {}) => {
     const ROLLCALL_CONFIG = JSON.stringify(given(source).raw)
     checkWorker({ ...settings, vars: { ROLLCALL_CONFIG, ...vars } }, { ...origin, env })
@@ -82,32 +82,32 @@ describe('the folder of a Worker', () => {
     assert.equal(dependencies.wrangler, tools.devDependencies.wrangler)
   })
 
-  it('keeps every text as it is, and a config that fits only without indents', () => {
+  it('keeps every string as it is, and a config that fits only without indents', () => {
     for (const source of [`static: { name: "''' $& \\\\ é", nodes: [a@h] }`, manyNodes(300)]) {
       assert.deepEqual(variableOf(given(source)), given(source).raw)
     }
   })
 
-  it('names its secrets, and refuses one that is written out', () => {
+  it('names its secrets, and refuses a literal one', () => {
     const http = (token: string) =>
       given(`http: { url: "https://h.test", basename: a, host: "{ip}", headers: { authorization: "${token}" } }`)
     const { files, next } = workerFiles(http('Bearer ${KEY}'))
     assert.match(files['rollcall-worker/wrangler.toml'] ?? '', /^required = \["KEY"\]$/m)
     assert.ok(next.includes('npx wrangler deploy --secrets-file .dev.vars'))
-    assert.throws(() => workerFiles(http('hunter2')), /written out/)
+    assert.throws(() => workerFiles(http('hunter2')), { code: 'config', message: /headers.*authorization/ })
   })
 
   it('may have 5,120 bytes in its variable, and no more', () => {
     const padded = (bytes: number) => ({ vars: { ROLLCALL_CONFIG: JSON.stringify(given(STATIC).raw).padEnd(bytes) } })
     check(STATIC, padded(5_120))
-    assert.throws(() => check(STATIC, padded(5_121)), /at most 5120 bytes .* got 5121/)
+    assert.throws(() => check(STATIC, padded(5_121)), /5121 bytes .*at most 5120 bytes/)
   })
 
   it('needs each variable in its settings, not only on the machine that deploys', () => {
     const [source, values, secrets] = ['static: { nodes: "${NODES}" }', { NODES: 'a@h,b@h' }, { required: ['NODES'] }]
     check(source, { vars: values })
     check(source, { secrets }, values)
-    assert.throws(() => check(source, {}, values), /expected NODES under \[vars\] or \[secrets\]/)
+    assert.throws(() => check(source, {}, values), /NODES.* under \[vars\] or \[secrets\]/)
     assert.throws(() => check(source, { secrets }), /a secret \(NODES\), export any valid one/)
     assert.throws(
       () => check(source, { secrets }, { NODES: 'a' }),
@@ -116,15 +116,15 @@ describe('the folder of a Worker', () => {
   })
 
   it('needs JSON, the binding for a registry, and DNS over HTTPS', () => {
-    assert.throws(() => check(STATIC, { vars: { ROLLCALL_CONFIG: '{"a":1,}' } }), /a mistake in its line 1 column 8$/)
-    assert.throws(() => check('registry: { store: durable-object }'), /binding REGISTRY/)
+    assert.throws(() => check(STATIC, { vars: { ROLLCALL_CONFIG: '{"a":1,}' } }), /line 1,? column 8\b/)
+    assert.throws(() => check('registry: { store: durable-object }'), /REGISTRY/)
     assert.throws(() => check('dns: { query: a.test, basename: a, server: "udp://127.0.0.1:53" }'), /an https:/)
     check('dns: { query: a.test, basename: a, server: "https://dns.test/q" }')
     check('dns: { query: a.test, basename: a }')
   })
 })
 
-describe('the folder of a controller on Lambda', () => {
+describe('the directory for a controller on Lambda', () => {
   it('asks for its network and its cookie, and has no state', () => {
     const { files, next } = lambdaFiles(given(STATIC, `${CONTROLLER}\nagent: { state: state.json }`))
     assert.deepEqual(parse(files['rollcall-lambda/rollcall.yaml'] ?? ''), given(STATIC, CONTROLLER).raw)
@@ -132,14 +132,17 @@ describe('the folder of a controller on Lambda', () => {
     assert.match(next.join('\n'), /--name \/rollcall-controller\/RELEASE_COOKIE --value "\$RELEASE_COOKIE"/)
   })
 
-  it('is refused with a cookie that is written out, or with what the bundle lacks', () => {
+  it('is refused with a literal cookie, or with what the bundle lacks', () => {
     for (const [config, message] of [
-      [given(STATIC, CONTROLLER.replace('COOKIE', 'COOKIE:-hunter2')), /written out/],
-      [given(STATIC, CONTROLLER.replace('mode', 'tls: { ca: ca.pem }, mode')), /expected no tls/],
-      [given('exec: { command: [ls] }', CONTROLLER), /from Lambda, got exec/],
+      [given(STATIC, CONTROLLER.replace('COOKIE', 'COOKIE:-hunter2')), /literal cookie/],
+      [given(STATIC, CONTROLLER.replace('mode', 'tls: { ca: ca.pem }, mode')), /tls cannot be deployed/],
+      [given('exec: { command: [ls] }', CONTROLLER), /cannot query the exec source/],
       [given('./mine.ts: {}', CONTROLLER), /the plugin \.\/mine\.ts cannot be deployed/],
       [given('"@acme/nomad": {}', CONTROLLER), /the plugin @acme\/nomad cannot be deployed/],
-      [given('function: { url: "https://h.test", caFile: ca.pem }', CONTROLLER), /reads no file/],
+      [
+        given('function: { url: "https://h.test", caFile: ca.pem }', CONTROLLER),
+        /caFile of the function source cannot be deployed/,
+      ],
     ] as const) {
       assert.throws(() => lambdaFiles(config), { code: 'config', message })
     }

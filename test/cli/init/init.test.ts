@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { parse } from 'yaml'
-import { type InitPlace, firstFiles } from '../../../cli/init/platform.ts'
+import { type InitPlatform, firstFiles } from '../../../cli/init/platform.ts'
 import { type Config, parseConfig } from '../../../core/config/config.ts'
 import { announce } from '../../../beam/epmd/client.ts'
 import { serveEpmd } from '../../../beam/epmd/server.ts'
@@ -20,9 +20,9 @@ const PHOENIX = {
   'config/runtime.exs': 'config :shop, :dns_cluster_query, System.get_env("DNS_CLUSTER_QUERY")\n',
 }
 
-interface First {
+interface InitResult {
   readonly files: Readonly<Record<string, string>>
-  readonly said: string
+  readonly output: string
   /** Checks the config. */
   readonly config: () => Config
 }
@@ -33,17 +33,17 @@ const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffe
 async function init(
   t: TestContext,
   project: Readonly<Record<string, string | Uint8Array>>,
-  { place, env = {} }: { place?: InitPlace; env?: Record<string, string> } = {},
-): Promise<First> {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
+  { place, env = {} }: { place?: InitPlatform; env?: Record<string, string> } = {},
+): Promise<InitResult> {
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
   for (const [name, text] of Object.entries(project)) {
-    await mkdir(dirname(join(folder.path, name)), { recursive: true })
-    await writeFile(join(folder.path, name), text)
+    await mkdir(dirname(join(directory.path, name)), { recursive: true })
+    await writeFile(join(directory.path, name), text)
   }
   const variables = { ERL_EPMD_PORT: String(await freePort()), ...env }
   const { files, notes, next } = await firstFiles(place, {
-    folder: folder.path,
+    folder: directory.path,
     env: variables,
     pack: async () => ARCHIVE,
   })
@@ -56,18 +56,18 @@ async function init(
     SECRET: 's',
   }
   const config = () => parseConfig(parse(files[file] ?? ''), { file, env: set })
-  return { files, said: [...notes, ...next].join('\n'), config }
+  return { files, output: [...notes, ...next].join('\n'), config }
 }
 
 /** The only source, with the options that the config sets. */
-function sourceOf({ files }: First): unknown {
+function sourceOf({ files }: InitResult): unknown {
   const [text = ''] = Object.entries(files).flatMap(([path, text]) => (path.endsWith('rollcall.yaml') ? text : []))
   const { topologies } = parse(text) as { topologies: { app: { sources: object[] } } }
   assert.equal(topologies.app.sources.length, 1)
   return topologies.app.sources[0]
 }
 
-function modeOf({ config }: First): string | undefined {
+function modeOf({ config }: InitResult): string | undefined {
   const { distribution } = config()
   return distribution !== undefined && 'beam' in distribution ? distribution.beam.mode : undefined
 }
@@ -154,8 +154,8 @@ describe('rollcall init finds the nodes as the project does', () => {
   it('with dns_cluster, as Phoenix sets it up', async (t) => {
     const first = await init(t, PHOENIX, { env: { DNS_CLUSTER_QUERY: 'shop.internal' } })
     assert.deepEqual(sourceOf(first), { dns: { query: '${DNS_CLUSTER_QUERY}' } })
-    assert.doesNotMatch(first.said, /export/)
-    assert.match((await init(t, PHOENIX)).said, /^export DNS_CLUSTER_QUERY=\.\.\.\nrollcall agent$/m)
+    assert.doesNotMatch(first.output, /export/)
+    assert.match((await init(t, PHOENIX)).output, /^export DNS_CLUSTER_QUERY=\.\.\.\nrollcall agent$/m)
     const off = await init(t, { ...PHOENIX, 'config/runtime.exs': 'config :shop, dns_cluster_query: :ignore' })
     assert.deepEqual(sourceOf(off), { epmd: { hosts: ['127.0.0.1'] } })
     const written = await init(t, { ...PHOENIX, 'config/runtime.exs': 'dns_cluster_query: "a.internal"' })
@@ -169,10 +169,10 @@ describe('rollcall init finds the nodes as the project does', () => {
     for (const withQuery of [child, setting]) {
       const tuple = await withQuery('{"jobs", "jobs.internal"}')
       assert.deepEqual(sourceOf(tuple), { dns: { query: ['jobs.internal'], basename: 'jobs' } })
-      assert.match(tuple.said, /lists only the nodes with the query's basename/)
+      assert.match(tuple.output, /lists only the nodes with the query's basename/)
       const list = await withQuery('["jobs", "jobs.internal"]')
       assert.deepEqual(sourceOf(list), { dns: { query: ['jobs', 'jobs.internal'] } })
-      assert.doesNotMatch(list.said, /basename/)
+      assert.doesNotMatch(list.output, /basename/)
       for (const query of ['["a.internal", {"b", "b.internal"}]', '[{"a", "a.io"}, {"b", "b.io"}]', '{name, "a.io"}']) {
         assert.throws((await withQuery(query)).config, /<fill in: query of DNSCluster/)
       }
@@ -191,14 +191,14 @@ describe('rollcall init finds the nodes as the project does', () => {
       { ...release, 'fly.toml': 'app = "shop"\n[env]\nDNS_CLUSTER_QUERY = "ams.shop.internal"\n' },
       { ...release, 'app.yaml': deployment('shop'), 'kustomization.yaml': 'namespace: a\nresources:\n- app.yaml\n' },
     ]) {
-      const { files, said } = await init(t, project)
+      const { files, output } = await init(t, project)
       for (const [encoding, encode] of Object.entries(encodings)) {
         const saved = Object.entries(project).map(([name, text]) => [
           name,
           encode(`\uFEFF${text.replaceAll('\n', '\r\n')}`),
         ])
         const first = await init(t, Object.fromEntries(saved))
-        assert.deepEqual([encoding, first.files, first.said], [encoding, files, said])
+        assert.deepEqual([encoding, first.files, first.output], [encoding, files, output])
       }
     }
   })
@@ -210,17 +210,17 @@ describe('rollcall init finds the nodes as the project does', () => {
       ['rel/env.sh.eex', 'export RELEASE_COOKIE=hunter2', /rel\/env\.sh\.eex sets the cookie/],
     ] as const) {
       for (const place of [{}, { place: 'fly' }, { place: 'kubernetes' }] as const) {
-        const { said } = await init(t, { ...PHOENIX, [file]: line }, place)
-        assert.match(said, warning)
-        assert.doesNotMatch(said, /hunter2/)
+        const { output } = await init(t, { ...PHOENIX, [file]: line }, place)
+        assert.match(output, warning)
+        assert.doesNotMatch(output, /hunter2/)
       }
-      assert.doesNotMatch((await init(t, { ...PHOENIX, [file]: `# ${line}` })).said, warning)
+      assert.doesNotMatch((await init(t, { ...PHOENIX, [file]: `# ${line}` })).output, warning)
     }
   })
 
   it('and warns about PostgreSQL even if it found only the dependency', async (t) => {
-    const { said } = await init(t, { 'mix.exs': '[{:libcluster_postgres, "~> 0.2"}]' })
-    assert.match(said, /through PostgreSQL stop doing so/)
+    const { output } = await init(t, { 'mix.exs': '[{:libcluster_postgres, "~> 0.2"}]' })
+    assert.match(output, /through PostgreSQL stop doing so/)
   })
 
   it('with a placeholder that the config check refuses for each computed option', async (t) => {
@@ -230,8 +230,8 @@ describe('rollcall init finds the nodes as the project does', () => {
       ['port', 'options'],
     ]) {
       const first = await init(t, { 'config/runtime.exs': `[strategy: Cluster.Strategy.Gossip, config: ${written}]` })
-      assert.throws(first.config, new RegExp(`gossip\\.${option}: .*Replace <fill in: ${option} of Cluster`))
-      assert.match(first.said, new RegExp(`^  ${option}: <fill in`, 'm'))
+      assert.throws(first.config, new RegExp(`gossip\\.${option}: .*<fill in: ${option} of Cluster`))
+      assert.match(first.output, new RegExp(`^  ${option}: <fill in`, 'm'))
     }
   })
 
@@ -242,9 +242,9 @@ describe('rollcall init finds the nodes as the project does', () => {
       'config/runtime.exs/file': '',
     })
     assert.throws(first.config, /<fill in: a source .* replaces MyApp\.PostgresStrategy/)
-    assert.match(first.said, /not taken: Cluster\.Strategy\.Gossip .*config\/dev\.exs:1: only for development/)
-    assert.match(first.said, /through PostgreSQL stop doing so/)
-    assert.match(first.said, /config\/runtime\.exs: it is not a regular file/)
+    assert.match(first.output, /not used: Cluster\.Strategy\.Gossip .*config\/dev\.exs:1: only for development/)
+    assert.match(first.output, /through PostgreSQL stop doing so/)
+    assert.match(first.output, /config\/runtime\.exs: it is not a regular file/)
   })
 
   it('and keeps control characters of the project out of the config', async (t) => {
@@ -256,7 +256,7 @@ describe('rollcall init finds the nodes as the project does', () => {
   it('without anything, in the epmd of this machine', async (t) => {
     const first = await init(t, { 'mix.exs': 'app: :shop' })
     assert.deepEqual(sourceOf(first), { epmd: { hosts: ['127.0.0.1'] } })
-    assert.match(first.said, /^No node with a name runs on this machine/)
+    assert.match(first.output, /^No named node is running on this machine/)
   })
 
   it('in that epmd, those with one host and one cookie', async (t) => {
@@ -272,20 +272,20 @@ describe('rollcall init finds the nodes as the project does', () => {
     await start('web2@127.0.0.1', 'ours')
     const alike = await init(t, {}, { env })
     assert.deepEqual(sourceOf(alike), { epmd: { hosts: ['127.0.0.1'] } })
-    assert.equal(alike.said, 'On this machine run web1@127.0.0.1, web2@127.0.0.1.\nrollcall agent')
+    assert.equal(alike.output, 'Nodes running on this machine: web1@127.0.0.1, web2@127.0.0.1.\nrollcall agent')
 
     await start('jobs@127.0.0.1', 'theirs')
     const mixed = await init(t, {}, { env })
     assert.deepEqual(sourceOf(mixed), { epmd: { hosts: ['127.0.0.1'], match: ['web*'] } })
-    assert.match(mixed.said, /^Left out, because they have another host or cookie: jobs@127\.0\.0\.1\.$/m)
+    assert.match(mixed.output, /^Excluded, .*host or cookie differs: jobs@127\.0\.0\.1\.$/m)
     await start('web3@localhost', 'ours')
     const named = await init(t, {}, { env })
     assert.deepEqual(sourceOf(named), { epmd: { hosts: ['127.0.0.1'], match: ['web1', 'web2'] } })
     const refused = await init(t, {}, { env: { ...env, RELEASE_COOKIE: 'wrong' } })
-    assert.match(refused.said, /^export RELEASE_COOKIE=\.\.\.\nrollcall agent$/m)
+    assert.match(refused.output, /^export RELEASE_COOKIE=\.\.\.\nrollcall agent$/m)
   })
 
-  it('in a list if they are named after localhost, and says so if none tells its name', async (t) => {
+  it('in a list if they are named after localhost, and says so if none reports its name', async (t) => {
     const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
     t.after(() => soon('the end of the epmd', epmd.close()))
     const env = { ERL_EPMD_PORT: String(epmd.port), RELEASE_COOKIE: 'ours' }
@@ -294,7 +294,7 @@ describe('rollcall init finds the nodes as the project does', () => {
     const mute = await announce(announcement, { host: '127.0.0.1', port: epmd.port })
     t.after(() => mute.destroy())
     const silent = await init(t, {}, { env })
-    assert.match(silent.said, /^These nodes do not say their whole names, .*: mute\. Write their host into hosts\.$/m)
+    assert.match(silent.output, /^These nodes did not report their full names, .*: mute\. Add their host to hosts\.$/m)
     const names = ['a@localhost', 'b@localhost']
     const beam = { cookie: 'ours', listen: '127.0.0.1', epmd: { port: epmd.port } }
     const members = await Promise.all(names.map((name) => startMember({ name, ...beam })))
@@ -314,7 +314,7 @@ describe('rollcall init kubernetes', () => {
     { name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: shop-secrets, key: erlang } } }`
 
   it('writes the manifests of infra/kubernetes/controller, with the tag of the tarball for the image', async (t) => {
-    const { files, said } = await init(t, {}, { place: 'kubernetes' })
+    const { files, output } = await init(t, {}, { place: 'kubernetes' })
     const names = await readdir(MANIFESTS)
     const expected = ['Dockerfile', ...names].map((name) => `rollcall/${name}`)
     assert.deepEqual(Object.keys(files).toSorted(), expected.toSorted())
@@ -322,7 +322,7 @@ describe('rollcall init kubernetes', () => {
       const manifest = await readFile(new URL(name, MANIFESTS), 'utf8')
       assert.equal(files[`rollcall/${name}`], manifest.replace(/(?<=image: \S+:)\S+/, ARCHIVE.tag))
     }
-    assert.match(said, /^docker build --platform linux\/amd64 -t \S+:1\.2\.3-abc rollcall$/m)
+    assert.match(output, /^docker build --platform linux\/amd64 -t \S+:1\.2\.3-abc rollcall$/m)
   })
 
   it('takes the labels, the names and the secret from the manifest of the release', async (t) => {
@@ -336,7 +336,7 @@ describe('rollcall init kubernetes', () => {
     assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector } })
     assert.match(first.files['rollcall/kustomization.yaml'] ?? '', /^namespace: live$/m)
     assert.match(first.files['rollcall/statefulset.yaml'] ?? '', /secretName: shop-secrets\s+items:[^]*?key: erlang\b/)
-    assert.match(first.said, /pods of Deployment shop in k8s\/app\.yaml\.\nReplace registry/)
+    assert.match(first.output, /pods of Deployment shop in k8s\/app\.yaml\.\nReplace registry/)
   })
 
   it('takes no Helm template as a value', async (t) => {
@@ -354,19 +354,22 @@ describe('rollcall init kubernetes', () => {
     }
     const one = await init(t, project)
     assert.match(one.files['rollcall/kustomization.yaml'] ?? '', /^namespace: live$/m)
-    assert.doesNotMatch(one.said, /fill in|may rename/)
+    assert.doesNotMatch(one.output, /fill in|may rename/)
     const test = 'namespace: test\nnamePrefix: test-\nbases: [../../base]\n'
     const two = await init(t, { ...project, 'k8s/overlays/test/kustomization.yml': test })
     assert.match(two.files['rollcall/kustomization.yaml'] ?? '', /^namespace: "<fill in: the namespace of /m)
-    assert.match(two.said, /^ {2}namespace in rollcall\/kustomization\.yaml: <fill in/m)
-    assert.match(two.said, /kustomize may rename the cookie secret/)
+    assert.match(two.output, /^ {2}namespace in rollcall\/kustomization\.yaml: <fill in/m)
+    assert.match(two.output, /kustomize may rename the cookie secret/)
   })
 
   it('names the placeholders for the cookie secret', async (t) => {
     const env = ENV.replace('shop-secrets', '"${SECRET}"').replace('erlang', '"{{ .Values.key }}"')
-    const { files, said } = await init(t, { 'app.yaml': deployment('shop', env) })
+    const { files, output } = await init(t, { 'app.yaml': deployment('shop', env) })
     assert.match(files['rollcall/statefulset.yaml'] ?? '', /secretName: "<fill in: [^]*key: "<fill in: /)
-    assert.match(said, /^ {2}secretName in rollcall\/statefulset\.yaml: <fill in.*\n {2}key in rollcall\/statefulset/m)
+    assert.match(
+      output,
+      /^ {2}secretName in rollcall\/statefulset\.yaml: <fill in.*\n {2}key in rollcall\/statefulset/m,
+    )
   })
 
   it('writes a pattern only if each pod has its own basename', async (t) => {
@@ -379,16 +382,16 @@ describe('rollcall init kubernetes', () => {
       const first = await init(t, { 'app.yaml': deployment('shop', `{ name: RELEASE_NODE, value: ${node} }`) })
       const selector = 'app.kubernetes.io/name=shop,tier=web'
       assert.deepEqual(sourceOf(first), { kubernetes: { resource: 'pods', selector, ...(basename && { basename }) } })
-      assert.equal(first.said.includes('basename "*" makes one cluster'), basename !== undefined)
+      assert.equal(first.output.includes('basename "*" makes one cluster'), basename !== undefined)
     }
   })
 
   it('warns unless the nodes are named after their addresses', async (t) => {
-    const saidFor = async (script: string) =>
-      (await init(t, { ...PHOENIX, 'app.yaml': deployment('shop'), 'rel/env.sh.eex': script })).said
-    assert.match(await saidFor(''), /init found no RELEASE_NODE/)
-    assert.match(await saidFor('export RELEASE_NODE="shop@$(hostname -f)"'), /RELEASE_NODE has a host name/)
-    assert.doesNotMatch(await saidFor('export RELEASE_NODE="shop@${POD_IP}"'), /RELEASE_NODE/)
+    const outputFor = async (script: string) =>
+      (await init(t, { ...PHOENIX, 'app.yaml': deployment('shop'), 'rel/env.sh.eex': script })).output
+    assert.match(await outputFor(''), /init found no RELEASE_NODE/)
+    assert.match(await outputFor('export RELEASE_NODE="shop@$(hostname -f)"'), /RELEASE_NODE has a host name/)
+    assert.doesNotMatch(await outputFor('export RELEASE_NODE="shop@${POD_IP}"'), /RELEASE_NODE/)
   })
 
   it('gives no role to a controller that only asks DNS', async (t) => {
@@ -401,8 +404,8 @@ describe('rollcall init kubernetes', () => {
   it('searches three levels of directories, but neither dependencies nor hidden ones', async (t) => {
     const elsewhere = ['a/b/c/d/app.yaml', 'deps/x/app.yaml', 'web/node_modules/app.yaml', '.cache/app.yaml']
     const others = Object.fromEntries(elsewhere.map((path) => [path, deployment('other', ENV)]))
-    const { said } = await init(t, { ...others, 'a/b/c/app.yml': deployment('shop', ENV) })
-    assert.match(said, /shop in a\/b\/c\/app\.yml\./)
+    const { output } = await init(t, { ...others, 'a/b/c/app.yml': deployment('shop', ENV) })
+    assert.match(output, /shop in a\/b\/c\/app\.yml\./)
   })
 
   it('takes them from libcluster too, and says what it does not know', async (t) => {
@@ -419,7 +422,7 @@ describe('rollcall init kubernetes', () => {
     assert.deepEqual(sourceOf(first), { kubernetes: options })
     assert.match(first.files['rollcall/rbac.yaml'] ?? '', /\[discovery\.k8s\.io\]\s+resources: \[endpointslices\]/)
     const two = await init(t, { 'a.yml': deployment('one'), 'b.yml': deployment('two') }, { place: 'kubernetes' })
-    assert.match(two.said, /Write the label of your pods into rollcall\/rollcall\.yaml/)
+    assert.match(two.output, /label selector of your pods in rollcall\/rollcall\.yaml/)
   })
 })
 
@@ -430,7 +433,7 @@ describe('rollcall init fly', () => {
     assert.deepEqual(Object.keys(first.files), ['rollcall/fly.toml', 'rollcall/Dockerfile', 'rollcall/rollcall.yaml'])
     assert.deepEqual(sourceOf(first), { dns: { query: 'shop-prod.internal' } })
     assert.match(first.files['rollcall/fly.toml'] ?? '', /^\[\[restart\]\]\n +policy = "always"$/m)
-    assert.match(first.said, /^fly deploy rollcall --app shop-prod-rollcall /m)
+    assert.match(first.output, /^fly deploy rollcall --app shop-prod-rollcall /m)
     assert.equal(modeOf(first), 'controller')
     assert.match(first.files['rollcall/fly.toml'] ?? '', /^app = "shop-prod-rollcall"\nprimary_region = "ams"$/m)
   })
@@ -443,19 +446,22 @@ describe('rollcall init fly', () => {
     assert.deepEqual(sourceOf(await init(t, { ...project, ...PHOENIX })), { dns: { query: 'shop.internal' } })
     const announced = await init(t, { ...project, 'config/prod.exs': libcluster('LibclusterPostgres.Strategy') })
     assert.deepEqual(sourceOf(announced), { dns: { query: 'shop.internal', basename: '*' } })
-    assert.match(announced.said, /basename "\*" makes one cluster/)
+    assert.match(announced.output, /basename "\*" makes one cluster/)
   })
 
   it('does not take the query of a strategy for Kubernetes', async (t) => {
     const config = libcluster('Cluster.Strategy.Kubernetes.DNS', 'service: "shop-nodes"')
     const first = await init(t, { 'fly.toml': 'app = "shop"', 'config/prod.exs': config })
     assert.deepEqual(sourceOf(first), { dns: { query: 'shop.internal' } })
-    assert.match(first.said, /not taken: Cluster\.Strategy\.Kubernetes\.DNS/)
+    assert.match(first.output, /not used: Cluster\.Strategy\.Kubernetes\.DNS/)
   })
 
   it('says what to write if no fly.toml names the app', async (t) => {
     const unnamed = { ...PHOENIX, 'fly.toml': '[processes]\n  app = "server"\n' }
-    const { said } = await init(t, unnamed, { place: 'fly' })
-    assert.match(said, /^No fly\.toml here names your app: write its name for shop, in fly\.toml and rollcall\.yaml/m)
+    const { output } = await init(t, unnamed, { place: 'fly' })
+    assert.match(
+      output,
+      /^No app name found in fly\.toml\. Replace shop .*rollcall\/fly\.toml, rollcall\/rollcall\.yaml/m,
+    )
   })
 })

@@ -17,9 +17,9 @@ const PACKAGE = {
 }
 
 async function pack(t: TestContext, files: Record<string, string>, modified = 0) {
-  const folder = await temporaryFolder()
-  t.after(() => folder.remove())
-  const root = folder.path
+  const directory = await temporaryFolder()
+  t.after(() => directory.remove())
+  const root = directory.path
   for (const [name, text] of Object.entries(files)) {
     await mkdir(dirname(join(root, name)), { recursive: true })
     await writeFile(join(root, name), text)

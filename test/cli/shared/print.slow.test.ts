@@ -11,13 +11,13 @@ const TEXT = 'left\u202eright'
 it('a command prints no direction mark that a source lists', async (t) => {
   const members = [{ node: 'app@10.0.0.2', address: { host: TEXT, port: 1 } }]
   const config = { topologies: { web: { sources: [{ exec: { command: ['cat', 'members.json'] } }] } } }
-  const folder = await temporaryFolder({
+  const directory = await temporaryFolder({
     'rollcall.yaml': JSON.stringify(config),
     'members.json': JSON.stringify(members),
   })
-  t.after(() => folder.remove())
-  assert.match((await runCli(['look'], { cwd: folder.path })).stdout, /at left\?right port 1/)
-  assert.match((await runCli(['look', '--json'], { cwd: folder.path })).stdout, /"left\\u202eright"/)
+  t.after(() => directory.remove())
+  assert.match((await runCli(['look'], { cwd: directory.path })).stdout, /at left\?right port 1/)
+  assert.match((await runCli(['look', '--json'], { cwd: directory.path })).stdout, /"left\\u202eright"/)
 })
 
 it('a log writes no direction mark', (t) => {

@@ -10,27 +10,27 @@ import { until } from '../../../support/until.ts'
 const COOKIE = 'ACOOKIEOFTHISUSER'
 const NAMES = [1, 2, 3, 4, 5].map((number) => `init${number}@127.0.0.1`)
 
-describe('from an empty folder to a full mesh', { skip: missingReleases(releases, 'epmd') }, () => {
+describe('from an empty directory to a full mesh', { skip: missingReleases(releases, 'epmd') }, () => {
   let epmd: Epmd
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   const peers: Peer[] = []
   const start = async (name: string, cookie: string, otp = defaultRelease) => {
     peers.push(await startErl({ name, cookie, epmdPort: epmd.port, otp }))
   }
   const run = (args: string[], env: Record<string, string> = {}) =>
-    runCli(args, { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
-  const config = async (file = 'rollcall.yaml') => await readFile(join(folder.path, file), 'utf8')
+    runCli(args, { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
+  const config = async (file = 'rollcall.yaml') => await readFile(join(directory.path, file), 'utf8')
 
   before(async () => {
     epmd = await startEpmd()
-    // The folder is the home of the command too, where `erl` keeps the cookie of a user.
-    folder = await temporaryFolder({ '.erlang.cookie': `${COOKIE}\n` })
+    // The directory is the home of the command too, where `erl` keeps the cookie of a user.
+    directory = await temporaryFolder({ '.erlang.cookie': `${COOKIE}\n` })
     await Promise.all(NAMES.map((name, index) => start(name, COOKIE, releases[index % releases.length])))
   })
   after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd?.stop()
-    await folder?.remove()
+    await directory?.remove()
   })
 
   it('two commands are enough: init finds the nodes, and the agent connects them', async () => {
@@ -39,7 +39,7 @@ describe('from an empty folder to a full mesh', { skip: missingReleases(releases
     for (const name of NAMES) assert.ok(stdout.includes(name), stdout)
     assert.match(stdout, /^next:\n {2}rollcall agent\n$/m)
     assert.match(await config(), /- epmd: \{ hosts: \[127\.0\.0\.1\] \} #/)
-    const agent = startCli(['agent'], { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
+    const agent = startCli(['agent'], { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
     await agent.says(/"type":"formed"/)
     for (const peer of peers) {
       await until(`${peer.node} to be connected to all`, async () => (await peer.evaluate('length(nodes())')) === '4')
@@ -56,7 +56,7 @@ describe('from an empty folder to a full mesh', { skip: missingReleases(releases
     await start('rabbit@127.0.0.1', 'another')
     await start('init9@127.0.0.9', COOKIE) // listens on that address only
     const { stdout } = await run(['--config', 'some.yaml', 'init'])
-    assert.match(stdout, /^Left out, because they have another host or cookie: init9, rabbit@127\.0\.0\.1\.$/m)
+    assert.match(stdout, /^Excluded, .*host or cookie differs: init9, rabbit@127\.0\.0\.1\.$/m)
     assert.match(stdout, /^ {2}rollcall --config some\.yaml agent$/m)
     const names = NAMES.map((name) => name.replace(/@.*/, '')).join(', ')
     assert.ok((await config('some.yaml')).includes(`- epmd: { hosts: [127.0.0.1], match: [${names}] } #`))

@@ -13,14 +13,14 @@ describe('rollcall plan beside nodes that something else has connected', {
   skip: missingPrograms('erl', 'epmd'),
 }, () => {
   let epmd: Epmd
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryFolder>>
   let peers: Peer[] = []
   const run = (args: string[], env: Record<string, string> = { RELEASE_COOKIE: COOKIE }) =>
-    runCli(args, { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
+    runCli(args, { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
 
   before(async () => {
     epmd = await startEpmd()
-    folder = await temporaryFolder({
+    directory = await temporaryFolder({
       'sidecar.yaml': `node: ${NODES[0]}\ndistribution: { beam: { cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
       'controller.yaml': `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
     })
@@ -37,7 +37,7 @@ describe('rollcall plan beside nodes that something else has connected', {
   after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd?.stop()
-    await folder?.remove()
+    await directory?.remove()
   })
 
   it('has nothing to do without an agent: it asks the node, or for a controller all nodes', async () => {
@@ -55,7 +55,7 @@ describe('rollcall plan beside nodes that something else has connected', {
 
   it('has nothing to do beside an agent, and asks that', async () => {
     const env = { RELEASE_COOKIE: COOKIE, ERL_EPMD_PORT: String(epmd.port) }
-    const agent = startCli(['agent', '--config', 'sidecar.yaml'], { cwd: folder.path, env })
+    const agent = startCli(['agent', '--config', 'sidecar.yaml'], { cwd: directory.path, env })
     await agent.says(/"type":"formed"/)
     const { stdout } = await run(['plan', '--config', 'sidecar.yaml'])
     assert.match(
@@ -72,13 +72,13 @@ describe('rollcall plan beside nodes that something else has connected', {
     assert.match(stdout, /, the node says that 1 node is connected\n.*\n.*\nconnect {5}plan3@127\.0\.0\.1 .*\n$/)
   })
 
-  it('says so if nobody answers, and look needs no cookie', async () => {
+  it('says so if nobody responds, and look needs no cookie', async () => {
     for (const [config, who] of [
-      ['sidecar.yaml', 'the node could not be asked'],
-      ['controller.yaml', 'no listed node could be asked'],
+      ['sidecar.yaml', 'the node could not be queried'],
+      ['controller.yaml', 'no listed node could be queried'],
     ] as const) {
       const { stdout } = await run(['plan', '--config', config], { RELEASE_COOKIE: 'another' })
-      assert.match(stdout, new RegExp(`assuming no links, because ${who}: .* the cookie`))
+      assert.match(stdout, new RegExp(`assuming no connections, because ${who}: .*cookie`))
       const looked = await run(['look', '--config', config], {})
       assert.deepEqual([looked.code, looked.stderr], [0, ''])
     }

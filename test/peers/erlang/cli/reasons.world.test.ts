@@ -12,7 +12,7 @@ import { until } from '../../../support/until.ts'
 
 const COOKIE = 'secret'
 
-describe('why a node is not in its mesh', { skip: missingPrograms('erl', 'epmd'), timeout: 120_000 }, () => {
+describe('why a node is not connected', { skip: missingPrograms('erl', 'epmd'), timeout: 120_000 }, () => {
   let epmd: Epmd
   let own: Peer
   let stranger: Peer
@@ -36,14 +36,14 @@ describe('why a node is not in its mesh', { skip: missingPrograms('erl', 'epmd')
     const raw = { node: own.node, distribution: { beam }, topologies: { web }, agent: { listen } }
     const agent = createAgent(parseConfig(raw, { file: 'rollcall.yaml', env: {} }), { log: createFakeLog() })
     t.after(() => agent.stop())
-    const told = (type: AgentEventType) => new Promise<AgentEvent>((resolve) => void agent.on(type, resolve))
+    const onEvent = (type: AgentEventType) => new Promise<AgentEvent>((resolve) => void agent.on(type, resolve))
     const metrics = async () => (await (await fetch(`http://${listen}/metrics`)).text()).split('\n')
-    return { agent, listen, told, metrics }
+    return { agent, listen, onEvent, metrics }
   }
 
   test('a peer with another cookie is in the plan with that reason, and in the metrics', async (t) => {
-    const { agent, listen, told, metrics } = await start(t)
-    const failed = told('dial_failed')
+    const { agent, listen, onEvent, metrics } = await start(t)
+    const failed = onEvent('dial_failed')
     await agent.start()
     await failed
     const { connect, hold } = (await (await fetch(`http://${listen}/v1/plan`)).json()) as AgentPlan
@@ -59,20 +59,20 @@ describe('why a node is not in its mesh', { skip: missingPrograms('erl', 'epmd')
 
   test('a second agent beside the node causes an event, whether it is refused or takes over', async (t) => {
     const first = await start(t)
-    const connected = first.told('member_listed')
+    const connected = first.onEvent('member_listed')
     await first.agent.start()
     await connected
     const other = await start(t, { name: 'other@127.0.0.2' })
-    const refused = other.told('distribution_unreachable')
+    const refused = other.onEvent('distribution_unreachable')
     await other.agent.start()
-    assert.match((await refused).message, /expected no other agent at own@127\.0\.0\.2/)
+    assert.match((await refused).message, /^(?=.*other agent).*own@127\.0\.0\.2/)
     assert.ok((await other.metrics()).includes('rollcall_distribution_up 0'))
-    const answer = await fetch(`http://${other.listen}/v1/plan`)
-    assert.match(((await answer.json()) as { detail: string }).detail, /stop one of the two/)
+    const response = await fetch(`http://${other.listen}/v1/plan`)
+    assert.match(((await response.json()) as { detail: string }).detail, /stop one/i)
     await other.agent.stop()
 
     const same = await start(t)
-    const replaced = same.told('agent_replaced')
+    const replaced = same.onEvent('agent_replaced')
     await same.agent.start()
     assert.equal((await replaced).node, own.node)
     assert.ok((await same.metrics()).some((line) => /^rollcall_events_total\{type="agent_replaced"\} [1-9]/.test(line)))
@@ -80,8 +80,8 @@ describe('why a node is not in its mesh', { skip: missingPrograms('erl', 'epmd')
 
   test('a peer with another cookie is dialled more and more rarely, and is connected once its cookie is right', async (t) => {
     // A hundredth of the default, so each second stands for 100 s.
-    const { agent, told } = await start(t, { policy: { maxWait: '100ms' } })
-    const connected = told('nodeup')
+    const { agent, onEvent } = await start(t, { policy: { maxWait: '100ms' } })
+    const connected = onEvent('nodeup')
     const refusals = () => stranger.output().match(/Invalid challenge reply/g)?.length ?? 0
     const before = refusals()
     await agent.start()

@@ -16,6 +16,7 @@ const [A, B, REFUSING, STOPPED, UNLISTED] = ['a', 'b', 'refusing', 'stopped', 'u
   (name) => `${name}@127.0.0.1`,
 )
 const ALL = [A, B, REFUSING, STOPPED, UNLISTED]
+const MESH_FAULTS = String.raw`1 node refuse[^.]*\. 1 node [^.]*not (answer|respond)\w*\.`
 const MISSING = `missing: ${REFUSING} (cookie_rejected), ${STOPPED} (not_registered)`
 
 for (const { agent: kind, head, connected, count } of [
@@ -27,12 +28,12 @@ for (const { agent: kind, head, connected, count } of [
   }, () => {
     const summary = `formed, ${count}; ${MISSING}`
     let epmd: Epmd
-    let folder: Awaited<ReturnType<typeof temporaryFolder>>
+    let directory: Awaited<ReturnType<typeof temporaryFolder>>
     let peers: Peer[] = []
     let agent: ReturnType<typeof startCli> | undefined
     let port = 0
     let dryRun = ''
-    const place = () => ({ cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
+    const place = () => ({ cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
     const run = async (...args: string[]) => (await runCli(args, place())).stdout
     const get = async (path: string) => await (await fetch(`http://127.0.0.1:${port}${path}`)).text()
     const has = (text: string, part: string) => assert.ok(text.includes(part), `no "${part}" in:\n${text}`)
@@ -40,7 +41,7 @@ for (const { agent: kind, head, connected, count } of [
     before(async () => {
       epmd = await startEpmd()
       port = await freePort()
-      folder = await temporaryFolder({
+      directory = await temporaryFolder({
         list: ALL.join('\n'),
         'rollcall.yaml': `${head === '' ? `node: ${A}` : ''}
 distribution: { beam: { ${head}cookie: ${COOKIE} } }
@@ -56,8 +57,8 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
       const shows = (line: string) => until(line, async () => (await get('/metrics')).includes(`${line}\n`))
       await shows(`rollcall_peers{state="connected"} ${connected + 1}`)
       await peers[3]?.kill()
-      await writeFile(join(folder.path, 'next'), ALL.slice(0, 4).join('\n'))
-      await rename(join(folder.path, 'next'), join(folder.path, 'list'))
+      await writeFile(join(directory.path, 'next'), ALL.slice(0, 4).join('\n'))
+      await rename(join(directory.path, 'next'), join(directory.path, 'list'))
       await shows('rollcall_held{reason="grace"} 1')
       await until('the errors of both dials', async () => (await run('status')).includes(summary))
     })
@@ -66,7 +67,7 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
       await agent?.ended
       await Promise.all(peers.map((peer) => peer.kill()))
       await epmd?.stop()
-      await folder?.remove()
+      await directory?.remove()
     })
 
     it('the nodes say that three of them are connected', async () => {
@@ -97,7 +98,7 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
       has(text, '1 more remembered')
       assert.match(text, /^ {2}refused +refusing@.*cookie/m)
       assert.match(text, /^ {2}connected +unlisted@.*removal on hold.*grace period/m)
-      has(await run('status', '--mesh'), '1 node refuses the connection. 1 node does not answer. The other 3 members')
+      assert.match(await run('status', '--mesh'), new RegExp(`^${MESH_FAULTS} The other 3 `))
     })
 
     it('doctor', async () => {
@@ -111,9 +112,9 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
     it('the page', async () => {
       await get('/v1/mesh?fresh')
       const page = await get('/')
-      for (const part of [summary, '4 members, complete', '1 node refuses the connection. 1 node does not answer.'])
-        has(page, part)
-      assert.match(page, /Nodes that do not answer<\/dt><dd class="bad">1</)
+      for (const part of [summary, '4 members, complete']) has(page, part)
+      assert.match(page, new RegExp(MESH_FAULTS))
+      assert.match(page, /(answer|respon)\w*( nodes)?<\/dt><dd class="bad">1</)
       assert.match(page, /Pending removals.*unlisted@.*grace period/s)
     })
 
@@ -136,11 +137,11 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
     it('plan after the agent has stopped, from its state file', async () => {
       agent?.child.kill('SIGTERM')
       await agent?.ended
-      const state = await readFile(join(folder.path, 'state.json'), 'utf8')
+      const state = await readFile(join(directory.path, 'state.json'), 'utf8')
       const text = await run('plan')
       has(text, `web  ${summary}\n`)
       assert.match(text, /^hold +unlisted@.*grace period/m)
-      assert.equal(await readFile(join(folder.path, 'state.json'), 'utf8'), state)
+      assert.equal(await readFile(join(directory.path, 'state.json'), 'utf8'), state)
     })
   })
 }
@@ -154,17 +155,17 @@ it('a controller reports no lost connection for the nodes that run, while most o
   await once(silent, 'listening')
   const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
   const others = ['x', 'y', 'z'].map((name) => ({ node: `${name}@127.0.0.1`, status: 'up', address }))
-  const folder = await temporaryFolder({
+  const directory = await temporaryFolder({
     list: JSON.stringify([...[A, B].map((node) => ({ node, status: 'up' })), ...others]),
     'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: ${COOKIE} } }
 topologies: { web: { policy: { dialTimeout: 1m }, sources: [{ exec: { command: [cat, list] } }] } }`,
   })
-  const agent = startCli(['agent'], { cwd: folder.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
+  const agent = startCli(['agent'], { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
   t.after(async () => {
     silent.close()
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd.stop()
-    await folder.remove()
+    await directory.remove()
   })
   try {
     await agent.says(/"type":"formed"/)

@@ -1,25 +1,26 @@
+// Extracts and validates the part of a config that a discovery function uses. The Lambda and Worker checks share it.
 import { configError } from '../../core/schema/errors.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { type AppOptions, createApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 
-/** A config as it is written, with each `${NAME}`. */
+/** A config as written in the file, with each `${NAME}` unresolved. */
 export type RawConfig = Record<string, unknown>
 
-/** Throws `config` if the content of a config file is no mapping. */
-export function mappingOf(raw: unknown, file: string): RawConfig {
+/** Throws `config` if the content of a config file is not a map. */
+export function requireMap(raw: unknown, file: string): RawConfig {
   if (typeof raw === 'object' && raw !== null && !Array.isArray(raw)) return raw as RawConfig
-  throw configError(file, [], 'expected a mapping with the key topologies, got something else')
+  throw configError(file, [], 'the config must be a map with the key topologies')
 }
 
 /** The config without the parts that only an agent reads, for example the cookie. */
-export function servedPart({
+export function functionPart({
   node: _node,
   distribution: _distribution,
   agent: _agent,
-  ...served
+  ...rest
 }: RawConfig): RawConfig {
-  return served
+  return rest
 }
 
 /** The names of the variables without a default in the text of a config, sorted. */
@@ -27,18 +28,18 @@ export function variablesOf(config: string): string[] {
   return [...new Set([...config.matchAll(/\$\{(\w+)\}/g)].map(([, name = '']) => name))].toSorted()
 }
 
-/** Throws `config` if a host would answer every call with 503. It builds the app as the host does, which queries no source and opens no store. */
-export function requireServable(
+/** Throws `config` if a host would respond to every request with 503. It builds the app as the host does, which queries no source and opens no store. */
+export function validateFunction(
   { topologies, auth }: FunctionConfig,
   { file, store, ...host }: { file: string; store: string } & Pick<AppOptions, 'loaders' | 'transports' | 'ownerOf'>,
 ): void {
   if (auth === undefined) {
-    const advice = 'rollcall token prints an entry for it; auth: none admits every caller'
-    throw configError(file, [], `expected auth, got none: ${advice}`)
+    const advice = 'Run rollcall token to generate an entry, or set auth: none to allow every caller.'
+    throw configError(file, [], `missing section auth. ${advice}`)
   }
   createApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
 }
 
 function unopened(): never {
-  throw new TypeError('only a call opens a store')
+  throw new TypeError('Validating a config must not open a store.')
 }

@@ -1,29 +1,30 @@
+// `rollcall look`: one lookup in each source of a topology. It shows what discovery returns, without planning or connecting anything.
 import { durationMistake, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import { noticesOf, remarksOf } from '../../core/model/notice.ts'
 import { readSources } from '../../agent/config/read.ts'
-import { ask } from '../shared/query-sources.ts'
-import { type CommonOptions, chooseTopology, open } from '../shared/load-config.ts'
+import { querySources } from '../shared/query-sources.ts'
+import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
 /**
- * Queries each source of a topology once and prints the observations. Returns 1 if a source failed, and 3 if all sources answered and
+ * Queries each source of a topology once and prints the observations. Returns 1 if a source failed, and 3 if all sources responded but
  * none lists a node.
  */
-export async function look(given: CommonOptions & { for: string }, topology?: string): Promise<number> {
-  const listenMs = parseDuration(given.for)
-  if (listenMs === undefined) throw new RollcallError('usage', `[look] --for: ${durationMistake(given.for)}`)
-  const { config, log } = await open(given, readSources)
-  const [name, asked] = chooseTopology(config, topology)
-  const observations = await ask(asked, {
+export async function look(options: CommonOptions & { for: string }, topology?: string): Promise<number> {
+  const listenMs = parseDuration(options.for)
+  if (listenMs === undefined) throw new RollcallError('usage', `--for: ${durationMistake(options.for)}`)
+  const { config, log } = await loadConfig(options, readSources)
+  const [name, topologyConfig] = chooseTopology(config, topology)
+  const observations = await querySources(topologyConfig, {
     topology: name,
     config,
     hasCookie: false,
     log,
     listenMs,
   })
-  if (given.json) printJson({ topology: name, observations: observations.map(withNotices) })
+  if (options.json) printJson({ topology: name, observations: observations.map(withNotices) })
   else printLines(observations.length === 0 ? [`${name} has no sources`] : observations.flatMap(describeObservation))
   if (observations.some(({ outcome }) => outcome === 'failed')) return 1
   return observations.length > 0 && observations.every(({ members }) => members?.length === 0) ? 3 : 0

@@ -1,9 +1,10 @@
+// What every generator of `rollcall init` returns, and the pieces that several of them share.
 import type { PackageArchive } from './package-archive.ts'
 import type { Clustering } from './project/clustering.ts'
 
-/** What `rollcall init` writes, and what it says. */
-export interface FirstFiles {
-  /** The text of each file, by its path in the current folder. */
+/** What `rollcall init` writes, and what it prints. */
+export interface InitOutput {
+  /** The text of each file, by its path in the current directory. */
   readonly files: Readonly<Record<string, string>>
   /** The tarball of the package, by its path, if the files install it. */
   readonly archives?: Readonly<Record<string, Uint8Array>>
@@ -13,17 +14,17 @@ export interface FirstFiles {
   readonly next: readonly string[]
 }
 
-/** The same, with the project's way of clustering that the config is made of, if any. */
-export interface ProjectFirstFiles extends FirstFiles {
-  readonly taken?: Clustering | undefined
+/** The same, with the project's clustering setup that the config was translated from, if any. */
+export interface ProjectInitOutput extends InitOutput {
+  readonly used?: Clustering | undefined
 }
 
 /** The config in the project itself. */
 export const CONFIG = 'rollcall.yaml'
-/** The folder for the files of a controller that runs elsewhere. */
-export const FOLDER = 'rollcall'
+/** The directory for the files of a controller that runs elsewhere. */
+export const DIRECTORY = 'rollcall'
 
-/** The Dockerfile of an image with the `rollcall` command. It installs the tarball that lies beside it. */
+/** The Dockerfile of an image with the `rollcall` command. It installs the tarball in the same directory. */
 export function dockerfileFor({ file }: PackageArchive): string {
   return `FROM node:24-alpine
 COPY ${file} /tmp/
@@ -33,7 +34,7 @@ ENTRYPOINT ["rollcall"]
 }
 
 /** Adds the tarball to a directory whose files install it. If there is none, says so and how to get it. */
-export function withArchive(first: FirstFiles, directory: string, { file, bytes }: PackageArchive): FirstFiles {
+export function withArchive(first: InitOutput, directory: string, { file, bytes }: PackageArchive): InitOutput {
   const path = `${directory}/${file}`
   if (bytes !== undefined) return { ...first, archives: { [path]: bytes } }
   return {
