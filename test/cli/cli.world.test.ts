@@ -343,7 +343,7 @@ describe('rollcall schema and rollcall token', () => {
   })
 })
 
-test('a signal that arrives while a command starts ends it: the process would run for ever without it', async () => {
+test('a signal that arrives while a command starts ends it: the process would otherwise run forever', async () => {
   const module = new URL('../../cli/shared/signal.ts', import.meta.url).href
   // The signal comes before the command waits for it, and Node reports it afterwards.
   const program = `

@@ -152,7 +152,7 @@ test('init names its config in the next command, and overwrites none', async (t)
   await assert.rejects(init({ ...common, config }, 'local'), { message: /other\.yaml already exists/ })
 })
 
-test('token prints a text for people, and JSON for programs', async (t) => {
+test('token prints text for people, and JSON for programs', async (t) => {
   const { capture } = await setUp(t, {})
   assert.match((await capture(() => token({ name: 'ci' })))[1], /^token {3}\S{43}\nsha256 {2}[0-9a-f]{64}\n/)
   assert.match((await capture(() => token({ name: 'ci', json: true })))[1], /^\{\n {2}"token": "\S{43}"/)

@@ -50,7 +50,7 @@ test('a node that is down is one fault, and one that only the asking member miss
   assert.match(linesOf([])[0] ?? '', /^1 connection is missing.*\b3\b/)
 })
 
-test('a mesh of no node, of one, and of two of which one is down has a sentence of its own', () => {
+test('the summary covers an empty cluster, a single node, and two nodes with one down', () => {
   const down = { node: 'b@h', error: { code: 'not_connected', message: '' } }
   const meshes = [[], [{ node: 'a@h', missing: [] }], [{ node: 'a@h', missing: ['b@h'] }, down]]
   const [empty = '', single = '', oneDown = ''] = meshes.map((rows) => describeMesh(meshOf(rows))[0])

@@ -118,7 +118,7 @@ test('a node that cannot join gets the settings to start it with, as docs/guides
   assert.equal(help([]), undefined)
 })
 
-test('the check says of each source whether it listed all nodes, some, or none', () => {
+test('doctor says of each source whether it listed all nodes, some, or none', () => {
   const head = { source: 'dns', at: 1_000 }
   const members = [up(SELF), up(B)]
   const describe = (observation: Observation) => {
@@ -146,7 +146,7 @@ test('the check says of each source whether it listed all nodes, some, or none',
   assert.match(describe({ ...head, outcome: 'complete', members: [] }).join(), /^warning,web\/dns lists no nodes\./)
 })
 
-test('the check tells an agent that has died from one that was never started', async (t) => {
+test('doctor tells an agent that has died from one that was never started', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
   t.after(() => rm(directory, { recursive: true }))
   const control = join(directory, 'control.sock')
@@ -165,7 +165,7 @@ test('the check tells an agent that has died from one that was never started', a
   assert.equal(await codeOf(), 'agent_dead')
 })
 
-test('the check goes on to the sources if one cannot be opened, and says why', async (t) => {
+test('doctor goes on to the sources if one cannot be opened, and says why', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
   t.after(() => rm(directory, { recursive: true }))
   const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
@@ -178,7 +178,7 @@ test('the check goes on to the sources if one cannot be opened, and says why', a
   assert.match(groups.get('sources')?.[0]?.message ?? '', /missing\.ts.*ENOENT/)
 })
 
-test('the check tells an agent with a control socket from one without, and reads the state file', async (t) => {
+test('doctor tells an agent with a control socket from one without, and reads the state file', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
   t.after(() => rm(directory, { recursive: true }))
   const state = join(directory, 'state.json')
@@ -197,7 +197,7 @@ test('the check tells an agent with a control socket from one without, and reads
   assert.match(String(withoutSocket), /^warning,.*no control socket.*--config/)
 })
 
-test('the check names the members that are connected, and no other node', async () => {
+test('doctor names the members that are connected, and no other node', async () => {
   const observations = [{ source: 'dns', at: 1_000, outcome: 'complete' as const, members: [up(SELF), up(B)] }]
   const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations }
   const links = [B, 'rem@127.0.0.1']

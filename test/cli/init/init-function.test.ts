@@ -108,7 +108,7 @@ describe('the directory for a Worker', () => {
     check(source, { vars: values })
     check(source, { secrets }, values)
     assert.throws(() => check(source, {}, values), /NODES.* under \[vars\] or \[secrets\]/)
-    assert.throws(() => check(source, { secrets }), /a secret \(NODES\), export any valid one/)
+    assert.throws(() => check(source, { secrets }), /a secret \(NODES\), export any valid value/)
     assert.throws(
       () => check(source, { secrets }, { NODES: 'a' }),
       ({ message }: Error) => !message.includes('export'),
