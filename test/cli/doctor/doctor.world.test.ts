@@ -96,7 +96,7 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
     return {
       config: configOf(undefined, { agent: { state: 'state' } }),
       finding: 'agent × state_unreadable',
-      facts: ['regular file'],
+      facts: ['a directory', 'another path'],
     }
   },
   'the state file is damaged': async (_t, directory) => {
