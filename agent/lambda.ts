@@ -26,7 +26,7 @@ export async function createHandler(env: Readonly<Record<string, unknown>> = pro
   const config = parseScheduledConfig(readConfigVariable(origin), origin)
   const log = createConsoleLog(config.log.level)
   return (_event, context) => {
-    const leftMs = context?.getRemainingTimeInMillis() ?? Infinity
-    return runRound(config, { log, timeoutMs: Math.min(MAX_ROUND_MS, Math.floor(leftMs * SHARE_OF_TIME)) })
+    const remainingMs = context?.getRemainingTimeInMillis() ?? Infinity
+    return runRound(config, { log, timeoutMs: Math.min(MAX_ROUND_MS, Math.floor(remainingMs * SHARE_OF_TIME)) })
   }
 }

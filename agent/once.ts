@@ -29,14 +29,14 @@ export async function runRound(
   { timeoutMs = DISCOVER_TIMEOUT_MS, ...seams }: HostSeams & { log: Log; timeoutMs?: number },
 ): Promise<Discovery> {
   const endsAt = Date.now() + timeoutMs
-  for (let attempts = 0, leftMs = timeoutMs; ; attempts++) {
-    const discovery = await attemptRound(attempts === 0 ? config : { ...config, warnings: [] }, seams, leftMs)
+  for (let attempts = 0, remainingMs = timeoutMs; ; attempts++) {
+    const discovery = await attemptRound(attempts === 0 ? config : { ...config, warnings: [] }, seams, remainingMs)
     const inUse = nameInUse(discovery)
     if (inUse === undefined) return discovery
     // Two rounds with one name can each get some of the groups of nodes, and would wait for each other. So a round backs off with no connection open.
     const delayMs = backoffMs(attempts, BACKOFF)
-    leftMs = Math.floor(endsAt - Date.now() - delayMs)
-    if (leftMs < MIN_ATTEMPT_MS) {
+    remainingMs = Math.floor(endsAt - Date.now() - delayMs)
+    if (remainingMs < MIN_ATTEMPT_MS) {
       seams.log.warn({ code: inUse.code }, joinMessages([inUse.message, 'This round leaves its nodes to that agent.']))
       return discovery
     }

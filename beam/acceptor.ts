@@ -34,7 +34,7 @@ export interface Acceptor {
 }
 
 // A handshake takes milliseconds. More than this many at once mean an attack or a booting cluster, and then the oldest is dropped.
-const MAX_ARRIVING = 256
+const MAX_PENDING_HANDSHAKES = 256
 
 /** Creates the acceptor of one listener. */
 export function createAcceptor({ tls, stepTimeoutMs, handshake, onFailure }: AcceptorOptions): Acceptor {
@@ -67,12 +67,12 @@ export function createAcceptor({ tls, stepTimeoutMs, handshake, onFailure }: Acc
   return {
     take(socket) {
       const [oldest] = pending
-      if (oldest !== undefined && pending.size >= MAX_ARRIVING) {
+      if (oldest !== undefined && pending.size >= MAX_PENDING_HANDSHAKES) {
         pending.delete(oldest)
         oldest.abort(
           new RollcallError(
             'crowded_out',
-            `The handshake was dropped, because ${MAX_ARRIVING} newer ones are in progress.`,
+            `The handshake was dropped, because ${MAX_PENDING_HANDSHAKES} newer ones are in progress.`,
           ),
         )
       }

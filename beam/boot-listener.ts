@@ -51,7 +51,7 @@ export interface BootListenerOptions extends BootCallOptions {
 }
 
 /** Returns the function that handles the boot call on an accepted socket. */
-export function answerBootCalls(options: BootCallOptions): (socket: Socket) => void {
+export function handleBootCalls(options: BootCallOptions): (socket: Socket) => void {
   const { name, cookies, tls, challenges, hold, onFailure, signal } = options
   const self = introductionOf(createNode(name))
   const held = new Set<Socket>()
@@ -92,7 +92,7 @@ export function answerBootCalls(options: BootCallOptions): (socket: Socket) => v
  */
 export async function listenForBootCalls(options: BootListenerOptions): Promise<number> {
   const { name, signal, clock, log } = options
-  const server = createServer(answerBootCalls(options))
+  const server = createServer(handleBootCalls(options))
   const port = await listen(server, options)
   server.on('error', (error) =>
     emitEvent(log, { type: 'accept_failed', node: name }, `cannot accept a boot call: ${error.message}`),

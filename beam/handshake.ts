@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
 import { isErlangName, type NodeName } from '../core/model/node-name.ts'
-import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
+import { isTimedOut, withTimeout } from '../runtime/with-timeout.ts'
 import {
   areSufficient,
   decodeAck,
@@ -144,13 +144,13 @@ export type Status = 'ok' | 'ok_simultaneous' | 'nok' | 'not_allowed' | 'alive'
 /** The options of a handshake on an accepted socket, with the two decisions about the peer. */
 export interface AcceptOptions extends HandshakeOptions {
   /** Chooses the status for a peer. The peer has not proven its name yet, so this function must not change any state. */
-  readonly answer: (peer: Introduction) => Status
+  readonly statusFor: (peer: Introduction) => Status
   /** Called last, after the peer has proven that it knows the cookie. If it returns false, the handshake fails. */
   readonly admit: (peer: Introduction, status: Status) => boolean
 }
 
 /**
- * Does the same handshake as the node that accepts. Rejects with `handshake_refused` if `answer` or `admit` refuses the peer,
+ * Does the same handshake as the node that accepts. Rejects with `handshake_refused` if `statusFor` or `admit` refuses the peer,
  * `digest_wrong`, `handshake_closed`, `handshake_timeout` or `handshake_garbled`.
  */
 export async function accept(socket: Duplex, reader: FrameReader, options: AcceptOptions): Promise<Handshake> {
@@ -172,7 +172,7 @@ export async function authenticate(
   options: Omit<HandshakeOptions, 'cookie'> & { readonly cookies: readonly string[] },
 ): Promise<Introduction> {
   return await withDialogue(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
-    return (await requireProof(dialogue, { ...options, answer: () => 'ok' })).peer
+    return (await requireProof(dialogue, { ...options, statusFor: () => 'ok' })).peer
   })
 }
 
@@ -182,14 +182,14 @@ async function requireProof(
   {
     self,
     cookies,
-    answer,
+    statusFor,
     challenges = new Set(),
   }: Omit<AcceptOptions, 'admit' | 'cookie'> & { cookies: readonly string[] },
 ): Promise<{ peer: Introduction; status: Status; challenge: number }> {
   const peer = decodeName(await receive('name'))
   if (!isErlangName(peer.name))
     throw failure('handshake_garbled', `The dialling node sent an invalid node name, ${JSON.stringify(peer.name)}.`)
-  const status = areSufficient(peer.flags) ? answer(peer) : 'not_allowed'
+  const status = areSufficient(peer.flags) ? statusFor(peer) : 'not_allowed'
   send(encodeStatus(status))
   if (status === 'nok' || status === 'not_allowed') throw peerRefused(peer, status)
   if (status === 'alive' && decodeStatus(await receive('status')) !== 'true') throw peerRefused(peer, status)
@@ -243,7 +243,7 @@ async function withDialogue<Result>(
   function receive(step: HandshakeStep): Promise<Buffer> {
     const overdue = `The handshake timed out after ${stepTimeoutMs} ms, waiting for the ${step} from ${peer}. Check whether its VM is overloaded.`
     return withTimeout({ ms: stepTimeoutMs }, (limit) => {
-      limit.addEventListener('abort', () => isOverdue(limit) && socket.destroy(failure('handshake_timeout', overdue)))
+      limit.addEventListener('abort', () => isTimedOut(limit) && socket.destroy(failure('handshake_timeout', overdue)))
       return read(step)
     })
   }

@@ -167,7 +167,7 @@ export function createLinks(options: LinksOptions): Links {
   }
 
   /** The status for a peer that dials us. If both nodes dial, the dial of the greater name wins, as in OTP. */
-  function answer({ name }: Introduction): Status {
+  function statusFor({ name }: Introduction): Status {
     if (hasLeft || name === self.name) return 'not_allowed'
     if (allow !== undefined && !allow.some((pattern) => matches(pattern, name))) return 'not_allowed'
     if (up.has(name)) return 'alive'
@@ -189,7 +189,7 @@ export function createLinks(options: LinksOptions): Links {
       cookie: options.cookie,
       stepTimeoutMs,
       challenges,
-      answer,
+      statusFor,
       admit,
     })
     bringUp(runConnection(socket, reader, { ...options, peer: peer.name, creation: peer.creation, replaced }))

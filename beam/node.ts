@@ -294,7 +294,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
 
   function startNetKernel(): void {
     const mailbox: Mailbox = self.open((signal, channel) => {
-      if (signal.type === 'message') answerPing(signal.term, { server: mailbox.pid, channel })
+      if (signal.type === 'message') handlePing(signal.term, { server: mailbox.pid, channel })
       // Another process has killed it. Without it, no peer could ping this node.
       if (signal.type === 'closed') startNetKernel()
     })
@@ -306,7 +306,7 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
 }
 
 /** Replies to `net_adm:ping/1`. Without a reply, the peer would disconnect. */
-function answerPing(message: Term, via: { server: Pid; channel: Channel }): void {
+function handlePing(message: Term, via: { server: Pid; channel: Channel }): void {
   const { from, request } = readServerCall(message) ?? {}
   if (from === undefined || !isTuple(request, 2) || !isAtom(request.elements[0], 'is_auth')) return
   reply(from, atom('yes'), via)

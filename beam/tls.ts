@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from 'node:tls'
 import { RollcallError } from '../core/common/error.ts'
 import { readPem } from '../runtime/pem-file.ts'
-import { isOverdue, withTimeout } from '../runtime/with-timeout.ts'
+import { isTimedOut, withTimeout } from '../runtime/with-timeout.ts'
 import { causeOf } from './socket.ts'
 import { certificateRefused } from './tls-refusal.ts'
 
@@ -62,7 +62,7 @@ export function createTlsAcceptor(files: TlsFiles): (socket: Socket, timeoutMs: 
   async function accept(socket: Socket, limit: AbortSignal): Promise<TLSSocket> {
     const server = await serverOf(socket)
     const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()
-    limit.addEventListener('abort', () => isOverdue(limit) && socket.destroy())
+    limit.addEventListener('abort', () => isTimedOut(limit) && socket.destroy())
     const isThisSocket = (raw: Socket) =>
       raw.remotePort === socket.remotePort && raw.remoteAddress === socket.remoteAddress
     const onSecure = (secure: TLSSocket) => isThisSocket(secure) && resolve(secure)

@@ -2,7 +2,7 @@
 // are in commands/; init/, doctor/ and config/ have their own directories. docs/reference/cli.md documents them all.
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { readList } from '../core/model/parse-name.ts'
-import { explain } from './shared/print-error.ts'
+import { printError } from './shared/print-error.ts'
 import { endAtSignal } from './shared/signal.ts'
 import { findConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/loop/log.ts'
@@ -56,7 +56,7 @@ export async function main(args: readonly string[]): Promise<number> {
   } catch (error) {
     // Commander has already printed its own errors.
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2
-    return explain(error, program.opts())
+    return printError(error, program.opts())
   }
 }
 

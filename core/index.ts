@@ -2,7 +2,7 @@
 // clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
 import type { Plan, PlanInput, PlanTopology } from './plan/types.ts'
 import { plan as computePlan } from './plan/plan.ts'
-import type { WrittenPolicy } from './model/policy.ts'
+import type { PolicyInput } from './model/policy.ts'
 import type { State } from './plan/state.ts'
 
 export { type Config, parseConfig } from './config/config.ts'
@@ -13,7 +13,7 @@ export type { Notice } from './model/notice.ts'
 export type { MeshShape } from './model/mesh-shape.ts'
 export { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from './model/node-name.ts'
 export type { Plan, PlanEvent } from './plan/types.ts'
-export { defaultPolicy, type WrittenPolicy as Policy } from './model/policy.ts'
+export { defaultPolicy, type PolicyInput as Policy } from './model/policy.ts'
 export { revisionOf } from './api/revision.ts'
 export { emptyState, type State } from './plan/state.ts'
 export { parseState } from './plan/state-schema.ts'
@@ -21,7 +21,7 @@ export type { MembersDocument } from './api/documents.ts'
 
 /** One topology in the input of `plan`. */
 interface CallerTopology extends Omit<PlanTopology, 'policy'> {
-  policy: WrittenPolicy
+  policy: PolicyInput
 }
 /** The input of one call of `plan`. */
 interface CallerInput extends Omit<PlanInput, 'topologies'> {

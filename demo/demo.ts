@@ -2,7 +2,7 @@
 // processes, and screen.ts prints.
 import { once } from 'node:events'
 import { parseArgs } from 'node:util'
-import { durationMistake, parseDuration } from '../core/schema/duration.ts'
+import { durationProblem, parseDuration } from '../core/schema/duration.ts'
 import { AnyCodeError, RollcallError } from '../core/common/error.ts'
 import { createCluster } from './cluster.ts'
 import { openScreen } from './screen.ts'
@@ -89,7 +89,7 @@ function readOptions(args: string[]): { help: boolean; forMs: number | undefined
     const { values } = parseArgs({ args, options: { for: { type: 'string' }, help: { type: 'boolean' } } })
     const forMs = values.for === undefined ? undefined : parseDuration(values.for)
     if (values.for !== undefined && forMs === undefined) {
-      throw new TypeError(`--for: ${durationMistake(values.for)}`)
+      throw new TypeError(`--for: ${durationProblem(values.for)}`)
     }
     return { help: values.help ?? false, forMs }
   } catch (cause) {

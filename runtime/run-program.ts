@@ -3,7 +3,7 @@ import { RollcallError } from '../core/common/error.ts'
 import { firstLine } from '../core/common/excerpt.ts'
 import { secretsOf, withoutSecrets } from '../core/schema/redact.ts'
 import { decodeText } from './decode.ts'
-import { isOverdue, withTimeout } from './with-timeout.ts'
+import { isTimedOut, withTimeout } from './with-timeout.ts'
 
 /** The limits of one run. */
 export interface ProgramOptions {
@@ -65,7 +65,7 @@ async function run(
   }
 
   const timedOut = `${file} did not exit within ${timeoutMs} ms.`
-  const abort = () => end(isOverdue(signal) ? new RollcallError('timeout', timedOut) : signal.reason)
+  const abort = () => end(isTimedOut(signal) ? new RollcallError('timeout', timedOut) : signal.reason)
   signal.addEventListener('abort', abort, { once: true })
 
   // A process that could not start (no file descriptors left) has no streams.

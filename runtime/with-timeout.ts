@@ -23,7 +23,7 @@ export interface DeadlineOptions extends TimeLimit {
 const FINISHED = new RollcallError('aborted', 'The operation has finished.')
 
 /**
- * Runs `work` with a child signal. The signal is aborted after `ms` (see {@link isOverdue}), together with `signal`, and when the work
+ * Runs `work` with a child signal. The signal is aborted after `ms` (see {@link isTimedOut}), together with `signal`, and when the work
  * ends. The work itself decides what it returns then. Use it instead of `AbortSignal.any`, which leaks memory with each call:
  * https://github.com/nodejs/node/issues/54614
  */
@@ -68,12 +68,12 @@ export function withDeadline<T>(
 }
 
 /** Whether a signal was aborted by a timeout, not by a caller. */
-export function isOverdue({ reason }: AbortSignal): boolean {
+export function isTimedOut({ reason }: AbortSignal): boolean {
   return (reason as Error | undefined)?.name === 'TimeoutError'
 }
 
 function errorOf(signal: AbortSignal, { ms, expected }: DeadlineOptions): unknown {
   if (signal.reason === FINISHED) return FINISHED
-  if (isOverdue(signal)) return new RollcallError('timeout', `Timed out after ${ms} ms waiting for ${expected}.`)
+  if (isTimedOut(signal)) return new RollcallError('timeout', `Timed out after ${ms} ms waiting for ${expected}.`)
   return new RollcallError('aborted', `Stopped waiting for ${expected}: the agent is stopping.`)
 }

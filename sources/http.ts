@@ -56,11 +56,11 @@ export function createHttpSource(): Source<HttpSourceOptions> {
         const found = withProxyInErrors(viaProxy(proxyOf(context.fetch, url)), () =>
           readNodes(entries, { node, family }, options),
         )
-        const nobody = [{ reason: `an empty list from ${url}` }]
+        const emptyReasons = [{ reason: `an empty list from ${url}` }]
         return {
           source: context.source,
           at,
-          ...outcomeOf({ ...found, warnings: [...found.warnings, ...warnings], nobody }),
+          ...outcomeOf({ ...found, warnings: [...found.warnings, ...warnings], emptyReasons }),
         }
       } catch (error) {
         // The token may have been revoked, so the next lookup requests another one.

@@ -11,7 +11,7 @@ export const staticSource: Source<StaticOptions> = {
     return {
       source,
       at: now(),
-      ...outcomeOf({ members, warnings: [], nobody: [{ reason: 'the config lists no node' }] }),
+      ...outcomeOf({ members, warnings: [], emptyReasons: [{ reason: 'the config lists no node' }] }),
     }
   },
 }

@@ -23,7 +23,7 @@ export async function readConfig(file: string, env: Record<string, string | unde
 }
 
 /** Like {@link readConfig}, for a command that only queries the sources. It does not need the cookie, so the cookie may be missing. */
-export async function readSources(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
+export async function readConfigForSources(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
   const written = await readRawConfig(file)
   const { distribution } = fieldsOf(written)
   const { beam } = fieldsOf(distribution)

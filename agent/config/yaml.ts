@@ -47,18 +47,18 @@ const UNQUOTED_AT = 'YAML reserves @ at the start of a key or value. Put it in q
 export function parseYaml(raw: string, file: string): unknown {
   const text = repairPasted(raw)
   const lineCounter = new LineCounter()
-  const placeAt = (offset: number) => {
+  const positionAt = (offset: number) => {
     const { line, col: column } = lineCounter.linePos(offset)
     return { line, column }
   }
   const refuse = (offset: number, sentence: string): never => {
-    throw configError(fileAt(file, placeAt(offset)), [], sentence)
+    throw configError(fileAt(file, positionAt(offset)), [], sentence)
   }
   const fail = (offset: number, what: string): never => {
     return refuse(offset, `invalid YAML or JSON: ${what}.`)
   }
   const exceed = (offset: number | undefined, limit: string): never => {
-    const where = fileAt(file, offset === undefined ? undefined : placeAt(offset))
+    const where = fileAt(file, offset === undefined ? undefined : positionAt(offset))
     throw configError(where, [], `the config has ${limit}. See docs/reference/configuration.md#size.`)
   }
   const [document, second] = documentsOf(text, { lineCounter, exceed })
@@ -70,7 +70,7 @@ export function parseYaml(raw: string, file: string): unknown {
   if (syntaxError === undefined) {
     if (second !== undefined)
       return fail(second.range[0], 'a second document (---) starts here. A config must be a single document')
-    return normalizeSections(valuesOf(contents, { placeAt, fail, exceed }))
+    return normalizeSections(valuesOf(contents, { positionAt, fail, exceed }))
   }
   if (syntaxError.code === 'BAD_SCALAR_START' && text[syntaxError.pos[0]] === '@')
     return fail(syntaxError.pos[0], UNQUOTED_AT)

@@ -8,7 +8,7 @@ import { atom, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
 import { AGENT_PROCESS, createLeaveNotices, type Intent, readNotice } from './erlang/leave-notices.ts'
-import { namesOf, notLinked, type PeerLinks } from './erlang/peer-links.ts'
+import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
 
 /** A custom node may lack these. Without `whereis`, it sends no leave notices. */
 type Optional = 'stay' | 'whereis'
@@ -73,7 +73,7 @@ export function distributionOf(given: MemberNode): Distribution {
 
   async function linksOf(peer: NodeName, limits: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks> {
     // A call would connect to a node that is not connected.
-    if (!node.nodes().includes(peer)) return notLinked(node.name, peer)
+    if (!node.nodes().includes(peer)) return notConnectedError(node.name, peer)
     try {
       return namesOf(await node.rpc(peer, 'erlang', 'nodes', [atom('connected')], limits))
     } catch (error) {

@@ -33,8 +33,8 @@ export async function openDistribution(
     return createController(distribution.beam, { self, isDefaultName, log, ...controller })
   }
   if ('beam' in distribution) {
-    const { createBeamDistribution } = await import('./sidecar/sidecar.ts')
-    return createBeamDistribution(distribution.beam, {
+    const { createSidecar } = await import('./sidecar/sidecar.ts')
+    return createSidecar(distribution.beam, {
       self,
       log,
       isPartial: fullMeshes(topologies).length < Object.keys(topologies).length,

@@ -16,7 +16,7 @@ import type { AgentPlan, DialFailure } from './dialler.ts'
  * - `leaving`: it is not dialled, because it or this node is leaving the cluster.
  * - `not_chosen`: it is not dialled, because a partial mesh needs no direct connection to it.
  */
-export type PeerCondition =
+export type PeerConnectionState =
   | 'connected'
   | 'dialling'
   | 'backoff'
@@ -27,7 +27,7 @@ export type PeerCondition =
   | 'not_chosen'
 
 // The other reasons to hold a node concern its removal.
-const HELD: Partial<Record<HoldReason, PeerCondition>> = {
+const HELD: Partial<Record<HoldReason, PeerConnectionState>> = {
   dialling: 'dialling',
   backoff: 'backoff',
   round_full: 'queued',
@@ -38,7 +38,7 @@ const HELD: Partial<Record<HoldReason, PeerCondition>> = {
 /** One member other than this node, as this node sees it. */
 export interface PeerReport {
   node: NodeName
-  state: PeerCondition
+  state: PeerConnectionState
   /** When the next dial is due, in ms since the Unix epoch. Absent if that is not known. */
   until?: number
   /** Why the last dial failed. Absent for a connected peer. */
@@ -108,12 +108,15 @@ export function isMissing(peer: PeerReport): boolean {
 }
 
 /** Whether a peer is one of two nodes that cannot connect to each other. Its last error names both. */
-export function isApart({ lastError }: PeerReport): boolean {
+export function isInUnreachablePair({ lastError }: PeerReport): boolean {
   return lastError?.code === 'pair_apart'
 }
 
 /** Counts the members in the plan's state by peer state. A state without members has the count 0. */
-export function countPeers(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Record<PeerCondition, number> {
+export function countPeers(
+  plan: AgentPlan | undefined,
+  links: ReadonlySet<NodeName>,
+): Record<PeerConnectionState, number> {
   const counts = { connected: 0, dialling: 0, backoff: 0, refused: 0, queued: 0, lost: 0, leaving: 0, not_chosen: 0 }
   for (const { state } of peersOf(plan, links)) counts[state]++
   return counts

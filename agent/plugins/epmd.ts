@@ -65,7 +65,7 @@ async function queryHost(
     const registered = names.map((each) => each.name)
     const wanted = [match].flat().join(' or ')
     const there = registered.length === 0 ? 'no node' : `${listNames(registered)}, and none matches ${wanted}`
-    return { ...nodesAt(known, registered, match), nobody: [{ reason: `epmd on ${host} has ${there}` }] }
+    return { ...nodesAt(known, registered, match), emptyReasons: [{ reason: `epmd on ${host} has ${there}` }] }
   } catch (error) {
     signal.throwIfAborted()
     if (error instanceof RollcallError) return error

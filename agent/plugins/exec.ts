@@ -33,7 +33,7 @@ export function parseOutput(text: string): Outcome {
         .filter(Boolean)
   const { members, warning } = readEntries(entries.map(asMember))
   if (warning === undefined)
-    return outcomeOf({ members, warnings: [], nobody: [{ reason: 'the program prints no node' }] })
+    return outcomeOf({ members, warnings: [], emptyReasons: [{ reason: 'the program prints no node' }] })
   if (members.length === 0)
     throw badOutput(
       joinMessages([`The program printed no valid node: ${warning}`, 'Print one node name per line, or JSON.']),

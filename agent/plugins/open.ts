@@ -14,7 +14,7 @@ import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { createPluginLog } from '../../runtime/emit-event.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { createLookup, type Look, poll, requireObservation } from '../../sources/shared/poll.ts'
+import { createLookup, type LookupFunction, poll, requireObservation } from '../../sources/shared/poll.ts'
 
 /** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own state. */
 export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknown>>>> = {
@@ -34,7 +34,7 @@ export interface OpenSource {
   readonly id: string
   readonly topology: string
   /** Queries the source once. A watch-only source gives its last observation within `listenMs`. */
-  look: Look
+  look: LookupFunction
   /** Gives observations until `signal`. With an interval of 0 it gives none. */
   watch(signal: AbortSignal): AsyncIterable<Observation>
   /** Whether the source has listed a node, or the address of one, since it was opened. */
@@ -109,7 +109,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     hasListed ||= (observation.members?.length ?? 0) > 0
     return observation
   }
-  const look: Look = async (signal) => {
+  const look: LookupFunction = async (signal) => {
     ttlMs = Infinity
     return track(await currentLookup(signal))
   }

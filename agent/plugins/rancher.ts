@@ -28,6 +28,6 @@ export const rancherSource: Source<RancherOptions> = {
     if (response.status !== 200) throw refusal(response, { advice: ADVICE })
     const body = jsonOf(response)
     const found = withProxyInErrors(viaProxy(proxyOf(context.fetch, target)), () => readService(body, basename))
-    return { source: context.source, at: response.sentAt, ...outcomeOf({ ...found, nobody: EMPTY_REASONS }) }
+    return { source: context.source, at: response.sentAt, ...outcomeOf({ ...found, emptyReasons: EMPTY_REASONS }) }
   },
 }

@@ -35,7 +35,7 @@ export function openControllerParts(
   )
   const stateOf = (source: string) => ownEntry(stored?.sources ?? {}, source)
   return {
-    openSource: createSourceOpener(config, { ...naming, asker: 'names', cookies, stateOf }),
+    openSource: createSourceOpener(config, { ...naming, probePrefix: 'names', cookies, stateOf }),
     seams: {
       openSocket: naming.openSocket,
       cookies,

@@ -66,7 +66,7 @@ export function createView(config: Config, { isController, reconciler, resources
     hasListed: () => resources()?.sources.some((source) => source.hasListed()) ?? false,
     bootCalls: () => reconciler.bootRules?.stats(),
     events,
-    trouble: lastError,
+    lastError,
     missing: () =>
       causes().map(({ topology, message }) => (topology === undefined ? message : `${topology}: ${message}`)),
     causes,

@@ -26,7 +26,7 @@ export function reportsOf(view: HealthView): Readonly<Record<string, ReportHandl
 
 function planOf(view: HealthView): AgentResponse {
   const plan = view.plan()
-  const error = view.trouble()
+  const error = view.lastError()
   if (plan === undefined) {
     const why = error?.message ?? STILL_LISTING
     return problem(503, 'no_plan_yet', `There is no plan yet. ${why}`, error && { error })

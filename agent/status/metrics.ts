@@ -46,7 +46,7 @@ export interface ExportOptions {
 /** What the HTTP endpoints show of an agent. */
 export interface HealthView extends MetricsView {
   /** Why there is no plan, or why the last plan is out of date: the distribution does not respond, or planning fails. */
-  trouble(): ErrorInfo | undefined
+  lastError(): ErrorInfo | undefined
   /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
   missing(): string[]
   /** The same as `missing`, as data. */

@@ -44,7 +44,7 @@ export interface AgentStatus {
 
 /** Collects the status of an agent. */
 export function statusOf(view: HealthView): AgentStatus {
-  const [plan, error] = [view.plan(), view.trouble()]
+  const [plan, error] = [view.plan(), view.lastError()]
   const groups = plan?.groups ?? []
   const causes = view.causes?.() ?? []
   const { unlisted = [], hidden = [] } = view.oddNodes?.() ?? {}

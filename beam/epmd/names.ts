@@ -39,7 +39,7 @@ export interface EpmdClient {
 /** The names that are registered in an epmd. */
 export interface EpmdNames {
   /** Replies to a complete request, given without its length prefix. Returns undefined if the server must close the connection. */
-  answer(request: Buffer, client: EpmdClient): EpmdReply | undefined
+  handle(request: Buffer, client: EpmdClient): EpmdReply | undefined
 }
 
 /**
@@ -108,7 +108,7 @@ export function createEpmdNames(log: Log): EpmdNames {
   }
 
   return {
-    answer(request, client) {
+    handle(request, client) {
       switch (request[0]) {
         case PORT_PLEASE2_REQ:
           return lookUp(request)

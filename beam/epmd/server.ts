@@ -70,7 +70,7 @@ export async function serveEpmd({ port, addresses, log, clock = systemClock }: S
       if (length === 0 || length > MAX_REQUEST_BYTES || received.length > 2 + length) return drop()
       if (received.length < 2 + length) return
       const isLocal = isLoopback((socket.remoteAddress ?? '').replace(/^::ffff:/, ''))
-      const handled = names.answer(received.subarray(2), { isLocal, epmdPort: socket.localPort ?? port })
+      const handled = names.handle(received.subarray(2), { isLocal, epmdPort: socket.localPort ?? port })
       if (handled === undefined) return drop()
       if (handled.release !== undefined) {
         release = handled.release

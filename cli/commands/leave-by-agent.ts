@@ -6,7 +6,7 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { sendCommand } from '../../agent/server/control-client.ts'
 import { findConfig } from '../../agent/config/find.ts'
-import { explain } from '../shared/print-error.ts'
+import { printError } from '../shared/print-error.ts'
 
 interface LeaveOptions {
   readonly config: string
@@ -24,7 +24,7 @@ export async function leaveByAgent(args: readonly string[]): Promise<number | un
   try {
     return (await sendCommand(control, 'leave')) === undefined ? undefined : 0
   } catch (error) {
-    return explain(error, options)
+    return printError(error, options)
   }
 }
 

@@ -1,9 +1,9 @@
 // `rollcall look`: one lookup in each source of a topology. It shows what discovery returns, without planning or connecting anything.
-import { durationMistake, parseDuration } from '../../core/schema/duration.ts'
+import { durationProblem, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import { noticesOf, remarksOf } from '../../core/model/notice.ts'
-import { readSources } from '../../agent/config/read.ts'
+import { readConfigForSources } from '../../agent/config/read.ts'
 import { querySources } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -14,8 +14,8 @@ import { printJson, printLines } from '../shared/print.ts'
  */
 export async function look(options: CommonOptions & { for: string }, topology?: string): Promise<number> {
   const listenMs = parseDuration(options.for)
-  if (listenMs === undefined) throw new RollcallError('usage', `--for: ${durationMistake(options.for)}`)
-  const { config, log } = await loadConfig(options, readSources)
+  if (listenMs === undefined) throw new RollcallError('usage', `--for: ${durationProblem(options.for)}`)
+  const { config, log } = await loadConfig(options, readConfigForSources)
   const [name, topologyConfig] = chooseTopology(config, topology)
   const observations = await querySources(topologyConfig, {
     topology: name,

@@ -5,7 +5,13 @@ import { describeConnected, describeTopology } from '../../agent/loop/formation.
 import type { NotReadyCause } from '../../agent/loop/readiness.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
-import { isApart, isMissing, type PeerCondition, type PeerReport, peersIn } from '../../agent/loop/peer-states.ts'
+import {
+  isInUnreachablePair,
+  isMissing,
+  type PeerConnectionState,
+  type PeerReport,
+  peersIn,
+} from '../../agent/loop/peer-states.ts'
 import type { GroupReport } from '../../agent/loop/dialler.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
@@ -22,7 +28,7 @@ const MAX_CONNECTED = 5
 const MAX_OTHERS = 15
 const MAX_EVENTS = 8
 // The sort order: pairs that cannot connect (0), refusals, other missing peers (2), pending removals.
-const RANKS: Partial<Record<PeerCondition, number>> = { refused: 1, connected: 3 }
+const RANKS: Partial<Record<PeerConnectionState, number>> = { refused: 1, connected: 3 }
 const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
 
 /**
@@ -115,7 +121,7 @@ function describePeers(
 ): string[] {
   const isSettled = ({ state, removal }: PeerReport) => state === 'connected' && removal === undefined
   const connected = peers.filter(isSettled)
-  const rank = (peer: PeerReport) => (isApart(peer) ? 0 : (RANKS[peer.state] ?? 2))
+  const rank = (peer: PeerReport) => (isInUnreachablePair(peer) ? 0 : (RANKS[peer.state] ?? 2))
   const others = peers
     .filter((peer) => !isSettled(peer) && peer.state !== 'not_chosen')
     .toSorted((one, other) => rank(one) - rank(other))

@@ -32,7 +32,7 @@ const SIGNS = { ok: ['√', 'green'], warning: ['!', 'yellow'], error: ['×', 'r
 /** Prints the results of all checks. Returns 1 if any is an error. */
 export async function doctor(options: CommonOptions): Promise<number> {
   const groups: CheckGroup[] = []
-  for await (const found of examine(options, showProgress)) {
+  for await (const found of runChecks(options, showProgress)) {
     groups.push(found)
     if (!options.json) printGroup(found)
   }
@@ -45,7 +45,10 @@ export async function doctor(options: CommonOptions): Promise<number> {
 }
 
 /** Runs the checks, and yields each group when it is done. `onProgress` is told what is checked next. */
-export async function* examine(options: CommonOptions, onProgress: (what: string) => void): AsyncGenerator<CheckGroup> {
+export async function* runChecks(
+  options: CommonOptions,
+  onProgress: (what: string) => void,
+): AsyncGenerator<CheckGroup> {
   let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
     opened = await loadNodeConfig({ logLevel: 'silent', ...options })

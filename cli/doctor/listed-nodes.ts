@@ -47,10 +47,10 @@ export async function checkListedNodes(
   function check(node: NodeName, view: NodeView): CheckResult {
     const { state, lastError } = peers.get(node) ?? {}
     if (state === 'connected') return passed(`${node} is connected`)
-    const odd = minorityByGroup.get(groupOf(node))
-    if (odd?.names.includes(node)) {
+    const minority = minorityByGroup.get(groupOf(node))
+    if (minority?.names.includes(node)) {
       unready.push(node)
-      return failed(new RollcallError('name_kind_mismatch', odd.message), node)
+      return failed(new RollcallError('name_kind_mismatch', minority.message), node)
     }
     const accepts = `${node} is reachable and accepts the cookie${beam.tls === undefined ? '' : ', over TLS'}`
     if ('error' in view) {
@@ -113,9 +113,9 @@ export async function checkListedNodes(
 /** Whether most names are long, and the nodes with the other kind of name. They cannot connect to the others. */
 function minorityNames(nodes: readonly NodeName[]): { isLong: boolean; names: readonly NodeName[]; message: string } {
   const isLong = 2 * nodes.filter(isLongName).length >= nodes.length
-  const [usual, odd] = isLong ? ['long', 'short'] : ['short', 'long']
+  const [usual, minority] = isLong ? ['long', 'short'] : ['short', 'long']
   const advice = 'Long and short names cannot connect, so rename the node and list the new name.'
-  const message = `It has a ${odd} name, but the other nodes have ${usual} names. ${advice}`
+  const message = `It has a ${minority} name, but the other nodes have ${usual} names. ${advice}`
   return { isLong, names: nodes.filter((node) => isLongName(node) !== isLong), message }
 }
 

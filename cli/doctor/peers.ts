@@ -5,7 +5,7 @@ import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../.
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown } from '../../core/plan/state.ts'
 import { isLongName } from '../../beam/name-kind.ts'
-import { epmdOf, otherKind } from '../../agent/distributions/erlang/diagnosis.ts'
+import { epmdOf, nameKindMismatch } from '../../agent/distributions/erlang/diagnosis.ts'
 import { forEachNode } from './concurrency.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 import { doctorIdentity, STEP_MS } from './node.ts'
@@ -84,7 +84,7 @@ export async function probePeer(
   { node, address }: Pick<Plan['connect'][number], 'node' | 'address'>,
   { self, beam, env }: { self: NodeName; beam: BeamConfig; env: CheckContext['env'] },
 ): Promise<ErrorInfo | undefined> {
-  if (isLongName(node) !== isLongName(self)) return describeError(otherKind(self, node))
+  if (isLongName(node) !== isLongName(self)) return describeError(nameKindMismatch(self, node))
   const { cookie, tls } = beam
   // An Erlang node finds a peer by its name alone. Only a JavaScript node uses the address from a source.
   const { host, port = beam.port } = beam.mode === 'member' ? (address ?? {}) : {}

@@ -38,7 +38,10 @@ export function toFlowYaml(value: unknown): string {
     return `{ ${entries.map(([key, each]) => `${toFlowYaml(key)}: ${toFlowYaml(each)}`).join(', ')} }`
   }
   if (typeof value === 'string' && /[^ -~]/.test(value)) {
-    return JSON.stringify(value).replaceAll(/[^ -~]/g, (odd) => `\\u${odd.charCodeAt(0).toString(16).padStart(4, '0')}`)
+    return JSON.stringify(value).replaceAll(
+      /[^ -~]/g,
+      (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    )
   }
   // Serializing inside a flow list adds the quotes that a string with brackets or commas needs.
   return stringify([value], { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 })

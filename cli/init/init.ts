@@ -9,7 +9,7 @@ import { requireMap } from '../deploy/function-config.ts'
 import { CONFIG, type InitOutput } from './output.ts'
 import { lambdaFiles } from './lambda.ts'
 import { packRunningPackage } from './package-archive.ts'
-import { firstFiles, type InitPlatform } from './platform.ts'
+import { generateInitFiles, type InitPlatform } from './platform.ts'
 import { workerFiles } from './worker.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printLines } from '../shared/print.ts'
@@ -36,7 +36,11 @@ export async function init({ config }: CommonOptions, platform?: string): Promis
 async function filesFor(platform: string | undefined, file: string): Promise<InitOutput> {
   const { env } = process
   if (platform !== 'worker' && platform !== 'lambda')
-    return await firstFiles(platform as InitPlatform | undefined, { folder: '.', env, pack: packRunningPackage })
+    return await generateInitFiles(platform as InitPlatform | undefined, {
+      directory: '.',
+      env,
+      pack: packRunningPackage,
+    })
   // A file that the user has named must exist.
   const raw = file === CONFIG && !existsSync(file) ? undefined : requireMap(await readRawConfig(file), file)
   return (platform === 'worker' ? workerFiles : lambdaFiles)(

@@ -19,7 +19,7 @@ export type InitPlatform = 'kubernetes' | 'fly' | 'local'
 
 /** Where `init` runs. */
 export interface InitContext {
-  readonly folder: string
+  readonly directory: string
   readonly env: NodeJS.ProcessEnv
   /** Packs rollcall. It is called only for files that install it, because that takes seconds in a clone. */
   readonly pack: () => Promise<PackageArchive>
@@ -29,8 +29,8 @@ export interface InitContext {
  * Generates the files for a project. Without `platform`, it is detected from a fly.toml, then Kubernetes manifests, then the config of libcluster or
  * dns_cluster. If there is none of these, the config is for the nodes on this machine.
  */
-export async function firstFiles(platform: InitPlatform | undefined, context: InitContext): Promise<InitOutput> {
-  const files = openProject(context.folder)
+export async function generateInitFiles(platform: InitPlatform | undefined, context: InitContext): Promise<InitOutput> {
+  const files = openProject(context.directory)
   const project = readProject(files, (module) => strategyNamed(module)?.library)
   const { used, ...first } = await filesForPlatform(platform, { ...context, files, project })
   const skipped = [...files.skipped].map(([file, reason]) => `${file}: ${reason}`)

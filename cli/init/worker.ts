@@ -9,7 +9,7 @@ import {
   type Installation,
   jsonText,
   packageDirectory,
-} from './function-folder.ts'
+} from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
 
 const DIRECTORY = 'rollcall-worker'

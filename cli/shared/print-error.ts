@@ -5,7 +5,7 @@ import { printLines } from './print.ts'
 const USAGE_ERRORS = new Set(['config', 'usage', 'auth_not_configured'])
 
 /** Prints an error on stderr and returns the exit code. With `debug`, it prints the stack trace of an unexpected error. */
-export function explain(error: unknown, { debug = false }: { debug?: boolean | undefined }): number {
+export function printError(error: unknown, { debug = false }: { debug?: boolean | undefined }): number {
   if (error instanceof RollcallError) {
     printLines([error.message], process.stderr)
     return USAGE_ERRORS.has(error.code) ? 2 : 1

@@ -41,7 +41,11 @@ async function openerOf({ config, hasCookie, log }: SourceQueryOptions): Promise
     import('../../agent/distributions/controller/names/named-source.ts'),
     import('../../agent/distributions/controller/cookies.ts'),
   ])
-  return createSourceOpener(config, { self, asker: 'look', cookies: hasCookie ? createCookies(beam, log) : undefined })
+  return createSourceOpener(config, {
+    self,
+    probePrefix: 'look',
+    cookies: hasCookie ? createCookies(beam, log) : undefined,
+  })
 }
 
 /** Queries all sources of these topologies once. Returns the topologies with their observations, as input for `plan()`. */

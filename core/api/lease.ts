@@ -82,7 +82,7 @@ export function startClock(now: number): RegistryClock {
 export function claim(given: Claim, current: Lease | undefined, at: RegistryInstant): LeaseChange {
   const { node, id, by } = given
   const ttlMs = Math.max(MIN_TTL_MS, Math.min(given.ttlMs ?? at.ttlMs, at.ttlMs))
-  const alive = current !== undefined && leftMs(current, at) > 0 ? current : undefined
+  const alive = current !== undefined && remainingMs(current, at) > 0 ? current : undefined
   if (alive?.left === true && alive.member.id === id) {
     throw new RollcallError(
       'left',
@@ -93,7 +93,7 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const isSame =
     alive !== undefined && alive.left === undefined && JSON.stringify(alive.member) === JSON.stringify(member)
   // A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`.
-  if (isSame && alive.ttlMs === ttlMs && leftMs(alive, at) > (ttlMs * 3) / 4) return { ttlMs }
+  if (isSame && alive.ttlMs === ttlMs && remainingMs(alive, at) > (ttlMs * 3) / 4) return { ttlMs }
   const clock = advance(at)
   const since = alive?.member.id === id ? alive.since : at.now
   const lease = { member, since, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs, ...(by && { by }) }
@@ -114,14 +114,14 @@ export function release(
   current: Lease | undefined,
   at: RegistryInstant,
 ): LeaseChange {
-  if (current === undefined || leftMs(current, at) <= 0) return { ttlMs: at.ttlMs }
+  if (current === undefined || remainingMs(current, at) <= 0) return { ttlMs: at.ttlMs }
   if (current.member.id !== id) {
     throw new RollcallError('replaced', `${node} has restarted and is now registered with a different id.`)
   }
   if (current.left === true) return { ttlMs: current.ttlMs }
   const clock = advance(at)
   const member = { ...current.member, status: 'leaving' as const }
-  const expiresAt = at.now + leftMs(current, at) + current.ttlMs
+  const expiresAt = at.now + remainingMs(current, at) + current.ttlMs
   return {
     ttlMs: current.ttlMs,
     write: { lease: { ...current, member, expiresAt, extendedMs: clock.extendedMs, left: true }, clock },
@@ -133,7 +133,7 @@ export function release(
  * while.
  */
 export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): RegistryOutcome & { members: Member[] } {
-  const members = [...leases].filter((lease) => leftMs(lease, at) > 0).map(({ member }) => member)
+  const members = [...leases].filter((lease) => remainingMs(lease, at) > 0).map(({ member }) => member)
   members.sort(byName)
   const completeness = outcomeAt(at)
   return {
@@ -154,7 +154,7 @@ export function outcomeAt(at: RegistryInstant): RegistryOutcome {
 }
 
 /** The remaining time of a lease in ms; 0 or less if it has expired. An expired lease stays expired until its node registers again. */
-export function leftMs(lease: Lease, at: RegistryInstant): number {
+export function remainingMs(lease: Lease, at: RegistryInstant): number {
   const extendedMs = extendedMsAt(at) - lease.extendedMs
   // If nodes renew too rarely, each renewal extends all leases. The leases of stopped nodes must still expire.
   const left = lease.expiresAt + Math.min(extendedMs, at.ttlMs) - at.now
@@ -171,8 +171,8 @@ export function isClockDue(stored: RegistryClock | undefined, clock: RegistryClo
 }
 
 /** Whether a store may delete the lease. It expired at least one TTL ago, so it has also expired for an instance whose clock is behind. */
-export function isForgotten(lease: Lease, at: RegistryInstant): boolean {
-  return leftMs(lease, at) <= -at.ttlMs
+export function isDeletable(lease: Lease, at: RegistryInstant): boolean {
+  return remainingMs(lease, at) <= -at.ttlMs
 }
 
 /** Returns the clock after a write at `now`. */

@@ -116,7 +116,7 @@ export const defaultPolicy: Readonly<Policy> = {
 type NewerRule = 'limit' | 'reconnect' | 'readiness'
 
 /** A policy as a caller passes it. The options that were added after the first release are optional, and have their defaults if absent. */
-export interface WrittenPolicy extends Omit<Policy, NewerRule>, Partial<Pick<Policy, NewerRule>> {}
+export interface PolicyInput extends Omit<Policy, NewerRule>, Partial<Pick<Policy, NewerRule>> {}
 
 // With smaller values, an unresponsive peer is dialled hundreds of times in ten seconds, and each plan schedules the next one immediately.
 const MIN_INTERVAL_MS = 100
@@ -128,7 +128,7 @@ const MIN_HALF_LIFE_MS = 1_000
  * 0: never.
  */
 export function withFloors<Settings extends { intervalMs: number; policy: Policy }>(settings: Settings): Settings {
-  const { intervalMs, policy }: { intervalMs: number; policy: WrittenPolicy } = settings
+  const { intervalMs, policy }: { intervalMs: number; policy: PolicyInput } = settings
   return {
     ...settings,
     intervalMs: intervalMs > 0 ? atLeast(MIN_INTERVAL_MS, intervalMs) : 0,

@@ -42,7 +42,7 @@ export const intervalSchema = durationString(
 )
 
 /** Explains why a string is not a duration: `5 has no unit: 5s or 5ms?`. */
-export function durationMistake(text: string): string {
+export function durationProblem(text: string): string {
   return BARE.test(text) ? noUnit(text) : `${EXPECTED}, got ${JSON.stringify(text)}`
 }
 

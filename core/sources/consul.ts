@@ -50,7 +50,7 @@ export const consulOptionsSchema = z.pipe(
 )
 
 /** A query to one datacenter. With `since` it is a blocking query, which waits for a change after that index. */
-export interface HealthQuestion {
+export interface HealthQuery {
   /** Absent: the datacenter of the Consul agent. */
   readonly datacenter?: string | undefined
   readonly since?: { readonly index: number; readonly waitMs: number } | undefined
@@ -59,7 +59,7 @@ export interface HealthQuestion {
 /** Returns the path and query for the instances of the service. */
 export function healthPath(
   { service, tags, filter }: Pick<ConsulOptions, 'service' | 'tags' | 'filter'>,
-  { datacenter, since }: HealthQuestion,
+  { datacenter, since }: HealthQuery,
 ): string {
   const query = [
     ...(datacenter === undefined ? [] : [`dc=${encodeURIComponent(datacenter)}`]),

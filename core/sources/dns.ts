@@ -97,7 +97,7 @@ export interface DnsResult {
    * Why the result is empty. `dns_nxdomain`: the name does not exist. `dns_nodata`: it has no records of this type. `dns_no_service`: the SRV
    * record says that there is no service.
    */
-  readonly nobody?: readonly EmptyReason[]
+  readonly emptyReasons?: readonly EmptyReason[]
   /** Why the name may have more hosts than these. */
   readonly warnings: readonly string[]
   /**
@@ -166,7 +166,7 @@ export function readResponse(question: DnsQuestion, message: DnsMessage, server:
     }
   }
   const without = (code: ErrorCode, what: string, records = authorities.filter((record) => record.type === 'SOA')) =>
-    result([], records, { nobody: [{ reason: `${what} for ${about} from ${server}`, code }] })
+    result([], records, { emptyReasons: [{ reason: `${what} for ${about} from ${server}`, code }] })
   // After aliases, NXDOMAIN is about the last one (RFC 6604).
   if (rcode === NXDOMAIN) return without('dns_nxdomain', 'NXDOMAIN')
 
@@ -217,11 +217,11 @@ export function createAddressBook(
 
 /** Makes members of hosts, all with one basename. */
 export function membersOf(basename: string, response: Omit<DnsResult, 'additionals'>): ParsedResponse {
-  const { hosts, warnings, nobody } = response
+  const { hosts, warnings, emptyReasons } = response
   const names = hosts.map((host) => nodeName(basename, host))
   const members = names.filter(isNodeName).map(up)
   const invalid = names.length - members.length
-  const about = { members, nobody, isFull: response.isFull }
+  const about = { members, emptyReasons, isFull: response.isFull }
   if (invalid === 0) return { ...about, warnings }
   return {
     ...about,

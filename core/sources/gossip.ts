@@ -125,10 +125,10 @@ export function parseHeartbeat(body: string): { heartbeat: Required<Heartbeat>; 
 export interface HeartbeatTable {
   /**
    * Records a heartbeat. `news`: the list has changed. `known`: it has not. `old`: the heartbeat is a duplicate, late or replayed.
-   * `skewed`: its stamp is too far from this clock. `unproven`: it says that the node leaves, without a stamp. `full`: the limit is reached.
+   * `skewed`: its stamp is too far from this clock. `unauthenticated`: it says that the node leaves, without a stamp. `full`: the limit is reached.
    * The last four record nothing.
    */
-  note(heartbeat: Heartbeat, now: number): 'news' | 'known' | 'old' | 'skewed' | 'unproven' | 'full'
+  note(heartbeat: Heartbeat, now: number): 'changed' | 'known' | 'old' | 'skewed' | 'unauthenticated' | 'full'
   /** Returns the nodes that were heard within `heardMs`, in the order of their first heartbeat. */
   members(now: number): Member[]
   /** Deletes entries that are not listed now and whose heartbeats are too old to be replayed. */
@@ -160,19 +160,19 @@ export function createHeartbeatTable({
     note({ node, status, stamp }, now) {
       const entry = entries.get(node)
       // Anybody can send a heartbeat without a stamp. It may add a node, but not remove one.
-      if (stamp === undefined && status === 'leaving') return 'unproven'
+      if (stamp === undefined && status === 'leaving') return 'unauthenticated'
       if (stamp !== undefined && Math.abs(stamp.at - now) > CLOCK_TOLERANCE_MS) return 'skewed'
       if (entry?.stamp !== undefined && stamp !== undefined && !isLater(stamp, entry.stamp)) return 'old'
       if (entry === undefined) {
         if (entries.size >= limit) return 'full'
         entries.set(node, { member: { node, status }, stamp, heardAt: now })
-        return 'news'
+        return 'changed'
       }
       const isKnown = isListed(entry, now) && entry.member.status === status
       if (entry.member.status !== status) entry.member = { node, status }
       entry.stamp = stamp
       entry.heardAt = now
-      return isKnown ? 'known' : 'news'
+      return isKnown ? 'known' : 'changed'
     },
 
     members(now) {

@@ -7,7 +7,7 @@ import { describe, type Fields, fieldsOf, type KubernetesOptions, type Kubernete
 import type { ParsedResponse } from './outcome.ts'
 
 /** What is needed to build node names from API objects. */
-export interface Naming {
+export interface KubernetesNaming {
   readonly options: KubernetesOptions
   readonly basename: string
   /** The namespace that is queried. */
@@ -34,7 +34,7 @@ export interface ObjectReading {
 const MAX_WARNINGS = 10
 
 /** Reads one object of the API. Never throws: an entry without a valid node name is skipped, with a warning. */
-export function readObject(object: unknown, naming: Naming): ObjectReading {
+export function readObject(object: unknown, naming: KubernetesNaming): ObjectReading {
   const { metadata } = fieldsOf(object)
   const { name } = fieldsOf(metadata)
   if (typeof name !== 'string' || name === '') {
@@ -59,7 +59,7 @@ export function readObject(object: unknown, naming: Naming): ObjectReading {
 }
 
 /** Merges the members of all objects, each once. */
-export function membersOf(readings: Iterable<ObjectReading>, naming: Naming): ParsedResponse {
+export function membersOf(readings: Iterable<ObjectReading>, naming: KubernetesNaming): ParsedResponse {
   const { family = 4 } = naming
   const warnings = new Set<string>()
   const pods = new Map<string, Candidate>()
@@ -81,11 +81,11 @@ export function membersOf(readings: Iterable<ObjectReading>, naming: Naming): Pa
   return {
     members: [...nodes.values()].map(({ member }) => member),
     warnings: [...warnings],
-    nobody: [{ reason: emptyMessage(naming) }],
+    emptyReasons: [{ reason: emptyMessage(naming) }],
   }
 }
 
-function emptyMessage({ options, namespace }: Naming): string {
+function emptyMessage({ options, namespace }: KubernetesNaming): string {
   const { resource, service, selector, notReady } = options
   const what = [service !== undefined && `service ${service}`, selector !== undefined && `selector ${selector}`]
   const wanted = notReady === 'skip' ? `no ready ${resource}` : `no ${resource}`
@@ -105,7 +105,7 @@ interface Found {
   readonly ready: boolean
 }
 
-type MemberReader = (object: Fields, naming: Naming, warnings: string[]) => Iterable<Found>
+type MemberReader = (object: Fields, naming: KubernetesNaming, warnings: string[]) => Iterable<Found>
 
 const READERS: Readonly<Record<KubernetesResource, MemberReader>> = {
   endpointslices: readSlice,
@@ -114,7 +114,7 @@ const READERS: Readonly<Record<KubernetesResource, MemberReader>> = {
 }
 
 /** https://kubernetes.io/docs/reference/kubernetes-api/service-resources/endpoint-slice-v1/ */
-function* readSlice({ metadata, endpoints }: Fields, _naming: Naming, warnings: string[]): Iterable<Found> {
+function* readSlice({ metadata, endpoints }: Fields, _naming: KubernetesNaming, warnings: string[]): Iterable<Found> {
   const { name, labels } = fieldsOf(metadata)
   const service = fieldsOf(labels)['kubernetes.io/service-name']
   for (const endpoint of listIn(endpoints, `${describe(name)}: endpoints`, warnings)) {
@@ -134,7 +134,7 @@ function* readSlice({ metadata, endpoints }: Fields, _naming: Naming, warnings: 
 }
 
 /** https://kubernetes.io/docs/reference/kubernetes-api/service-resources/endpoints-v1/ */
-function* readEndpoints({ metadata, subsets }: Fields, _naming: Naming, warnings: string[]): Iterable<Found> {
+function* readEndpoints({ metadata, subsets }: Fields, _naming: KubernetesNaming, warnings: string[]): Iterable<Found> {
   const { name, annotations } = fieldsOf(metadata)
   if (fieldsOf(annotations)['endpoints.kubernetes.io/over-capacity'] === 'truncated') {
     warnings.push(
@@ -154,7 +154,11 @@ function* readEndpoints({ metadata, subsets }: Fields, _naming: Naming, warnings
 }
 
 /** https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/ */
-function* readPod({ metadata, spec, status }: Fields, { family }: Naming, warnings: string[]): Iterable<Found> {
+function* readPod(
+  { metadata, spec, status }: Fields,
+  { family }: KubernetesNaming,
+  warnings: string[],
+): Iterable<Found> {
   const { name, namespace, uid, deletionTimestamp } = fieldsOf(metadata)
   const { phase, podIP, podIPs, conditions } = fieldsOf(status)
   // The processes of this pod have ended. Another pod may have its address by now.
@@ -187,7 +191,10 @@ function referenced(targetRef: unknown): Pick<Found, 'subject' | 'namespace' | '
 type Host = { readonly name: string; readonly warning?: never } | { readonly name?: never; readonly warning: string }
 
 /** Returns the host for a node name, or why there is none. */
-function hostFor({ address, hostname, service, namespace }: Found, { options, namespace: queried }: Naming): Host {
+function hostFor(
+  { address, hostname, service, namespace }: Found,
+  { options, namespace: queried }: KubernetesNaming,
+): Host {
   const { host, clusterDomain } = options
   const space = typeof namespace === 'string' && namespace !== '' ? namespace : queried
   if (host === 'hostname') {

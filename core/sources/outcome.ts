@@ -14,7 +14,7 @@ export interface ParsedResponse {
   readonly members: readonly Member[]
   readonly warnings: readonly string[]
   /** Why the response is empty. Only used if it has no members and no warnings. */
-  readonly nobody?: readonly EmptyReason[] | undefined
+  readonly emptyReasons?: readonly EmptyReason[] | undefined
   /** What a reader should know about a response with members, for example the name under which they were found. */
   readonly note?: string | undefined
   /** The response has its maximum number of entries, so it may be truncated. */
@@ -39,14 +39,14 @@ const MAX_REASONS = 3
  * Creates the outcome of a response: `partial` if it has warnings, else `complete`. Members are sorted, each once, so that equal responses give
  * equal arrays.
  */
-export function outcomeOf({ members, warnings, nobody = [], note }: ParsedResponse): Outcome {
+export function outcomeOf({ members, warnings, emptyReasons = [], note }: ParsedResponse): Outcome {
   const sorted = mergeMembers([newestIncarnations(members)])
   if (warnings.length > 0) return { outcome: 'partial', members: sorted, reason: summaryOf(warnings) }
-  if (sorted.length > 0 || nobody.length === 0) {
+  if (sorted.length > 0 || emptyReasons.length === 0) {
     return { outcome: 'complete', members: sorted, ...(note !== undefined && { reason: note }) }
   }
-  const code = nobody.find((each) => each.code !== undefined)?.code
-  const reason = summaryOf(nobody.map((each) => each.reason))
+  const code = emptyReasons.find((each) => each.code !== undefined)?.code
+  const reason = summaryOf(emptyReasons.map((each) => each.reason))
   return { outcome: 'complete', members: sorted, reason, ...(code !== undefined && { code }) }
 }
 
@@ -60,7 +60,7 @@ export function together(parts: readonly (ParsedResponse | RollcallError)[]): Pa
     isFull: responses.some(({ isFull }) => isFull),
     members: responses.flatMap(({ members }) => members),
     warnings: parts.flatMap((part) => (part instanceof RollcallError ? part.message : part.warnings)),
-    nobody: responses.flatMap(({ nobody = [] }) => nobody),
+    emptyReasons: responses.flatMap(({ emptyReasons = [] }) => emptyReasons),
     note: notes.length > 0 ? summaryOf(notes) : undefined,
   }
 }

@@ -14,7 +14,7 @@ const wrongChannel = { error: 'expected 1 to 63 letters, digits and _, not start
 export const postgresOptionsSchema = z.strictObject({
   name,
   url: postgresUrl.check(
-    z.refine((url) => findUrlMistake(url) === undefined, { error: ({ input }) => findUrlMistake(input as string) }),
+    z.refine((url) => findUrlProblem(url) === undefined, { error: ({ input }) => findUrlProblem(input as string) }),
   ),
   caFile,
   channel: z._default(z.string().check(z.regex(/^[A-Za-z_]\w{0,62}$/, wrongChannel)), 'cluster'),
@@ -22,7 +22,7 @@ export const postgresOptionsSchema = z.strictObject({
 })
 
 /** Returns an `expected …` phrase if a URL is invalid or ambiguous, or else undefined. */
-export function findUrlMistake(url: string): string | undefined {
+export function findUrlProblem(url: string): string | undefined {
   const { length } = interpretationsOf(url)
   if (length === 1) return undefined
   return length === 0

@@ -285,7 +285,7 @@ const STATE = {
   anyOf: [ref('State'), { ...OTHER_STATE, required: ['version', 'self'] }, { type: 'null' }],
 }
 
-const FAREWELLS = {
+const LEAVE_NOTICES = {
   description:
     'Leave notices: how many ms ago each node announced that it is leaving the cluster, unless it has since announced that it is staying. These nodes are not dialled.',
   type: 'object',
@@ -360,7 +360,7 @@ function problems(...codes: ProblemCode[]): Record<string, object> {
 
 /** Describes `farewells` and `state` in full. The request schema leaves `state` to a later check. */
 function withState({ properties, ...request }: { properties?: object }): object {
-  return { ...request, properties: { ...properties, farewells: FAREWELLS, state: STATE } }
+  return { ...request, properties: { ...properties, farewells: LEAVE_NOTICES, state: STATE } }
 }
 
 function schema(type: z.ZodMiniType, names: object = NAMED): object {

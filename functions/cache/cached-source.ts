@@ -44,7 +44,7 @@ export interface CachedSource {
   /** Starts a query if one is due. Returns the running query, or undefined while the last response is fresh. */
   due(waitUntil?: (query: Promise<void>) => void): Promise<void> | undefined
   /** Writes a changed member through to the cached response. Querying the source instead would read all members for each change. */
-  put(written: WrittenMember): void
+  put(written: MemberInput): void
   /** The members that were written since the last successful query began. The cached response keeps its timestamp, so a plan would not notice them. */
   updates?(): MemberUpdate[]
   /** Makes the next call of `due` start a query, even if another one is running. */
@@ -64,7 +64,7 @@ export interface CachedSource {
 }
 
 /** A member that was just written to a source's store, and the source's outcome after that write. */
-export type WrittenMember = { readonly member: Member } & (
+export type MemberInput = { readonly member: Member } & (
   | { readonly outcome: 'complete' }
   | { readonly outcome: 'partial'; readonly reason: string }
 )
@@ -106,7 +106,7 @@ export function createCachedSource(
   let last: Observation | undefined
   let cached: SourceResponse | undefined
   // The last write of each node, in order, with the number of the latest query by then. Only a later query is sure to include it.
-  const writes = new Map<string, { sequence: number; at: number; written: WrittenMember }>()
+  const writes = new Map<string, { sequence: number; at: number; written: MemberInput }>()
   const appeared = new Map<string, number>()
 
   async function lookUp(): Promise<Observation> {
@@ -140,7 +140,7 @@ export function createCachedSource(
     changed()
   }
 
-  function include({ member, ...outcome }: WrittenMember): void {
+  function include({ member, ...outcome }: MemberInput): void {
     if (last === undefined || cached === undefined) return
     const members = withMember(cached.members, member)
     cached = { at: cached.at, members }

@@ -5,7 +5,7 @@ import { type Member, memberNamed, mergeMembers, type Observation, withMember } 
 import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import { type CachedSource, type CachedSourceOptions, createCachedSource, type WrittenMember } from './cached-source.ts'
+import { type CachedSource, type CachedSourceOptions, createCachedSource, type MemberInput } from './cached-source.ts'
 import { createSnapshot, type MergedMembers, type SourceEntry, type MembersSnapshot } from './snapshot.ts'
 
 /** The options of {@link createTopologyCache}. */
@@ -35,7 +35,7 @@ export interface TopologyCache {
   /** How long until the next query of any source may start, in ms. */
   retryAfterMs(): number
   /** Puts a member into the last response of the source with this id, after the node has registered or left. It queries no source. */
-  put(source: string, written: WrittenMember): void
+  put(source: string, written: MemberInput): void
   /** Adds a listener that is called after each query. */
   onAnswer(listener: () => void): void
 }

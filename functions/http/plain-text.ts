@@ -13,7 +13,7 @@ import { isShellSafe } from '../../core/model/node-name.ts'
 export const PLAIN = { 'Content-Type': 'text/plain; charset=utf-8' }
 
 // The media types that a response can have, as a caller may write them.
-const SERVED = /^(text\/(plain|\*)|application\/(json|\*)|\*\/\*)$/
+const SUPPORTED = /^(text\/(plain|\*)|application\/(json|\*)|\*\/\*)$/
 // While nothing is pending, a caller without long polling still notices a change within a minute.
 const IDLE_RECHECK_MS = 60_000
 
@@ -21,7 +21,7 @@ const IDLE_RECHECK_MS = 60_000
 export function prefersText(accept = ''): boolean {
   // Most callers want JSON, and need no parser.
   if (!accept.includes('text/')) return false
-  const wanted = parseAccept(accept).find(({ type, q }) => q > 0 && SERVED.test(type))
+  const wanted = parseAccept(accept).find(({ type, q }) => q > 0 && SUPPORTED.test(type))
   return wanted?.type.startsWith('text/') === true
 }
 

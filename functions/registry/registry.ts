@@ -5,7 +5,7 @@ import {
   type Claim,
   claim,
   type Lease,
-  leftMs,
+  remainingMs,
   listLeases,
   memberOf,
   outcomeAt,
@@ -15,7 +15,7 @@ import {
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
-import type { WrittenMember } from '../cache/cached-source.ts'
+import type { MemberInput } from '../cache/cached-source.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
 import { type TokenUse, createQuota } from './quota.ts'
@@ -43,7 +43,7 @@ export interface RegisteredNode {
   /** How long the lease lasts, in ms. */
   readonly ttlMs: number
   /** The registered member and the registry's outcome, if the list of members has changed. */
-  readonly update?: WrittenMember
+  readonly update?: MemberInput
 }
 
 /** The options of {@link createRegistry}. */
@@ -79,7 +79,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
 
   function recordTimes(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
-    const ms = leftMs(lease, { clock, now: time, ttlMs })
+    const ms = remainingMs(lease, { clock, now: time, ttlMs })
     if (ms > 0) times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
   }
 
@@ -144,7 +144,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     let before: Lease | undefined
     const store = await opened()
     const { ttlMs: grantedMs, write } = await store.change(node, (current, clock) => {
-      before = current !== undefined && leftMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
+      before = current !== undefined && remainingMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
       return decide(current, clock)
     })
     if (write !== undefined) recordTimes(write.lease, write.clock, now())

@@ -4,7 +4,7 @@ import { describeDuration } from '../../core/schema/duration.ts'
 import type { MembersDocument } from '../../core/api/documents.ts'
 import type { ExportedRoute } from '../api/app.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
-import { askForToken, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
+import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { matcherOf, searchField } from '../../runtime/page/search.ts'
 
 // The page reloads every 5 s, so it must stay small. The search finds the other members.
@@ -43,7 +43,7 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
   const needsToken = response.status === 401
   return reply(
     response.status,
-    needsToken ? askForToken(authorization && document.detail) : describeProblem('rollcall', document),
+    needsToken ? tokenForm(authorization && document.detail) : describeProblem('rollcall', document),
   )
 }
 

@@ -1,6 +1,6 @@
 // The lease store for SQLite storage with a single writer: a Durable Object, or a local file (sqlite.ts). It serves reads from memory, and
 // commits all changes of one event-loop turn in one transaction. A registration is acknowledged only after its commit.
-import { isClockDue, isForgotten, type Lease, type RegistryClock, startClock } from '../../core/api/lease.ts'
+import { isClockDue, isDeletable, type Lease, type RegistryClock, startClock } from '../../core/api/lease.ts'
 import type { OpenStore } from './store.ts'
 
 /**
@@ -68,7 +68,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
       async read() {
         const at = { clock, now: now(), ttlMs }
         for (const [node, lease] of leases) {
-          if (!isForgotten(lease, at)) continue
+          if (!isDeletable(lease, at)) continue
           leases.delete(node)
           unwritten.set(node, undefined)
         }
@@ -102,7 +102,7 @@ export async function sweep(storage: ObjectStorage, now: number): Promise<void> 
   if (stored === undefined) return
   const { ttlMs } = stored
   const leases = readLeases(storage, TABLE)
-  const forgotten = leases.filter((lease) => isForgotten(lease, { ...stored, now }))
+  const forgotten = leases.filter((lease) => isDeletable(lease, { ...stored, now }))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
   if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
 }

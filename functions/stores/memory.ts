@@ -1,4 +1,4 @@
-import { isForgotten, type Lease, startClock } from '../../core/api/lease.ts'
+import { isDeletable, type Lease, startClock } from '../../core/api/lease.ts'
 import type { OpenStore } from './store.ts'
 
 /** Opens a store in the memory of this process. Its leases are lost when the process ends, and other processes cannot see them. */
@@ -8,7 +8,7 @@ export const openMemoryStore: OpenStore = async ({ options: { ttl: ttlMs }, cont
   return {
     async read() {
       const at = { clock, now: now(), ttlMs }
-      for (const [node, lease] of leases) if (isForgotten(lease, at)) leases.delete(node)
+      for (const [node, lease] of leases) if (isDeletable(lease, at)) leases.delete(node)
       return { clock, leases: [...leases.values()] }
     },
 

@@ -93,7 +93,7 @@ export const openPostgresStore: OpenStore = async (given) => {
     ])
     if (changed.length > 0 && isClockDue(stored, clock, ttlMs)) {
       changed.push([CLOCK, JSON.stringify(clock), null])
-      // As `isForgotten` of core/api/lease.ts.
+      // As `isDeletable` of core/api/lease.ts.
       await client.query(DELETE, [topology, now() - ttlMs - clock.extendedMs])
     }
     const columns = [0, 1, 2].map((column) => changed.map((row) => row[column]))

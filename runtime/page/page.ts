@@ -41,7 +41,7 @@ export function renderPage({ title, content, links }: PageContent): string {
 }
 
 /** Asks for a token. The script of the page sends it, and forgets it with the page. `refusal` says why an earlier one was refused. */
-export function askForToken(refusal: string | undefined): Html {
+export function tokenForm(refusal: string | undefined): Html {
   return html`<form id="token"><h1>This page needs a token</h1>
 ${refusal !== undefined && html`<p class="bad" role="alert">${refusal}</p>`}
 <label for="secret">Token</label>

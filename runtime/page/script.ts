@@ -88,12 +88,12 @@ function update(old, next) {
   const unused = Map.groupBy(old.childNodes, keyOf)
   const pairs = [...next.childNodes].map((child) => [unused.get(keyOf(child))?.shift(), child])
   for (const child of [...unused.values()].flat()) child.remove()
-  let place = old.firstChild
+  let position = old.firstChild
   for (const [kept, child] of pairs) {
-    // An element that is moved loses the focus and its place on the screen, so the others move around it.
-    const isAhead = kept?.nodeType === Node.ELEMENT_NODE && place?.compareDocumentPosition(kept) & Node.DOCUMENT_POSITION_FOLLOWING
-    if (kept === place || isAhead) place = kept.nextSibling
-    else old.insertBefore(kept ?? child, place)
+    // An element that is moved loses the focus and its cursor on the screen, so the others move around it.
+    const isAhead = kept?.nodeType === Node.ELEMENT_NODE && position?.compareDocumentPosition(kept) & Node.DOCUMENT_POSITION_FOLLOWING
+    if (kept === position || isAhead) position = kept.nextSibling
+    else old.insertBefore(kept ?? child, position)
     if (kept !== undefined) update(kept, child)
   }
 }

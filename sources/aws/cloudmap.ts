@@ -88,7 +88,7 @@ export function createCloudmapSource({ env = process.env }: CloudmapSeams = {}):
       const reason = `no ${health === 'healthy' ? 'healthy ' : ''}instance of ${wanted} in namespace ${namespace}`
       // The revision has just shown that all registered instances are still these. It does not show the health.
       const holds = health === 'healthy' && { holdsMs: Math.max(0, result.at + FULL_LIST_MS - at) }
-      return { source: context.source, at, ...holds, ...outcomeOf({ ...result, nobody: [{ reason }] }) }
+      return { source: context.source, at, ...holds, ...outcomeOf({ ...result, emptyReasons: [{ reason }] }) }
     },
   }
 

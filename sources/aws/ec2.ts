@@ -91,7 +91,9 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
         ...outcomeOf({
           members,
           warnings: warning === undefined ? warnings : [...warnings, warning],
-          nobody: [{ reason: `no running instance${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` }],
+          emptyReasons: [
+            { reason: `no running instance${tags.length > 0 ? ` with the tags ${tags.join(', ')}` : ''}` },
+          ],
         }),
       }
     },

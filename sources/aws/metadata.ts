@@ -2,7 +2,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
-import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
+import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
 
 /** AWS_EC2_METADATA_DISABLED, AWS_EC2_METADATA_SERVICE_ENDPOINT and its _MODE mean the same as for the AWS clients. */
 export type MetadataEnvironment = Readonly<Record<string, string | undefined>>
@@ -54,7 +54,7 @@ export async function openMetadata(env: MetadataEnvironment, context: SourceCont
         const bytes = await readBody(response.body, MAX_BYTES)
         if (bytes !== undefined) return { status: response.status, text: new TextDecoder().decode(bytes) }
       } catch (cause) {
-        if (context.signal.aborted && !isOverdue(context.signal)) throw context.signal.reason
+        if (context.signal.aborted && !isTimedOut(context.signal)) throw context.signal.reason
         const { code, name } = ((cause as Error).cause ?? cause) as { code?: string; name: string }
         throw fail(signal.aborted ? 'timed out' : (code ?? name), { cause })
       }

@@ -6,7 +6,7 @@ import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { networkError, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
-import { isOverdue, withTimeout } from '../../runtime/with-timeout.ts'
+import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
 import { type MetadataEnvironment, openMetadata } from './metadata.ts'
 import { explainAwsError } from './errors.ts'
 
@@ -179,7 +179,7 @@ function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): 
       if (cause instanceof RollcallError) throw cause
       const server = `${target}${via}`
       if (!signal.aborted) throw networkError(cause, { server, advice: REACHABLE })
-      if (!isOverdue(signal)) throw cause
+      if (!isTimedOut(signal)) throw cause
       throw new RollcallError('timeout', `No response from ${server} within ${timeoutMs} ms. ${REACHABLE}`, { cause })
     }
     throw new RollcallError('bad_answer', `The response from ${target}${via} exceeds ${MAX_BYTES} bytes.`)
@@ -217,6 +217,6 @@ async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T
 
 function abortError(signal: AbortSignal, timedOut: string): unknown {
   const { reason: cause } = signal
-  if (!isOverdue(signal)) return cause
+  if (!isTimedOut(signal)) return cause
   return new RollcallError('timeout', `${timedOut} ${REACHABLE}`, { cause })
 }

@@ -94,8 +94,8 @@ async function findName(name: string, lookup: Lookup): Promise<ParsedResponse> {
 }
 
 /** Whether the name does not exist, which then holds for all types (RFC 8020), or has addresses already and needs no second family. */
-function isLastPart({ members, nobody = [] }: ParsedResponse, { options }: Lookup): boolean {
-  return nobody.some(({ code }) => code === 'dns_nxdomain') || (options.types === undefined && members.length > 0)
+function isLastPart({ members, emptyReasons = [] }: ParsedResponse, { options }: Lookup): boolean {
+  return emptyReasons.some(({ code }) => code === 'dns_nxdomain') || (options.types === undefined && members.length > 0)
 }
 
 async function findMembers(question: DnsQuestion, lookup: Lookup): Promise<ParsedResponse> {

@@ -17,28 +17,28 @@ export async function search(query: string, { names, timeoutMs, find }: SearchOp
   const allEmptyReasons: EmptyReason[] = []
   const warnings: string[] = []
   let failure: RollcallError | undefined
-  let leftMs = timeoutMs
+  let remainingMs = timeoutMs
   for (const [index, name] of names.entries()) {
     // Each name but the last gets half of the remaining time, so that a silent server cannot use it all.
-    const ms = index === names.length - 1 ? leftMs : leftMs / 2
+    const ms = index === names.length - 1 ? remainingMs : remainingMs / 2
     try {
       const found = await find(name, ms)
-      const emptyReasons = found.nobody ?? []
-      const hasRecords = found.members.length > 0 || (found.warnings.length > 0 && emptyReasons.length === 0)
+      const reasonsSoFar = found.emptyReasons ?? []
+      const hasRecords = found.members.length > 0 || (found.warnings.length > 0 && reasonsSoFar.length === 0)
       if (hasRecords) return name === query ? found : { ...found, note: `${query} was found as ${name}` }
-      allEmptyReasons.push(...emptyReasons)
+      allEmptyReasons.push(...reasonsSoFar)
       warnings.push(...found.warnings)
       // The name exists as written, so it is not an abbreviation of another name.
-      if (name === query && emptyReasons.some(({ code }) => code !== 'dns_nxdomain')) break
+      if (name === query && reasonsSoFar.some(({ code }) => code !== 'dns_nxdomain')) break
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error
       failure ??= error
       warnings.push(error.message)
-      if (error.code === 'dns_timeout') leftMs -= ms
+      if (error.code === 'dns_timeout') remainingMs -= ms
     }
   }
   // The name that failed may be the right one, unless another one exists.
   if (failure !== undefined && allEmptyReasons.every(({ code }) => code === 'dns_nxdomain')) throw failure
   const reasons = warnings.length === 0 ? [] : allEmptyReasons.map(({ reason }) => reason)
-  return { members: [], nobody: allEmptyReasons, warnings: [...warnings, ...reasons] }
+  return { members: [], emptyReasons: allEmptyReasons, warnings: [...warnings, ...reasons] }
 }

@@ -6,7 +6,7 @@ import type { Client, DatabaseError } from 'pg'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { cleanError, secretsOf } from '../../core/schema/redact.ts'
-import { findUrlMistake, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
+import { findUrlProblem, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
 import { readCa } from '../../runtime/http/ca.ts'
 import { networkError } from '../../runtime/http/failure.ts'
 import { readPem } from '../../runtime/pem-file.ts'
@@ -61,9 +61,9 @@ export async function connectPostgres(
   options: Pick<PostgresOptions, 'url' | 'caFile'>,
   given: ConnectOptions,
 ): Promise<PostgresConnection> {
-  const mistake = findUrlMistake(options.url)
+  const problem = findUrlProblem(options.url)
   // A registry's URL is not validated with the config, because that would make each Worker larger.
-  if (mistake !== undefined) throw new RollcallError('config', `url: ${mistake}`)
+  if (problem !== undefined) throw new RollcallError('config', `url: ${problem}`)
   const load = await loadPostgres()
   if (options.caFile !== undefined) await readCa(options.caFile)
   const failures: RollcallError[] = []

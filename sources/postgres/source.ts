@@ -104,7 +104,7 @@ function createListener({ options, context, state }: Session, onChange: () => vo
     else if (!isNodeName(payload)) ignore('malformed', payload)
     else {
       const what = nodes.note({ node: payload, status: 'up' }, now())
-      if (what === 'news') onChange()
+      if (what === 'changed') onChange()
       if (what === 'full') ignore('full', payload)
     }
   }

@@ -10,7 +10,7 @@ import { failureWaitMs } from './rate-limit.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 
 /** Queries a source once. It never throws: an error becomes a `failed` observation. */
-export type Look = (signal: AbortSignal) => Promise<Observation>
+export type LookupFunction = (signal: AbortSignal) => Promise<Observation>
 
 /** What each lookup of a source gets, and its deadline. */
 export interface LookupOptions {
@@ -27,7 +27,10 @@ const MAX_HUNG = 4
 const SHORTEST_TTL_MS = 500
 
 /** Wraps a source's `look` in a deadline. A source that ignores its signal fails with `timeout`. */
-export function createLookup(source: Source<unknown>, { options, context, clock, timeoutMs }: LookupOptions): Look {
+export function createLookup(
+  source: Source<unknown>,
+  { options, context, clock, timeoutMs }: LookupOptions,
+): LookupFunction {
   const name = context.source
   let hung = 0
   return async (signal) => {
@@ -100,7 +103,7 @@ export interface PollOptions {
 /**
  * Polls a source: at once, and then every 0.8 to 1.0 of the interval. While the source fails, it backs off by {@link failureWaitMs}.
  */
-export async function* poll(look: Look, options: PollOptions): AsyncGenerator<Observation> {
+export async function* poll(look: LookupFunction, options: PollOptions): AsyncGenerator<Observation> {
   const { intervalMs, ttlMs = () => Infinity, signal, clock } = options
   if (intervalMs === 0) await clock.sleep(Infinity, signal)
   let failures = 0

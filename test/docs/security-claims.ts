@@ -197,7 +197,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { text: '7,000 ms per step', name: 'STEP_TIMEOUT_MS', file: 'beam/socket.ts', test: 'test/beam/handshake.test.ts' },
     {
       text: '256 in progress',
-      name: 'MAX_ARRIVING',
+      name: 'MAX_PENDING_HANDSHAKES',
       file: 'beam/acceptor.ts',
       test: 'test/beam/member-hostile.world.test.ts',
     },

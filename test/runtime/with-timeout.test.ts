@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, it } from 'node:test'
-import { isOverdue, withDeadline, withTimeout } from '../../runtime/with-timeout.ts'
+import { isTimedOut, withDeadline, withTimeout } from '../../runtime/with-timeout.ts'
 
 const LONG_MS = 600_000
 
@@ -40,7 +40,7 @@ describe('work with a time limit', () => {
   it('aborts the signal of the work when the time is over', async () => {
     const reason = await withTimeout({ ms: 1 }, async (limit) => {
       await abortOf(limit)
-      assert.equal(isOverdue(limit), true)
+      assert.equal(isTimedOut(limit), true)
       return limit.reason
     })
     assert.match(String(reason), /^TimeoutError: .* 1 ms/)
@@ -51,7 +51,7 @@ describe('work with a time limit', () => {
     const reason = new Error('of the caller')
     const asked = withTimeout({ ms: LONG_MS, signal: ending.signal }, async (limit) => [
       await abortOf(limit),
-      isOverdue(limit),
+      isTimedOut(limit),
     ])
     ending.abort(reason)
     assert.deepEqual(await asked, [reason, false])

@@ -25,7 +25,7 @@ export interface BrokenSetup {
  * Runs `rollcall doctor` in `directory`. The fault must be its only finding, apart from the agent that is not running.
  * docs/guides/troubleshooting.md must have a row whose first cell has the sign and the code.
  */
-export async function requireRow(
+export async function requireFinding(
   fault: string,
   directory: string,
   { config, env, finding, facts }: BrokenSetup,

@@ -141,7 +141,7 @@ export function createFakeView(given: Partial<HealthView> = {}): HealthView {
     isUp: () => true,
     dialFailures: () => new Map(),
     events: createEvents(createFakeLog),
-    trouble: () => undefined,
+    lastError: () => undefined,
     missing: () => [],
     survey: createFakeSurvey({ at: 0, by: 'a@10.0.0.1', missingConnections: 0, nodes: [] }),
     now: () => 2_000,

@@ -151,12 +151,12 @@ export async function startKubernetesServer({
       over.abort()
     })
     const signal = AbortSignal.any([ended.signal, over.signal])
-    let leftMs = Number(query.timeoutSeconds ?? '1800') * 1_000
-    while (leftMs > 0 && !signal.aborted) {
-      const ms = leftMs > LAST_BOOKMARK_MS ? Math.min(BOOKMARK_MS, leftMs - LAST_BOOKMARK_MS) : leftMs
+    let remainingMs = Number(query.timeoutSeconds ?? '1800') * 1_000
+    while (remainingMs > 0 && !signal.aborted) {
+      const ms = remainingMs > LAST_BOOKMARK_MS ? Math.min(BOOKMARK_MS, remainingMs - LAST_BOOKMARK_MS) : remainingMs
       await clock.sleep(ms, signal)
-      leftMs -= ms
-      if (leftMs > 0 && !signal.aborted && query.allowWatchBookmarks === 'true') bookmark(one)
+      remainingMs -= ms
+      if (remainingMs > 0 && !signal.aborted && query.allowWatchBookmarks === 'true') bookmark(one)
     }
     if (!signal.aborted) response.end()
   }

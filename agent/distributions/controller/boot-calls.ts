@@ -49,7 +49,7 @@ export interface BootCallsOptions {
 interface BootCall extends BootCaller {
   /** What the caller waits for. It completes the sentence "It waited for …". */
   waitsFor: string
-  isOverdue: boolean
+  isTimedOut: boolean
 }
 
 // A node gives up by itself after `net_setuptime`, 7 s by default. This limit is for one that has vanished, or that would wait for minutes.
@@ -162,13 +162,13 @@ export function createBootCalls({ nodes, joins, rules, discoversNames, clock, si
 
   async function reportIfUnlisted(call: BootCall): Promise<void> {
     await clock.sleep(rules.graceMs, signal)
-    call.isOverdue = true
+    call.isTimedOut = true
     if (!signal.aborted && callers.get(call.name) === call && nodes.isInMesh(call.name)) rules.onUnlisted(call.name)
   }
 
   return {
     async hold(caller, gone) {
-      const call: BootCall = { ...caller, waitsFor: 'the first response of the sources', isOverdue: false }
+      const call: BootCall = { ...caller, waitsFor: 'the first response of the sources', isTimedOut: false }
       const startedAt = clock.now()
       const ended = () => ({ node: call.name, waitedMs: clock.now() - startedAt })
       try {
@@ -196,6 +196,7 @@ export function createBootCalls({ nodes, joins, rules, discoversNames, clock, si
 
     keeps: (node) => callers.has(node),
     isHeld: (node) => held.has(node),
-    unlisted: () => [...callers].flatMap(([node, { isOverdue }]) => (isOverdue && nodes.isInMesh(node) ? [node] : [])),
+    unlisted: () =>
+      [...callers].flatMap(([node, { isTimedOut }]) => (isTimedOut && nodes.isInMesh(node) ? [node] : [])),
   }
 }

@@ -92,7 +92,7 @@ function createGroupJoins(
     if (group.mesh().size < 2) await nodes.settle(() => !group.isOpening(), GLOBAL_MS, START_MS)
     await nodes.settle(() => !group.isOpening() && !nodes.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
     arrivals.clear()
-    await Promise.all(Array.from(views.values(), (node) => node.requireAnswer(signal)))
+    await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
   }
 
   function step(): void {

@@ -57,7 +57,7 @@ export function createPairs(group: WatchedGroup, { clock, signal }: { clock: Clo
       if (step === undefined) return record(a, b, undefined)
       if (!causes.has(step)) causes.set(step, explainStep(step, ends.from, ends.to))
     }
-    await Promise.all(before.map(async (view) => await view?.requireAnswer(signal)))
+    await Promise.all(before.map(async (view) => await view?.requireResponse(signal)))
     const isSame = views.get(a) === before[0] && views.get(b) === before[1]
     return isSame ? record(a, b, [...causes.values()].join(' ')) : 'unknown'
   }

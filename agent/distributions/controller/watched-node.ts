@@ -36,7 +36,7 @@ export interface WatchedNode extends JoinView {
   /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within `timeoutMs`. */
   refresh(timeoutMs: number): Promise<void>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
-  requireAnswer(signal: AbortSignal): Promise<void>
+  requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */
   setListed(isListed: boolean): void
   /** Whether the sources of another controller list the node. The result is correct only for the owner. */
@@ -129,7 +129,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       await leaveMesh(connection, { members, clock, signal: callSignal, syncMs })
     },
     refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
-    async requireAnswer(callSignal) {
+    async requireResponse(callSignal) {
       // The request of net_adm:ping/1. A node whose net_kernel is blocked accepts no connection.
       const ping = tuple(atom('is_auth'), atom(connection.self.name))
       const kernel = callServer(connection, { node, name: 'net_kernel' }, ping, {

@@ -4,7 +4,7 @@ import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { isOverdue, withTimeout } from '../../../runtime/with-timeout.ts'
+import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import type { Views } from './cluster-view.ts'
 import { type Connector, isRefusal, type NodeAddress } from './connector.ts'
 import { type Attempts, createWatchedGroup, type Failure, type GroupState, type WatchedGroup } from './watched-group.ts'
@@ -169,9 +169,9 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
       noteChange()
       return watched
     } catch (thrown) {
-      if (callSignal.aborted && !isOverdue(callSignal)) throw thrown
+      if (callSignal.aborted && !isTimedOut(callSignal)) throw thrown
       if (!entry.forgotten.signal.aborted) regroup(node, entry)
-      const error = isOverdue(callSignal) ? new RollcallError('timeout', `${node} did not respond in time.`) : thrown
+      const error = isTimedOut(callSignal) ? new RollcallError('timeout', `${node} did not respond in time.`) : thrown
       const before = entry.failure
       entry.failure = { ...describeError(error), isRefusal: isRefusal(error) }
       if (before?.isRefusal !== entry.failure.isRefusal) noteChange()
@@ -283,10 +283,10 @@ export function createWatchedNodes(options: WatchedNodesOptions): WatchedNodes {
     async settle(isDone, quietMs, maxMs = Infinity) {
       const endsAt = clock.now() + maxMs
       while (!isDone() && !signal.aborted) {
-        const leftMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
-        if (leftMs <= 0) return
+        const remainingMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
+        if (remainingMs <= 0) return
         changed ??= new AbortController()
-        await clock.sleep(leftMs, changed.signal)
+        await clock.sleep(remainingMs, changed.signal)
         await clock.sleep(DEBOUNCE_MS, signal)
       }
     },

@@ -48,7 +48,7 @@ function certificateFault(socket: Duplex, host: string): string | undefined {
 }
 
 /** The error for a peer with a short name when this node has a long one, or the other way round. */
-export function otherKind(self: NodeName, peer: NodeName): RollcallError {
+export function nameKindMismatch(self: NodeName, peer: NodeName): RollcallError {
   const [long, short] = isLongName(self) ? [self, peer] : [peer, self]
   return new RollcallError(
     'name_kind_mismatch',
@@ -76,7 +76,7 @@ export function createDiagnosis(
   const remembered = new Map<NodeName, { port: number; error: RollcallError }>()
 
   async function find(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
-    if (isLongName(peer) !== isLongName(self)) return otherKind(self, peer)
+    if (isLongName(peer) !== isLongName(self)) return nameKindMismatch(self, peer)
     try {
       const epmd = { host: hostOf(peer), port: epmdPort, signal, timeoutMs: STEP_MS }
       const port = configuredPort ?? (await lookUpPort(basenameOf(peer), epmd))

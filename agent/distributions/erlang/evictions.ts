@@ -40,10 +40,10 @@ export function createEvictions(): Evictions {
 
     refusal(node, now) {
       const { at, waitMs, undone } = evictions.get(node) ?? { at: 0, waitMs: 0, undone: false }
-      const leftMs = at + waitMs - now
-      if (!undone || leftMs <= 0) return undefined
-      const message = `Another node reconnected ${node} after its removal. The next removal is in ${Math.ceil(leftMs / 1_000)} s. Check that all agents query the same sources.`
-      return new RollcallError('eviction_undone', message, { retryAfterMs: leftMs })
+      const remainingMs = at + waitMs - now
+      if (!undone || remainingMs <= 0) return undefined
+      const message = `Another node reconnected ${node} after its removal. The next removal is in ${Math.ceil(remainingMs / 1_000)} s. Check that all agents query the same sources.`
+      return new RollcallError('eviction_undone', message, { retryAfterMs: remainingMs })
     },
   }
 }

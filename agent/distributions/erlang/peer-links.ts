@@ -15,6 +15,6 @@ export function namesOf(term: Term | undefined): NodeName[] {
 }
 
 /** The result for a node that cannot be asked for its connections, because `self` is not connected to it. */
-export function notLinked(self: NodeName, node: NodeName): PeerLinks {
+export function notConnectedError(self: NodeName, node: NodeName): PeerLinks {
   return { code: 'not_connected', message: `${self} is not connected to ${node}.` }
 }

@@ -15,7 +15,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { NodeDistribution } from '../distribution.ts'
-import { namesOf, notLinked, type PeerLinks } from '../erlang/peer-links.ts'
+import { namesOf, notConnectedError, type PeerLinks } from '../erlang/peer-links.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
@@ -49,7 +49,7 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createBeamDistribution(config: BeamConfig, seams: SidecarSeams): NodeDistribution {
+export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const names = sidecarNames(config, self)
   const identity = createIdentity(names, log)
@@ -157,7 +157,7 @@ export function createBeamDistribution(config: BeamConfig, seams: SidecarSeams):
       throw new RollcallError('list_malformed', message)
     }
     const byNode = new Map(asked.map((node, index) => [node, readLinks(node, results[index])]))
-    return nodes.map((node) => byNode.get(node) ?? notLinked(self, node))
+    return nodes.map((node) => byNode.get(node) ?? notConnectedError(self, node))
   }
 
   return {

@@ -4,7 +4,7 @@ import type { Observation } from '../../../core/model/member.ts'
 import {
   type ConsulOptions,
   consulOptionsSchema,
-  type HealthQuestion,
+  type HealthQuery,
   healthPath,
   readHealth,
   readIndex,
@@ -155,7 +155,7 @@ async function* watchDatacenter(datacenter: string | undefined, request: HealthR
 }
 
 async function queryHealth(
-  { datacenter, since }: HealthQuestion,
+  { datacenter, since }: HealthQuery,
   { options, context, clock }: HealthRequest,
 ): Promise<HealthResult> {
   const basename = basenameFor(options.basename, context)
@@ -188,7 +188,9 @@ async function queryHealth(
   return {
     members,
     warnings: [...warnings, ...[hidden, stale].filter((each) => each !== undefined)],
-    nobody: [{ reason: `no ${options.health === 'any' ? '' : 'passing '}instance of ${options.service}${where}` }],
+    emptyReasons: [
+      { reason: `no ${options.health === 'any' ? '' : 'passing '}instance of ${options.service}${where}` },
+    ],
     tookMs: response.receivedAt - response.sentAt,
     index: readIndex(response.headers.get('x-consul-index')),
   }

@@ -31,20 +31,21 @@ const LEAVE_DATAGRAMS = 3
 const LEAVE_PAUSE_MS = 50
 const REASON = 'gossip lists only nodes that send heartbeats, and a silent node may still be running'
 
-const WARNINGS: Record<Exclude<DropReason, 'other_cluster'> | 'skewed' | 'unproven' | 'full' | 'flood', string> = {
-  plain: 'ignoring gossip without a secret: give the sender the secret',
-  sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
-  other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
-  other_wire: 'ignoring gossip in the other wire format: give all nodes the same wire',
-  other_version: 'ignoring gossip in another version of the protocol: run the same rollcall version on all nodes',
-  undistributed: 'ignoring gossip from nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
-  malformed:
-    'ignoring a datagram that is not gossip or has an invalid node name: another program may be using the port',
-  skewed: 'ignoring gossip from a node whose clock differs by more than 5 minutes: synchronize both clocks with NTP',
-  unproven: 'ignoring a leave notice without a secret, because any host could send it: set a secret',
-  full: 'too many nodes gossip, ignoring new ones: set a secret, or give each cluster its own port',
-  flood: 'too many datagrams, dropping them until the next heartbeat: find the program that floods the port',
-}
+const WARNINGS: Record<Exclude<DropReason, 'other_cluster'> | 'skewed' | 'unauthenticated' | 'full' | 'flood', string> =
+  {
+    plain: 'ignoring gossip without a secret: give the sender the secret',
+    sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
+    other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
+    other_wire: 'ignoring gossip in the other wire format: give all nodes the same wire',
+    other_version: 'ignoring gossip in another version of the protocol: run the same rollcall version on all nodes',
+    undistributed: 'ignoring gossip from nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
+    malformed:
+      'ignoring a datagram that is not gossip or has an invalid node name: another program may be using the port',
+    skewed: 'ignoring gossip from a node whose clock differs by more than 5 minutes: synchronize both clocks with NTP',
+    unauthenticated: 'ignoring a leave notice without a secret, because any host could send it: set a secret',
+    full: 'too many nodes gossip, ignoring new ones: set a secret, or give each cluster its own port',
+    flood: 'too many datagrams, dropping them until the next heartbeat: find the program that floods the port',
+  }
 
 /** What a source keeps from one watch to the next. */
 interface GossipState {
@@ -122,8 +123,8 @@ function createListener(gossip: Gossip, onChange: () => void): HeartbeatListener
     const { node } = heartbeat
     if (node === self) return channel.noteEcho(from)
     const what = nodes.note(heartbeat, now())
-    if (what === 'news') onChange()
-    if (what === 'full' || what === 'unproven') warnOnce(what, from, { node })
+    if (what === 'changed') onChange()
+    if (what === 'full' || what === 'unauthenticated') warnOnce(what, from, { node })
     if (what === 'skewed') warnOnce(what, from, { node, aheadMs: aheadMs(heartbeat, now()) })
   }
 

@@ -70,8 +70,8 @@ export function createRollcallWire({
       const parsed = parseHeartbeat(body.toString())
       if (parsed === undefined) return { refused: 'malformed' }
       if (parsed.cluster !== cluster) return { refused: 'other_cluster' }
-      const { stamp, ...unproven } = parsed.heartbeat
-      return { heartbeat: key === undefined ? unproven : { ...unproven, stamp } }
+      const { stamp, ...unauthenticated } = parsed.heartbeat
+      return { heartbeat: key === undefined ? unauthenticated : { ...unauthenticated, stamp } }
     },
   }
 }

@@ -1,5 +1,10 @@
 import { RollcallError } from '../../../core/common/error.ts'
-import { membersOf, type Naming, type ObjectReading, readObject } from '../../../core/sources/kubernetes-members.ts'
+import {
+  membersOf,
+  type KubernetesNaming,
+  type ObjectReading,
+  readObject,
+} from '../../../core/sources/kubernetes-members.ts'
 import { type Outcome, outcomeOf } from '../../../core/sources/outcome.ts'
 
 /** The objects that the API server lists now, as nodes. */
@@ -15,7 +20,7 @@ export interface ObjectStore {
 const MAX_ENTRIES = 50_000
 
 /** Creates an empty store. */
-export function createObjectStore(naming: Naming): ObjectStore {
+export function createObjectStore(naming: KubernetesNaming): ObjectStore {
   const readings = new Map<string, ObjectReading>()
   let entries = 0
   let result: Outcome | undefined

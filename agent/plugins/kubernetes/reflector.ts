@@ -3,7 +3,7 @@
 // like a quiet one. After two bookmark periods of silence the objects are listed again.
 import { RollcallError } from '../../../core/common/error.ts'
 import { excerpt } from '../../../core/common/excerpt.ts'
-import type { Naming } from '../../../core/sources/kubernetes-members.ts'
+import type { KubernetesNaming } from '../../../core/sources/kubernetes-members.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter } from '../../../runtime/clock.ts'
 import { withDeadline, withTimeout } from '../../../runtime/with-timeout.ts'
@@ -13,7 +13,7 @@ import { createObjectStore, type ObjectStore } from './object-store.ts'
 /** What is needed to list and watch one resource. */
 export interface Reflector {
   readonly api: Api
-  readonly naming: Naming
+  readonly naming: KubernetesNaming
   readonly context: SourceContext
   readonly clock: Clock
 }
@@ -40,7 +40,7 @@ export interface Cursor {
   /** Empty before the first list. */
   resourceVersion: string
   /** When the API server last showed that the objects are up to date, in ms since the Unix epoch. */
-  provenAt: number
+  confirmedAt: number
 }
 
 /** A watch that keeps objects up to date. */
@@ -66,7 +66,7 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
   let failure: RollcallError | undefined
 
   /** How long to wait for the next event, in ms. Never longer than two bookmark periods, even if the clock was set back. */
-  const idleLimitMs = () => Math.min(2 * BOOKMARK_MS, cursor.provenAt + 2 * BOOKMARK_MS - now())
+  const idleLimitMs = () => Math.min(2 * BOOKMARK_MS, cursor.confirmedAt + 2 * BOOKMARK_MS - now())
 
   async function read(child: AbortSignal): Promise<void> {
     const query = { resourceVersion: cursor.resourceVersion, timeoutSeconds: String(seconds) }
@@ -84,7 +84,7 @@ export async function watchOnce({ api, context, clock }: Reflector, watching: Wa
       if (event.type === 'set') objects.set(event.object)
       if (event.type === 'deleted') objects.delete(event.name)
       cursor.resourceVersion = event.resourceVersion
-      cursor.provenAt = now()
+      cursor.confirmedAt = now()
       hasEvents = true
       confirm()
     }

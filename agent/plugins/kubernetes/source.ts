@@ -144,7 +144,7 @@ async function followFrom(
   // Two observations within one ms need different times.
   const stamp = () => (at = Math.max(at + 1, now()))
   let reflector: Reflector | undefined
-  const cursor: Cursor = { resourceVersion: '', provenAt: -Infinity }
+  const cursor: Cursor = { resourceVersion: '', confirmedAt: -Infinity }
   let failures = 0
   let hadListed: boolean | undefined
   while (!signal.aborted) {
@@ -157,7 +157,7 @@ async function followFrom(
     } catch (thrown) {
       if (signal.aborted) break
       if (!(thrown instanceof RollcallError)) throw thrown
-      if (reflector !== undefined && isForbidden(thrown) && cursor.provenAt >= startedAt) {
+      if (reflector !== undefined && isForbidden(thrown) && cursor.confirmedAt >= startedAt) {
         if (!isPolling) emitEvent(log, { type: REFUSED, source }, describeWatchForbidden(reflector))
         isPolling = true
         await clock.sleep(jitter(intervalMs, clock), signal)
@@ -168,7 +168,7 @@ async function followFrom(
       queue.fail({ source, at: stamp(), outcome: 'failed', error })
     }
     // A successful list does not end the backoff, because the watch after it may fail each time. But after an outage it starts anew.
-    const hasListed = cursor.provenAt >= startedAt
+    const hasListed = cursor.confirmedAt >= startedAt
     failures = hasListed !== hadListed || now() - startedAt > MAX_LISTED_MS ? 0 : failures + 1
     hadListed = hasListed
     const maxMs = hasListed ? MAX_LISTED_MS : MAX_MS
@@ -194,7 +194,7 @@ async function listAndWatch(
     emitEvent(context.log, { type: 'source_went_back', source }, reason)
     return reason
   }
-  cursor.provenAt = listedAt
+  cursor.confirmedAt = listedAt
   const publish = (at: number) => queue.publish(() => ({ source, at, holdsMs: BOOKMARK_MS, ...objects.read() }))
   publish(listedAt)
 

@@ -1,12 +1,12 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
-import { isApart, type PeerCondition, type PeerReport } from '../../loop/peer-states.ts'
+import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../loop/peer-states.ts'
 import { describeRemoval } from '../../status/plan-reasons.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
 
 // What needs an operator comes first.
-const GROUPS: readonly (readonly [PeerCondition, kind: string, title: string])[] = [
+const GROUPS: readonly (readonly [PeerConnectionState, kind: string, title: string])[] = [
   ['refused', 'bad', 'Refused until the configuration changes'],
   ['backoff', 'wait', 'Waiting for the next dial'],
   ['dialling', 'wait', 'Being dialled'],
@@ -21,7 +21,7 @@ const MAX_FOUND = 50
 
 /** Names the pairs that cannot connect to each other. Undefined if there is none. */
 export function listPairs(peers: readonly PeerReport[], now: number): Html | undefined {
-  const apart = peers.filter(isApart)
+  const apart = peers.filter(isInUnreachablePair)
   if (apart.length === 0) return undefined
   return html`<section data-key="pairs"><h2>Unreachable pairs</h2>
 <ul class="rows">${apart.slice(0, MAX_OPEN).map((peer) => html`<li data-key="${peer.node}"><b class="bad">${peer.node}</b>${describeAbsence(peer, now)}<p>${peer.lastError?.message}</p></li>`)}</ul>
@@ -62,7 +62,7 @@ export function listPeers(peers: readonly PeerReport[], now: number): Html {
     const group = peers.filter(({ state }) => state === condition)
     if (group.length === 0) return undefined
     // The messages of one code differ only in names and addresses. Those of pairs have their own section.
-    const causes = Map.groupBy(group, (peer) => (isApart(peer) ? undefined : peer.lastError?.code))
+    const causes = Map.groupBy(group, (peer) => (isInUnreachablePair(peer) ? undefined : peer.lastError?.code))
     const plain = causes.get(undefined) ?? []
     causes.delete(undefined)
     return html`<details data-key="${condition}"${(!['connected', 'not_chosen'].includes(condition) || group.length <= MAX_OPEN) && html` open`}>

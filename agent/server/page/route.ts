@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import { describeError } from '../../../core/common/error.ts'
 import { ASSETS } from '../../../runtime/page/assets.ts'
 import { html } from '../../../runtime/page/html.ts'
-import { askForToken, PAGE_HEADERS, renderPage } from '../../../runtime/page/page.ts'
+import { tokenForm, PAGE_HEADERS, renderPage } from '../../../runtime/page/page.ts'
 import { type AgentResponse, json } from '../respond.ts'
 import type { HealthView } from '../../status/metrics.ts'
 import type { MeshReport, Survey } from '../../loop/survey.ts'
@@ -54,7 +54,7 @@ export async function servePage(
     return pageResponse(403, 'rollcall', advice)
   }
   const refusal = reader === 'wrong-token' ? 'This token does not match agent.token.' : undefined
-  return pageResponse(401, 'rollcall', askForToken(refusal))
+  return pageResponse(401, 'rollcall', tokenForm(refusal))
 }
 
 function pageResponse(

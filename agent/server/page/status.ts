@@ -97,7 +97,7 @@ function describeHealth(view: HealthView, labels: typeof NODE_LABELS, peers: rea
   if (causes.length > 0) {
     return html`<p class="bad">${labels.unready}</p><ul class="causes">${causes.map((cause) => html`<li>${cause}</li>`)}</ul>`
   }
-  const error = view.trouble()
+  const error = view.lastError()
   if (error !== undefined) return html`<p class="bad">The plan is out of date: ${error.message}</p>`
   if (view.plan()?.paused) {
     return html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`

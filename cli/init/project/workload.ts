@@ -58,7 +58,7 @@ function documentsIn({ file, text }: ProjectFile, files: ProjectFiles): YamlDocu
   const options = {
     fail: () => skip(invalid),
     exceed: (_offset: unknown, limit: string) => skip(`it has ${limit}`),
-    placeAt: () => ({ line: 1, column: 1 }),
+    positionAt: () => ({ line: 1, column: 1 }),
   }
   const documents: YamlDocument[] = []
   unlessSkipped(() => {

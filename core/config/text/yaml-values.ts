@@ -10,7 +10,7 @@ const MAX_CHARACTERS = 32 * 1024 * 1024
 
 /** The text of a document. */
 export interface YamlText extends Pick<YamlOptions, 'exceed'> {
-  readonly placeAt: (offset: number) => TextPosition
+  readonly positionAt: (offset: number) => TextPosition
   /** Throws the error for a problem at an offset in the text. */
   readonly fail: (offset: number, what: string) => never
 }
@@ -31,7 +31,7 @@ type PositionedEntries = Map<
  * Converts a parsed document to plain values, applies merge keys (`<<`), and records positions. It reads each node once, whereas the library
  * compares each key with all others and searches all anchors for each alias.
  */
-export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlText): unknown {
+export function valuesOf(document: Node | null, { positionAt, fail, exceed }: YamlText): unknown {
   // The last anchor with a name counts. It has no value while that is being read.
   const anchors = new Map<string, (Size & { readonly value: unknown }) | undefined>()
   const known = new Map<unknown, PositionedEntries>()
@@ -114,7 +114,7 @@ export function valuesOf(document: Node | null, { placeAt, fail, exceed }: YamlT
     recordPositions(value, (key, part) => {
       const { offset, keyOffset = offset } = entries.get(key as string | number) ?? {}
       const at = part === 'key' ? keyOffset : offset
-      return at === undefined ? undefined : placeAt(at)
+      return at === undefined ? undefined : positionAt(at)
     })
     return value
   }

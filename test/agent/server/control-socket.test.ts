@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test'
 import { type Controls, serveControl } from '../../../agent/server/control-socket.ts'
 import { addressOf, type ControlCommand, sendCommand } from '../../../agent/server/control-client.ts'
 import { describeDiscovery } from '../../../cli/commands/control.ts'
-import { explain } from '../../../cli/shared/print-error.ts'
+import { printError } from '../../../cli/shared/print-error.ts'
 import { createAgent } from '../../../agent/index.ts'
 import { controlPathOf } from '../../../core/config/control-path.ts'
 import { AnyCodeError, RollcallError } from '../../../core/common/error.ts'
@@ -189,7 +189,7 @@ test('discover prints each node, and each failure with what it is about', () => 
 test('an unexpected error is a bug, with its stack on demand', (t) => {
   const written: string[] = []
   t.mock.method(process.stderr, 'write', (text: string) => written.push(text) > 0)
-  const said = (error: unknown, options = {}) => [explain(error, options), written.splice(0).join('')]
+  const said = (error: unknown, options = {}) => [printError(error, options), written.splice(0).join('')]
   for (const [thrown, fact] of [
     [new TypeError('x is not y'), /x is not y/],
     ['a word', /a word/],

@@ -171,7 +171,7 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
   assert.match(JSON.parse(body).detail, /not listed the connections yet/)
 
   const error = { code: 'epmd_unreachable', message: 'Cannot reach epmd at 127.0.0.1 (ECONNREFUSED).' }
-  const { url } = await setUp(t, { plan: () => undefined, trouble: () => error })
+  const { url } = await setUp(t, { plan: () => undefined, lastError: () => error })
   const told = JSON.parse((await ask(`${url}/v1/plan`)).body)
   assert.deepEqual([told.code, told.error], ['no_plan_yet', error])
   assert.ok(told.detail.includes(error.message), told.detail)
@@ -179,7 +179,7 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
 
 test('an outdated plan says why it is outdated', async (t) => {
   const error = { code: 'closed', message: 'The node closed the connection.' }
-  const { url } = await setUp(t, { trouble: () => error })
+  const { url } = await setUp(t, { lastError: () => error })
   const { status, body } = await ask(`${url}/v1/plan`)
   assert.deepEqual([status, JSON.parse(body).error], [200, error])
 })

@@ -107,15 +107,15 @@ test('a person sees the peers without a connection first, and how long ago every
 })
 
 test('the status says why the plan is out of date', () => {
-  const trouble = { code: 'plan_failed', message: 'No plan.' }
-  const shown = (given: typeof trouble | undefined) => statusOf({ ...viewOf({ count: 3 }), trouble: () => given })
-  assert.deepEqual(shown(trouble).error, trouble)
+  const lastError = { code: 'plan_failed', message: 'No plan.' }
+  const shown = (given: typeof lastError | undefined) => statusOf({ ...viewOf({ count: 3 }), lastError: () => given })
+  assert.deepEqual(shown(lastError).error, lastError)
   assert.ok(!('error' in shown(undefined)))
 })
 
 test('a topology named like an error code does not hide that error, and old connections are not counted', () => {
   const error = { code: 'timeout', message: 'the node hangs' }
-  const view = { ...viewOf({ count: 3 }), trouble: () => error, missing: () => ['timeout: the node hangs'] }
+  const view = { ...viewOf({ count: 3 }), lastError: () => error, missing: () => ['timeout: the node hangs'] }
   const status = statusOf({ ...view, causes: () => [{ message: 'timeout: the node hangs' }] })
   const lines = describeStatus({ ...status, topologies: { timeout: { formed: true, sources: {} } } })
   assert.match(lines.join('\n'), /^.*not ready, connections unknown\n {2}timeout: the node hangs\n\n.*last known state/)

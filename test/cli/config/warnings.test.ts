@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
 import { config, resolveConfig } from '../../../cli/config/config.ts'
-import { examine } from '../../../cli/doctor/doctor.ts'
+import { runChecks } from '../../../cli/doctor/doctor.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
@@ -77,7 +77,7 @@ test('rollcall config --json rejects a topology whose sources are not a list', a
 })
 
 test('doctor has a warning among the checks of the config', async (t) => {
-  const checks = examine({ config: await fileWith(t, BARE) }, () => undefined)
+  const checks = runChecks({ config: await fileWith(t, BARE) }, () => undefined)
   for await (const { results } of checks) {
     const warnings = results.filter(({ status }) => status === 'warning')
     assert.deepEqual(

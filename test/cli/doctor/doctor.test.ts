@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { examine } from '../../../cli/doctor/doctor.ts'
+import { runChecks } from '../../../cli/doctor/doctor.ts'
 import { checkAgent } from '../../../cli/doctor/agent.ts'
 import type { CheckResult } from '../../../cli/doctor/check.ts'
 import { describeClocks } from '../../../cli/doctor/clock.ts'
@@ -172,7 +172,7 @@ test('doctor goes on to the sources if one cannot be opened, and says why', asyn
   const config = { node: SELF, distribution, topologies: { web: { sources: [{ './missing.ts': {} }] } } }
   await writeFile(join(directory, 'rollcall.yaml'), JSON.stringify(config))
   const groups = new Map<string, readonly CheckResult[]>()
-  for await (const { group, results } of examine({ config: join(directory, 'rollcall.yaml') }, () => undefined))
+  for await (const { group, results } of runChecks({ config: join(directory, 'rollcall.yaml') }, () => undefined))
     groups.set(group, results)
   assert.deepEqual([...groups.keys()], ['config', 'agent', 'node', 'sources'])
   assert.match(groups.get('sources')?.[0]?.message ?? '', /missing\.ts.*ENOENT/)

@@ -14,7 +14,7 @@ import { serveEpmd } from '../../../beam/epmd/server.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { startKubernetesServer } from '../../support/kubernetes-server.ts'
-import { type BrokenSetup, requireRow } from '../../support/broken-setup.ts'
+import { type BrokenSetup, requireFinding } from '../../support/broken-setup.ts'
 import { runCli, temporaryFolder } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 
@@ -257,7 +257,7 @@ describe('rollcall doctor reports each fault with a code that docs/guides/troubl
     it(fault, async (t) => {
       const directory = await temporaryFolder()
       t.after(() => directory.remove())
-      await requireRow(fault, directory.path, await prepare(t, directory.path))
+      await requireFinding(fault, directory.path, await prepare(t, directory.path))
     })
   }
 })

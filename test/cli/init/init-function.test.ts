@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { checkWorker, type WorkerSettings } from '../../../cli/deploy/index.ts'
-import type { ProjectConfig } from '../../../cli/init/function-folder.ts'
+import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
 import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
 import tools from '../../package.json' with { type: 'json' }

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { parse } from 'yaml'
-import { type InitPlatform, firstFiles } from '../../../cli/init/platform.ts'
+import { type InitPlatform, generateInitFiles } from '../../../cli/init/platform.ts'
 import { type Config, parseConfig } from '../../../core/config/config.ts'
 import { announce } from '../../../beam/epmd/client.ts'
 import { serveEpmd } from '../../../beam/epmd/server.ts'
@@ -42,8 +42,8 @@ async function init(
     await writeFile(join(directory.path, name), text)
   }
   const variables = { ERL_EPMD_PORT: String(await freePort()), ...env }
-  const { files, notes, next } = await firstFiles(place, {
-    folder: directory.path,
+  const { files, notes, next } = await generateInitFiles(place, {
+    directory: directory.path,
     env: variables,
     pack: async () => ARCHIVE,
   })

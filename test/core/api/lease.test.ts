@@ -3,9 +3,9 @@ import { describe, test } from 'node:test'
 import fc from 'fast-check'
 import {
   claim,
-  isForgotten,
+  isDeletable,
   type Lease,
-  leftMs,
+  remainingMs,
   listLeases,
   type RegistryClock,
   release,
@@ -34,7 +34,7 @@ function store(startedAt = 1_000_000) {
     remove: (node: string, id: string) => keep(node, release({ node, id }, leases.get(node), at())),
     list: () => listLeases(leases.values(), at()),
     names: () => listLeases(leases.values(), at()).members.map(({ node, status }) => `${node} ${status}`),
-    left: (node: string) => leftMs(leases.get(node) as Lease, at()),
+    left: (node: string) => remainingMs(leases.get(node) as Lease, at()),
     writes: () => writes,
   }
 }
@@ -220,8 +220,8 @@ test('an ended lease is stored for one lease more, because the clocks of instanc
   const { write } = claim({ node: 'a@h', id: 'one' }, undefined, { clock, now: 0, ttlMs: TTL })
   const lease = write?.lease as Lease
   const later = { ...clock, lastWriteAt: 60_000 }
-  assert.equal(isForgotten(lease, { clock: later, now: 59_999, ttlMs: TTL }), false)
-  assert.equal(isForgotten(lease, { clock: later, now: 60_000, ttlMs: TTL }), true)
+  assert.equal(isDeletable(lease, { clock: later, now: 59_999, ttlMs: TTL }), false)
+  assert.equal(isDeletable(lease, { clock: later, now: 60_000, ttlMs: TTL }), true)
 })
 
 test('a day without a write extends the stored clock by one lease, since functions of earlier versions add all of it', () => {

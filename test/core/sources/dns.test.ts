@@ -166,8 +166,8 @@ describe('a response', () => {
   ]
   for (const [how, question, packet, code, reason] of silences) {
     test(`with ${how} means no node, and the reason has the name, the question and the server`, () => {
-      const { hosts, nobody } = readResponse(question, message(question, packet), SERVER)
-      assert.deepEqual({ hosts, nobody }, { hosts: [], nobody: [{ code, reason }] })
+      const { hosts, emptyReasons } = readResponse(question, message(question, packet), SERVER)
+      assert.deepEqual({ hosts, emptyReasons }, { hosts: [], emptyReasons: [{ code, reason }] })
     })
   }
 })

@@ -127,8 +127,8 @@ describe('the list of heard nodes', () => {
 
   test('has the nodes in the order in which they were heard, and reports which heartbeats change the list', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
-    assert.equal(nodes.note(heartbeat('b@h', NOW), NOW), 'news')
-    assert.equal(nodes.note(heartbeat('a@h', NOW), NOW), 'news')
+    assert.equal(nodes.note(heartbeat('b@h', NOW), NOW), 'changed')
+    assert.equal(nodes.note(heartbeat('a@h', NOW), NOW), 'changed')
     assert.equal(nodes.note(heartbeat('b@h', NOW + 1), NOW + 1), 'known')
     assert.deepEqual(names(nodes, NOW + 1), ['b@h', 'a@h'])
   })
@@ -140,15 +140,15 @@ describe('the list of heard nodes', () => {
     assert.equal(nodes.note(heartbeat('a@h', NOW, 0, 'leaving'), NOW), 'old')
     assert.equal(nodes.note(heartbeat('a@h', NOW - 1, 5, 'leaving'), NOW), 'old')
     assert.deepEqual(names(nodes, NOW), ['a@h'])
-    assert.equal(nodes.note(heartbeat('a@h', NOW, 2, 'leaving'), NOW), 'news')
+    assert.equal(nodes.note(heartbeat('a@h', NOW, 2, 'leaving'), NOW), 'changed')
   })
 
   test('notices that a node leaves, and that it comes back', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
     nodes.note(heartbeat('a@h', NOW), NOW)
-    assert.equal(nodes.note(heartbeat('a@h', NOW + 1, 0, 'leaving'), NOW), 'news')
+    assert.equal(nodes.note(heartbeat('a@h', NOW + 1, 0, 'leaving'), NOW), 'changed')
     assert.deepEqual(names(nodes, NOW), ['a@h leaving'])
-    assert.equal(nodes.note(heartbeat('a@h', NOW + 2), NOW), 'news')
+    assert.equal(nodes.note(heartbeat('a@h', NOW + 2), NOW), 'changed')
     assert.deepEqual(names(nodes, NOW), ['a@h'])
   })
 
@@ -158,7 +158,7 @@ describe('the list of heard nodes', () => {
     assert.deepEqual(names(nodes, NOW + 59_999), ['a@h'])
     assert.deepEqual(names(nodes, NOW + 60_000), [])
     nodes.sweep(NOW + 60_000)
-    assert.equal(nodes.note(heartbeat('a@h', NOW + 60_001), NOW + 60_001), 'news')
+    assert.equal(nodes.note(heartbeat('a@h', NOW + 60_001), NOW + 60_001), 'changed')
   })
 
   test('accepts the leave of a node only once, for as long as it could be replayed', () => {
@@ -173,10 +173,10 @@ describe('the list of heard nodes', () => {
 
   test('has no node that leaves because of a heartbeat without a stamp, known or not', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
-    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW), 'unproven')
+    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW), 'unauthenticated')
     assert.deepEqual(names(nodes, NOW), [])
     nodes.note({ node: 'a@h', status: 'up' }, NOW)
-    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW + 1), 'unproven')
+    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW + 1), 'unauthenticated')
     assert.deepEqual(names(nodes, NOW + 1), ['a@h'])
   })
 
@@ -201,8 +201,8 @@ describe('the list of heard nodes', () => {
 
   test('ignores a node whose clock differs by more than the tolerance, in either direction', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
-    assert.equal(nodes.note(heartbeat('a@h', NOW + CLOCK_TOLERANCE_MS), NOW), 'news')
-    assert.equal(nodes.note(heartbeat('b@h', NOW - CLOCK_TOLERANCE_MS), NOW), 'news')
+    assert.equal(nodes.note(heartbeat('a@h', NOW + CLOCK_TOLERANCE_MS), NOW), 'changed')
+    assert.equal(nodes.note(heartbeat('b@h', NOW - CLOCK_TOLERANCE_MS), NOW), 'changed')
     assert.equal(nodes.note(heartbeat('c@h', NOW + CLOCK_TOLERANCE_MS + 1), NOW), 'skewed')
     assert.equal(nodes.note(heartbeat('d@h', NOW - CLOCK_TOLERANCE_MS - 1), NOW), 'skewed')
     assert.deepEqual(names(nodes, NOW), ['a@h', 'b@h'])
@@ -210,16 +210,16 @@ describe('the list of heard nodes', () => {
 
   test('accepts a heartbeat without a stamp each time, and forgets the node when it is no longer listed', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000, limit: 1 })
-    assert.equal(nodes.note({ node: 'a@h', status: 'up' }, NOW), 'news')
+    assert.equal(nodes.note({ node: 'a@h', status: 'up' }, NOW), 'changed')
     assert.equal(nodes.note({ node: 'a@h', status: 'up' }, NOW + 1), 'known')
     nodes.sweep(NOW + 60_001)
-    assert.equal(nodes.note({ node: 'b@h', status: 'up' }, NOW + 60_001), 'news')
+    assert.equal(nodes.note({ node: 'b@h', status: 'up' }, NOW + 60_001), 'changed')
   })
 
   test('has room for 20,000 nodes', () => {
     const nodes = createHeartbeatTable({ heardMs: 60_000 })
     const results = Array.from({ length: 20_001 }, (_, index) => nodes.note(heartbeat(`n${index}@h`, NOW), NOW))
-    assert.deepEqual([results.at(-2), results.at(-1)], ['news', 'full'])
+    assert.deepEqual([results.at(-2), results.at(-1)], ['changed', 'full'])
   })
 
   test('accepts no new node at its limit, keeps the known ones and has room again after their time', () => {
@@ -230,6 +230,6 @@ describe('the list of heard nodes', () => {
     assert.equal(nodes.note(heartbeat('a@h', NOW + 1), NOW), 'known')
     const later = NOW + 2 * CLOCK_TOLERANCE_MS + 1
     nodes.sweep(later)
-    assert.equal(nodes.note(heartbeat('c@h', later), later), 'news')
+    assert.equal(nodes.note(heartbeat('c@h', later), later), 'changed')
   })
 })

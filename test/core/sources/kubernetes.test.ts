@@ -11,17 +11,21 @@ import {
   selectorsOf,
 } from '../../../core/sources/kubernetes.ts'
 import { familyOf } from '../../../core/sources/family.ts'
-import { membersOf, type Naming, readObject } from '../../../core/sources/kubernetes-members.ts'
+import { membersOf, type KubernetesNaming, readObject } from '../../../core/sources/kubernetes-members.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
 import { outcomeOf } from '../../../core/sources/outcome.ts'
 
-function naming(options: Record<string, unknown>, family?: Naming['family']): Naming {
+function naming(options: Record<string, unknown>, family?: KubernetesNaming['family']): KubernetesNaming {
   const parsed = kubernetesOptionsSchema.parse({ service: 'app', ...options })
   return { options: parsed, basename: 'app', namespace: 'web', family }
 }
 
 /** The result for these objects, as lines: each member with its special values, then each warning. */
-function outline(objects: readonly unknown[], options: Record<string, unknown> = {}, family?: Naming['family']) {
+function outline(
+  objects: readonly unknown[],
+  options: Record<string, unknown> = {},
+  family?: KubernetesNaming['family'],
+) {
   const given = naming(options, family)
   const finding = membersOf(
     objects.map((object) => readObject(object, given)),
@@ -284,7 +288,7 @@ test('resource versions are compared as numbers, and other strings not at all', 
 describe('a dual-stack service', () => {
   const four = slice([endpoint('10.0.0.1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-4' })
   const six = slice([endpoint('fd00::1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-6', addressType: 'IPv6' })
-  const cases: [string, Record<string, unknown>, Naming['family'], string[]][] = [
+  const cases: [string, Record<string, unknown>, KubernetesNaming['family'], string[]][] = [
     ['names a pod once, by IPv4 if the local node has no family', {}, undefined, ['app@10.0.0.1 uid-app-0']],
     ['names a pod by IPv6 where the local node has it', {}, 6, ['app@fd00::1 uid-app-0']],
     ['names a pod once in DNS', { host: 'dns' }, 6, ['app@fd00--1.web.pod.cluster.local uid-app-0']],
@@ -382,7 +386,7 @@ describe('Pods', () => {
   })
   const dual = podOf('a', { podIPs: [{ ip: '10.0.0.1' }, { ip: 'fd00::1' }] })
   const set = { spec: { hostname: 'app-0', subdomain: 'app-headless' } }
-  const cases: [string, unknown[], Record<string, unknown>, string[], Naming['family']?][] = [
+  const cases: [string, unknown[], Record<string, unknown>, string[], KubernetesNaming['family']?][] = [
     ['give their address and uid', [podOf('a', {})], {}, ['app@10.0.0.1 uid-a']],
     [
       'that have failed or finished are not listed',

@@ -92,8 +92,8 @@ async function runMany({ from, count, cores, isControlled }: Given): Promise<num
 
   function showProgress(): void {
     const done = totals.done()
-    const leftMs = ((performance.now() - begun) / done) * (count - done)
-    const left = done === 0 ? '' : `, ${Math.ceil(leftMs / 60_000)} min left`
+    const remainingMs = ((performance.now() - begun) / done) * (count - done)
+    const left = done === 0 ? '' : `, ${Math.ceil(remainingMs / 60_000)} min left`
     console.log(
       `${elapsed()}: ${done} of ${count} seeds, ${totals.nodeHours()} node-hours, ${violations} violations${left}`,
     )

@@ -82,7 +82,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
           leave(self, LEAVES.times, reply)
         }),
       refresh: (timeoutMs) => ping(timeoutMs, NEVER),
-      requireAnswer: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
+      requireResponse: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
       setListed: link.setListed,
       isListedElsewhere: (signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(link.isListedElsewhere())),

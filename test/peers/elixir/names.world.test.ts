@@ -4,7 +4,7 @@ import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { firstFiles } from '../../../cli/init/platform.ts'
+import { generateInitFiles } from '../../../cli/init/platform.ts'
 import { startCli, temporaryFolder } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
@@ -78,7 +78,7 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
   const folder = temporary.path
   await writeAll(folder, { 'mix.exs': 'def project, do: [app: :app]', ...project })
   const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-  const { files } = await firstFiles(undefined, { folder, env: {}, pack })
+  const { files } = await generateInitFiles(undefined, { directory: folder, env: {}, pack })
   await writeAll(folder, files)
   const config = Object.keys(files).find((path) => path.endsWith('rollcall.yaml')) ?? assert.fail()
 

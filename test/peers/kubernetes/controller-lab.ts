@@ -6,7 +6,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { firstFiles } from '../../../cli/init/platform.ts'
+import { generateInitFiles } from '../../../cli/init/platform.ts'
 import { type ManifestFolder, readKustomization } from '../../infra/manifests.ts'
 import { createNetwork, withResolvConf } from '../../support/namespaces.ts'
 import { until } from '../../support/until.ts'
@@ -84,7 +84,7 @@ export async function hasJoined(peer: Peer): Promise<boolean> {
 async function init(project: string): Promise<{ given: ManifestFolder; config: string; bootLines: string[] }> {
   await mkdir(join(project, 'rollcall'), { recursive: true })
   const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-  const { files, notes } = await firstFiles('kubernetes', { folder: project, env: {}, pack })
+  const { files, notes } = await generateInitFiles('kubernetes', { directory: project, env: {}, pack })
   for (const [path, text] of Object.entries(files)) await writeFile(join(project, path), text)
   return {
     given: await readKustomization(pathToFileURL(join(project, 'rollcall/'))),

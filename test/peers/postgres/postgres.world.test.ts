@@ -7,7 +7,7 @@ import { parseConfig } from '../../../core/config/config.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { serve } from '../../../functions/node.ts'
 import { createPostgresSource } from '../../../sources/postgres/source.ts'
-import { requireRow } from '../../support/broken-setup.ts'
+import { requireFinding } from '../../support/broken-setup.ts'
 import { temporaryFolder } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { parseOptions, sourceContract } from '../../contract/source-contract.ts'
@@ -267,7 +267,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
       t.after(() => directory.remove())
       const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
       const sources = [{ postgres: { url: '${DATABASE_URL}' } }]
-      await requireRow('a pooler in transaction mode is before the database', directory.path, {
+      await requireFinding('a pooler in transaction mode is before the database', directory.path, {
         config: { node: 'app@127.0.0.1', distribution, topologies: { web: { sources } } },
         env: { DATABASE_URL: pooler.url },
         finding: 'sources × postgres_pooler',

@@ -97,8 +97,8 @@ describe('a server over HTTPS whose address has credentials and a query', () => 
 
   test('is in the reason of an empty response without them', async (t) => {
     const server = await serve(t, responding({ flags: 3 }))
-    const { nobody } = await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
-    assert.deepEqual(nobody, [{ code: 'dns_nxdomain', reason: `NXDOMAIN for A web.test from ${server}` }])
+    const { emptyReasons } = await queryOverHttps(secretly(server), QUESTION, { fetch, now: Date.now, signal })
+    assert.deepEqual(emptyReasons, [{ code: 'dns_nxdomain', reason: `NXDOMAIN for A web.test from ${server}` }])
   })
 
   test('is in the error without them after a timeout', async () => {

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { Client } from 'pg'
 import { parseConfig } from '../../../core/config/config.ts'
 import { connectPostgres, explain } from '../../../sources/postgres/connection.ts'
-import { findUrlMistake, serversOf } from '../../../core/sources/postgres.ts'
+import { findUrlProblem, serversOf } from '../../../core/sources/postgres.ts'
 
 /** What the client of PostgreSQL makes of the address of the first server. */
 function understood(url: string) {
@@ -24,7 +24,7 @@ describe('the address of a database', () => {
         const url = `postgres://app:${given}@db.internal:6432/shop`
         // `%41` is the letter A, also in a password that was not meant so.
         if (given.includes('%') || given === '') return
-        if (findUrlMistake(url) === undefined)
+        if (findUrlProblem(url) === undefined)
           assert.deepEqual(understood(url), { user: 'app', password: given, ...place })
         else assert.match(given, /@|\?[a-z]\w+[=&]/)
       }),

@@ -30,7 +30,7 @@ import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
 export interface NamingOptions extends SocketSeam {
   readonly self: NodeName
   /** The prefix of the name under which the nodes are probed. Two processes on one host need different prefixes. */
-  readonly asker: string
+  readonly probePrefix: string
   /** Without them, nodes with another cookie are listed too. */
   readonly cookies: Cookies | undefined
   /** The creation of a node to which the controller has a connection. @default none */
@@ -51,10 +51,10 @@ const MAX_WARNINGS = 5
 
 /** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with full node names, unwrapped. */
 export function createSourceOpener(config: Config, naming: NamingOptions): typeof openSource {
-  const { self, asker, cookies, creationOf, openSocket } = naming
+  const { self, probePrefix, cookies, creationOf, openSocket } = naming
   const beam = controllerOf(config)
   const ownNames = wireNames(self, { isDefault: config.isDefaultName ?? config.node === undefined })
-  const probeName = withRingPrefix(nodeName(`${asker}-${basenameOf(self)}`, hostOf(self)))
+  const probeName = withRingPrefix(nodeName(`${probePrefix}-${basenameOf(self)}`, hostOf(self)))
   const probe = createNameProbe([probeName, ...ownNames], { tls: beam?.tls, cookies, openSocket })
 
   return async (source, opening) => {

@@ -5,10 +5,10 @@ import type { LinkType } from '../../../../agent/distributions/erlang/link-types
 
 /** The views of nodes that respond in the order of `nodes`. Each pair is connected, except those in `apart`. */
 function viewsOf(nodes: string, ...apart: string[]) {
-  const isApart = (a: string, b: string) => a === b || apart.includes(a + b) || apart.includes(b + a)
+  const isInUnreachablePair = (a: string, b: string) => a === b || apart.includes(a + b) || apart.includes(b + a)
   const names = nodes.split('')
   const linksOf = (node: string) =>
-    new Map<string, LinkType>(names.flatMap((peer) => (isApart(node, peer) ? [] : [[peer, 'visible']])))
+    new Map<string, LinkType>(names.flatMap((peer) => (isInUnreachablePair(node, peer) ? [] : [[peer, 'visible']])))
   return new Map(names.map((node) => [node, { links: linksOf(node), isStopping: false }]))
 }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { openDistribution } from '../../../../agent/distributions/open.ts'
 import { atom, charlist, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../../beam/member.ts'
@@ -111,7 +111,7 @@ async function setUp(t: TestContext, config: Partial<BeamConfig> = {}, { isParti
   const self = await startBeam(t, SELF, { port })
   const [log, clock] = [createFakeLog(), createManualClock()]
   const given = { mode: 'sidecar', cookie: 'c', port, ...config } as BeamConfig
-  const distribution = createBeamDistribution(given, { self: SELF, log, clock, env: {}, isPartial })
+  const distribution = createSidecar(given, { self: SELF, log, clock, env: {}, isPartial })
   t.after(() => distribution.close())
   return { port, self, log, clock, distribution }
 }

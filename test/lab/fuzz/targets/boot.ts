@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { duplexPair } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
-import { answerBootCalls } from '../../../../beam/boot-listener.ts'
+import { handleBootCalls } from '../../../../beam/boot-listener.ts'
 import { digest, encodeName, encodeReply, flagsOf, isVisible } from '../../../../beam/handshake-message.ts'
 import { describeError } from '../../../../core/common/error.ts'
 import { frame } from '../../../support/fake-node.ts'
@@ -60,7 +60,7 @@ async function call(said: readonly Buffer[], isLastRaw: boolean) {
   const result = { held: [] as (typeof caller)[], heard: [] as Buffer[], codes: [] as string[] }
   const closed = new Promise((resolve) => near.once('close', resolve))
   far.on('error', () => {}).on('data', (message: Buffer) => result.heard.push(message))
-  const take = answerBootCalls({
+  const take = handleBootCalls({
     name: 'boot@127.0.0.1',
     cookies: () => [cookie],
     challenges: new Set(),

@@ -47,7 +47,7 @@ export async function epmdTarget(): Promise<Target> {
     const releases: (() => void)[] = []
     for (const part of parts) {
       const isLocal = (part[0] ?? 0) !== 0
-      const given = names.answer(part.subarray(1), { ...client, isLocal })
+      const given = names.handle(part.subarray(1), { ...client, isLocal })
       if (given === undefined) continue
       assert.ok(given.reply.length <= 64 * 1024)
       if (given.release === undefined) continue
@@ -56,7 +56,7 @@ export async function epmdTarget(): Promise<Target> {
     }
     assert.ok(releases.length <= parts.length)
     for (const release of releases) release()
-    assert.equal(names.answer(Buffer.from('n'), client)?.reply.length, 4)
+    assert.equal(names.handle(Buffer.from('n'), client)?.reply.length, 4)
   }
 
   async function sendToServer(bytes: Uint8Array): Promise<void> {

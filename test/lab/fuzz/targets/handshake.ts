@@ -98,7 +98,7 @@ async function runHandshake(choice: number, said: readonly Buffer[]): Promise<Ha
   try {
     return (choice & 1) === 0
       ? await initiate(socket, reader, { ...options, peer: other.name })
-      : await accept(socket, reader, { ...options, answer: () => status, admit: () => (choice & 64) === 0 })
+      : await accept(socket, reader, { ...options, statusFor: () => status, admit: () => (choice & 64) === 0 })
   } catch (error) {
     if (error instanceof RollcallError) return error
     throw error

@@ -122,7 +122,7 @@ export function kubernetesTarget(): Target {
       const reflector: Reflector = { api, naming, context, clock }
       try {
         const { objects, resourceVersion } = await list(reflector, signal)
-        const cursor = { resourceVersion, provenAt: 0 }
+        const cursor = { resourceVersion, confirmedAt: 0 }
         const check = () => {
           const { members } = objects.read()
           assert.ok(members.every(({ node }) => isNodeName(node)))

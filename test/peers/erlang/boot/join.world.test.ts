@@ -6,7 +6,7 @@ import { suite, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parse } from 'yaml'
 import type { AgentStatus } from '../../../../agent/status/status.ts'
-import { firstFiles } from '../../../../cli/init/platform.ts'
+import { generateInitFiles } from '../../../../cli/init/platform.ts'
 import { startNamed } from '../../dns/named.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryFolder } from '../../../support/cli-process.ts'
@@ -185,7 +185,7 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     })
     t.after(() => Promise.all([named.stop(), directory.remove()]))
     const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-    const { files, notes } = await firstFiles('fly', { folder: directory.path, env: {}, pack })
+    const { files, notes } = await generateInitFiles('fly', { directory: directory.path, env: {}, pack })
     const { distribution, topologies } = parse(files['rollcall/rollcall.yaml'].replace(/\$\{RELEASE_COOKIE\}/, COOKIE))
     const enter = (number: number) => withResolvConf(lab.host(number).enter, join(directory.path, 'resolv.conf'))
     await lab.control({ enter: enter(0), beam: distribution.beam, topology: topologies.app })

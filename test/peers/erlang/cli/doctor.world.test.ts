@@ -4,7 +4,7 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
 import { announce } from '../../../../beam/epmd/client.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
-import { type BrokenSetup, requireRow } from '../../../support/broken-setup.ts'
+import { type BrokenSetup, requireFinding } from '../../../support/broken-setup.ts'
 import { runCli, temporaryFolder } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
@@ -188,7 +188,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
 
   for (const [fault, prepare] of Object.entries({ ...SETUPS, ...CONTROLLER_SETUPS })) {
     it(`reports that ${fault}, with a code that docs/guides/troubleshooting.md explains`, async (t) => {
-      await requireRow(fault, directory.path, await prepare(t))
+      await requireFinding(fault, directory.path, await prepare(t))
     })
   }
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { startMember } from '../../../../beam/member.ts'
 import { type BeamConfig, parseConfig } from '../../../../core/config/config.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
@@ -50,7 +50,7 @@ for (const otp of releases) {
       return node
     }
     const [one, two] = [await start('one'), await start('two')]
-    const sidecar = createBeamDistribution(beam, { self: one.node, log: createFakeLog() })
+    const sidecar = createSidecar(beam, { self: one.node, log: createFakeLog() })
     const member = await startMember({ name: 'js@127.0.0.1', cookie, epmd: beam.epmd, tls })
     t.after(() => Promise.all([sidecar.close(), member.stop()]))
 

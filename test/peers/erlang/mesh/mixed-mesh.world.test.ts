@@ -6,7 +6,7 @@ import { after, before, describe, test, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { type Agent, createAgent } from '../../../../agent/agent.ts'
 import { type MemberNode, startMember } from '../../../../beam/member.ts'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import type { AgentEvent } from '../../../../agent/loop/events.ts'
@@ -82,9 +82,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     const beam = config.distribution
     assert.ok(beam !== undefined && 'beam' in beam)
     const distribution =
-      member === undefined
-        ? createBeamDistribution(beam.beam, { self: node, log: SILENT, env: {} })
-        : distributionOf(member)
+      member === undefined ? createSidecar(beam.beam, { self: node, log: SILENT, env: {} }) : distributionOf(member)
     const agent = createAgent(config, { log: SILENT, distribution: counted(distribution) })
     agent.on('*', (event: AgentEvent) => {
       const about = 'node' in event ? event.node : ''

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import type { MeshReport } from '../../../../agent/loop/survey.ts'
 import { startMember } from '../../../../beam/member.ts'
@@ -95,7 +95,7 @@ test('a node without a connection is not asked, because a call would connect to 
   const [self, other] = names
   const member = await startMember({ name: 'js@127.0.0.1', cookie: COOKIE, epmd: { port: epmd.port } })
   t.after(() => member.stop())
-  const sidecar = createBeamDistribution(
+  const sidecar = createSidecar(
     { mode: 'sidecar', cookie: COOKIE, epmd: { port: epmd.port } },
     { self, log: createFakeLog() },
   )

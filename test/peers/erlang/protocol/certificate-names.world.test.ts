@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { startEpmd, startErl } from '../erlang.ts'
@@ -36,7 +36,7 @@ for (const otp of releases) {
     }
     const [self, good, bad] = await Promise.all([start('own', own), startWith(wanted), startWith(other)])
     const config = { mode: 'sidecar', cookie, epmd: { port: epmd.port }, tls: own.tls } as const
-    const sidecar = createBeamDistribution(config, { self, log: createFakeLog() })
+    const sidecar = createSidecar(config, { self, log: createFakeLog() })
     t.after(() => sidecar.close())
     await sidecar.connect(good, { signal: t.signal })
     await assert.rejects(sidecar.connect(bad, { signal: t.signal }), {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import { startMember } from '../../../../beam/member.ts'
@@ -29,7 +29,7 @@ for (const otp of releases) {
 
     async function sidecar(t: TestContext, { node }: Peer): Promise<Distribution> {
       const config = { mode: 'sidecar' as const, cookie, epmd: { port: epmd.port } }
-      const distribution = createBeamDistribution(config, { self: node, log, env: {} })
+      const distribution = createSidecar(config, { self: node, log, env: {} })
       t.after(() => distribution.close())
       await distribution.list()
       return distribution

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
 import { type Agent, createAgent } from '../../../../agent/agent.ts'
-import { examine } from '../../../../cli/doctor/doctor.ts'
+import { runChecks } from '../../../../cli/doctor/doctor.ts'
 import { describeStatus } from '../../../../cli/commands/status.ts'
 import type { AgentStatus } from '../../../../agent/status/status.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
@@ -42,7 +42,7 @@ async function reportsBeside({ file, url }: Sidecar): Promise<string[]> {
   const [page = ''] = (await (await fetch(url)).text()).split(/<h2>[^<]*events<\/h2>/i)
   const status = (await (await fetch(`${url}/v1/status`)).json()) as AgentStatus
   const checks = []
-  for await (const group of examine({ config: file }, () => undefined)) checks.push(group)
+  for await (const group of runChecks({ config: file }, () => undefined)) checks.push(group)
   return [page, describeStatus({ ...status, events: [] }).join('\n'), JSON.stringify(checks)]
 }
 

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
@@ -118,7 +118,7 @@ for (const otp of releases) {
       const start = (name: string) => startErl({ name, cookie, epmdPort: epmd.port, otp, flags })
       const [a, b] = await Promise.all([start('a@127.0.0.1'), start('b@127.0.0.1')])
       const config = { mode: 'sidecar' as const, cookie, tls, epmd: { port: epmd.port } }
-      const agent = createBeamDistribution(config, { self: a.node, log, env: {} })
+      const agent = createSidecar(config, { self: a.node, log, env: {} })
       t.after(() => Promise.all([agent.close(), a.kill(), b.kill()]))
       await agent.connect(b.node, { signal: t.signal })
       assert.ok(await isConnected(a, b))

@@ -7,7 +7,7 @@ import { dial } from '../../../../beam/dial.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { call } from '../../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../../runtime/clock.ts'
-import { createBeamDistribution } from '../../../../agent/distributions/sidecar/sidecar.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import type { BeamConfig } from '../../../../core/config/config.ts'
 import { type Epmd, type Peer, type PeerOptions, startElixir, startEpmd, startErl } from '../erlang.ts'
@@ -48,7 +48,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     clock: Partial<Clock> = {},
   ): Distribution {
     const settings: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port }, ...config }
-    const distribution = createBeamDistribution(settings, {
+    const distribution = createSidecar(settings, {
       self: peer.node,
       log: quiet,
       clock: { ...systemClock, ...clock },
@@ -264,7 +264,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const warnings: object[] = []
     const log = { ...quiet, warn: (fields: object) => void warnings.push(fields) }
     const config: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
-    const distribution = createBeamDistribution(config, {
+    const distribution = createSidecar(config, {
       self: a.node,
       log,
       clock: { ...systemClock, now: () => now },
@@ -399,7 +399,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const warnings: string[] = []
     const log = { ...quiet, warn: (_: object, message: string) => void warnings.push(message) }
     const config: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
-    const [first, second] = [0, 1].map(() => createBeamDistribution(config, { self: a.node, log })) as [
+    const [first, second] = [0, 1].map(() => createSidecar(config, { self: a.node, log })) as [
       Distribution,
       Distribution,
     ]
@@ -574,7 +574,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     }, async (t) => {
       const partial = (peer: Peer) => {
         const settings: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
-        const distribution = createBeamDistribution(settings, { self: peer.node, log: quiet, isPartial: true })
+        const distribution = createSidecar(settings, { self: peer.node, log: quiet, isPartial: true })
         t.after(() => distribution.close())
         return distribution
       }
