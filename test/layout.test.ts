@@ -12,6 +12,7 @@ const LAYERS = [['core'], ['runtime'], ['sources', 'clients', 'beam'], ['functio
 const BEAM_NEEDS = [
   'core/common/added.ts',
   'core/common/error.ts',
+  'core/common/host-port.ts',
   'core/common/excerpt.ts',
   'core/model/node-name.ts',
   'core/common/glob.ts',

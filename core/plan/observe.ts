@@ -9,8 +9,8 @@ import { NO_MISSES, periodOf, type SourceState, type TopologyState, update } fro
 import { whySuspect } from './suspect.ts'
 import type { ObserveContext } from './types.ts'
 
-type Failure = Observation & { outcome: 'failed' }
-type Success = Exclude<Observation, { outcome: 'failed' }>
+type FailedObservation = Observation & { outcome: 'failed' }
+type SuccessfulObservation = Exclude<Observation, { outcome: 'failed' }>
 
 /**
  * Applies one observation to the state of its source. A `complete` response replaces the member list. A `partial` or suspect one only adds
@@ -33,7 +33,7 @@ function wasApplied(source: SourceState, at: number, now: number): boolean {
   return Math.min(at, now) <= (source.at ?? -Infinity)
 }
 
-function applyFailure(source: SourceState, { error, members }: Failure, context: ObserveContext): void {
+function applyFailure(source: SourceState, { error, members }: FailedObservation, context: ObserveContext): void {
   const { code, message } = error
   const isReported = source.outcome === 'failed' && source.error?.code === code
   if (!isReported) {
@@ -44,7 +44,7 @@ function applyFailure(source: SourceState, { error, members }: Failure, context:
   addUnknownMembers(source, members ?? [], 'node listed in a stale response', context)
 }
 
-function applySuccess(source: SourceState, observation: Success, context: ObserveContext): void {
+function applySuccess(source: SourceState, observation: SuccessfulObservation, context: ObserveContext): void {
   const age = dateResponse(source, observation, context)
   const hasRecovered = source.outcome === 'failed'
   // The first response after a failure counts whatever its age: there is no better one.
@@ -72,7 +72,7 @@ function applySuccess(source: SourceState, observation: Success, context: Observ
 /** Truncates a response at `maxMembers`. A truncated response is not complete. */
 function limitMembers(
   source: SourceState,
-  { members, outcome }: Success,
+  { members, outcome }: SuccessfulObservation,
   { policy: { maxMembers }, emit }: ObserveContext,
 ): { members: readonly Member[]; isComplete: boolean } {
   if (!(members.length > maxMembers)) return { members, isComplete: outcome === 'complete' }
@@ -85,7 +85,7 @@ function limitMembers(
 /** Stores whether the response is suspect, with the source's own notices, and reports a change of trust. */
 function recordTrust(
   source: SourceState,
-  { reason, code, notices }: Success,
+  { reason, code, notices }: SuccessfulObservation,
   suspicion: string | undefined,
   { emit }: ObserveContext,
 ): void {

@@ -90,7 +90,7 @@ function update(old, next) {
   for (const child of [...unused.values()].flat()) child.remove()
   let position = old.firstChild
   for (const [kept, child] of pairs) {
-    // An element that is moved loses the focus and its cursor on the screen, so the others move around it.
+    // An element that is moved loses the focus and its position on the screen, so the others move around it.
     const isAhead = kept?.nodeType === Node.ELEMENT_NODE && position?.compareDocumentPosition(kept) & Node.DOCUMENT_POSITION_FOLLOWING
     if (kept === position || isAhead) position = kept.nextSibling
     else old.insertBefore(kept ?? child, position)

@@ -113,7 +113,7 @@ test('an agent that starts while its source is down dials the nodes that it knew
   assert.deepEqual(
     log.lines
       .filter((line) => line.includes('source_failed'))
-      .map((line) => /^warn source_failed .*down.*internal/.test(line)),
+      .map((line) => /^warn source_failed .*internal.*down/.test(line)),
     [true],
   )
 })

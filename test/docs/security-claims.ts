@@ -255,7 +255,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   DNS: [
     {
       text: '1,000 queries per lookup',
-      name: 'MAX_QUESTIONS',
+      name: 'MAX_QUERIES',
       file: 'sources/dns/client.ts',
       test: 'test/sources/dns/dns.test.ts',
     },

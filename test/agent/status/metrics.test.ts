@@ -79,8 +79,8 @@ test('a controller has a metric for each listed node that it could not connect, 
   function outsideOf(isController: boolean, failed: readonly string[]): string[] {
     const connect = decided.connect.map((dial) => {
       const since = dial.node === C ? 500 : 1_500
-      const trouble = { code: 'not_registered', message: '', at: 2_000, attempt: 3, since }
-      return failed.includes(dial.node) ? { ...dial, trouble } : dial
+      const lastError = { code: 'not_registered', message: '', at: 2_000, attempt: 3, since }
+      return failed.includes(dial.node) ? { ...dial, lastError } : dial
     })
     const view = { isController, plan: () => ({ ...decided, connect }), links: () => new Set([B]) }
     return valuesOf(describeMetrics(createFakeView(view)), 'node_outside_timestamp_seconds')
@@ -168,8 +168,8 @@ test('each member except this node has one state', () => {
   })
   const [one, ...others] = decided.connect
   assert.ok(one !== undefined)
-  const trouble = { code: 'not_allowed', message: '', at: 1, attempt: 1, since: 0 }
-  const refused = countPeers({ ...decided, connect: [{ ...one, trouble }, ...others] }, new Set([B]))
+  const lastError = { code: 'not_allowed', message: '', at: 1, attempt: 1, since: 0 }
+  const refused = countPeers({ ...decided, connect: [{ ...one, lastError }, ...others] }, new Set([B]))
   assert.deepEqual(refused, { ...first, dialling: 1, refused: 1 })
   const leaving = plan(decided.state, { ...inputOf([]), leaving: true })
   assert.deepEqual(countPeers(leaving, new Set([B])), { ...first, dialling: 0, queued: 0, leaving: 3 })

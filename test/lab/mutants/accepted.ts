@@ -19,7 +19,7 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: every number from 4 on is a valid creation',
   },
   {
-    wrong: 'runtime/with-timeout.ts errorOf: if ([signal.reason === WORK_IS_OVER => false]) return WORK_IS_OVER',
+    wrong: 'runtime/with-timeout.ts errorOf: if ([signal.reason === FINISHED => false]) return FINISHED',
     why: 'equivalent: nobody reads this error; it only costs less than a new one',
   },
   {
@@ -32,7 +32,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'runtime/dns/exchange.ts isAnswerTo: const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -[1 => 10])',
+      'runtime/dns/exchange.ts isResponseTo: const differs = (byte: number, index: number) => lower(byte) !== lower(datagram[index] ?? -[1 => 10])',
     why: 'equivalent: no byte is negative',
   },
   {
@@ -51,21 +51,22 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      "agent/plugins/kubernetes/reflector.ts watchOnce: if (patienceMs() <= [0 => 1]) return 'the watch has been silent for long: listing again'",
+      "agent/plugins/kubernetes/reflector.ts watchOnce: if (idleLimitMs() <= [0 => 1]) return 'watch silent for too long, listing again'",
     why: 'equivalent: it lists again a millisecond earlier, after minutes of silence',
   },
   {
     wrong:
-      "functions/cache/cached-source.ts createCachedSource: const isTooOld = last?.outcome === 'failed' && answer !== undefined && now() - answer.at [> => >=] config.policy.stale",
-    why: 'equivalent: an answer is too old a millisecond earlier, after minutes',
+      "functions/cache/cached-source.ts createCachedSource: const isTooOld = last?.outcome === 'failed' && cached !== undefined && now() - cached.at [> => >=] config.policy.stale",
+    why: 'equivalent: a response is too old a millisecond earlier, after minutes',
   },
   {
     wrong:
-      'functions/registry/quota.ts createRoom.refusal: bytes > SMALL_BYTES ? Math.min((maxMembers - seats.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : [0 => 1]',
+      'functions/registry/quota.ts createQuota.refusal: bytes > SMALL_BYTES ? Math.min((maxMembers - entries.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : [0 => 1]',
     why: 'a byte of five million: no store and no node is so exact',
   },
   {
-    wrong: 'agent/plugins/consul/source.ts ask: timeoutMs: timeout + Math.ceil((since?.waitMs ?? [0 => 1]) * SPREAD),',
+    wrong:
+      'agent/plugins/consul/source.ts queryHealth: timeoutMs: timeout + Math.ceil((since?.waitMs ?? [0 => 1]) * SPREAD),',
     why: 'equivalent: a request may take a millisecond more',
   },
   {
@@ -76,7 +77,7 @@ export const accepted: readonly Accepted[] = [
   {
     wrong:
       'sources/aws/ec2.ts createEc2Source.ownValue: if (known !== undefined && age [>= => >] 0 && age < TAG_TTL_MS) return known.value',
-    why: 'equivalent: two looks in one millisecond make one more request',
+    why: 'equivalent: two lookups in one millisecond make one more request',
   },
   {
     wrong: 'beam/socket.ts createFrameReader: let received = [0 => 1]',
@@ -92,12 +93,12 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: the first reference may have any number',
   },
   {
-    wrong: 'agent/plugins/gossip/source.ts createListener: let wasHearing = [true => false]',
+    wrong: 'agent/plugins/gossip/source.ts createListener: let wasReceiving = [true => false]',
     why: 'equivalent: the first heartbeat sets it before anything reads it',
   },
   {
     wrong: 'functions/stores/postgres.ts shareConnection.run: [signal.throwIfAborted() => ;]',
-    why: 'equivalent: the database answers a question that nobody waits for',
+    why: 'equivalent: the database runs a query whose result is unused',
   },
   {
     wrong:
@@ -110,7 +111,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'functions/cache/listening-source.ts createListeningSource: if ([heard === undefined => false]) await Promise.race([first.promise, listening])',
+      'functions/cache/listening-source.ts createListeningSource: if ([latest === undefined => false]) await Promise.race([first.promise, listening])',
     why: 'equivalent: the promise has been resolved since the source was heard',
   },
   {
@@ -124,12 +125,8 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'sources/shared/heartbeats.ts followHeartbeats: if ([!hasNews => true]) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)',
-    why: 'equivalent: with news the signal has been aborted, and the sleep ends at once',
-  },
-  {
-    wrong: 'functions/api/registry-routes.ts requireNode: if ([isNodeName(node) => true]) return node',
-    why: 'no name is known whose other form is refused; the check guards against one',
+      'sources/shared/heartbeats.ts followHeartbeats: if ([!hasChanged => true]) await clock.sleep(Math.min(waitMs, dueAt - clock.now()), woken.signal)',
+    why: 'equivalent: after a change the signal has been aborted, and the sleep ends at once',
   },
   {
     wrong: 'beam/epmd/registration.ts closed: if ([socket.closed => false]) return',
@@ -141,7 +138,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      "cli/config/schema.ts withInside: const inner = (each: JsonSchema | boolean) => ([typeof each === 'object' => true] ? withInside(each, path, ofText) : each)",
+      "cli/config/schema.ts annotateChildren: const inner = (each: JsonSchema | boolean) => ([typeof each === 'object' => true] ? annotateChildren(each, path, ofText) : each)",
     why: 'equivalent: no schema of the config has a boolean there',
   },
 ]
