@@ -59,7 +59,7 @@ async function run(
     reason = why
     kill(child, 'SIGTERM')
     force = setTimeout(() => kill(child, 'SIGKILL'), KILL_AFTER_MS)
-    // A process that left the group may hold the pipes for ever.
+    // A process that left the group may hold the pipes forever.
     child.stdout?.destroy()
     child.stderr?.destroy()
   }
@@ -90,7 +90,7 @@ async function run(
   } finally {
     clearTimeout(force)
     signal.removeEventListener('abort', abort)
-    // Processes that the program left in its group would run for ever.
+    // Processes that the program left in its group would run forever.
     if (reason !== undefined) kill(child, 'SIGKILL')
   }
 }

@@ -29,7 +29,7 @@ error only if it is below the option's minimum, is quoted, or comes from a varia
 
 ## Environment variables
 
-\`\${NAME}\` in a value is replaced by that environment variable; an unset one is an error. \`\${NAME:-default}\` supplies a default, which may be
+\`\${NAME}\` in a value is replaced by that environment variable; an unset one is an error, except for \`RELEASE_COOKIE\`. \`\${NAME:-default}\` supplies a default, which may be
 empty. Quote the value, because braces are YAML syntax. A value that is only \`\${NAME}\` can also become a number, a boolean, or a list separated by
 commas or spaces:
 
@@ -130,17 +130,12 @@ ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 
 /** The text of docs/reference/sources.md, with its first table regenerated. */
 export function sourcesPage(page: string): string {
-  const { kinds, ofSources } = allOptions()
-  const rows = kinds.map(({ path: [kind], schema: { description = '' } }) => {
+  const rows = allOptions().kinds.map(({ path: [kind], schema: { description = '' } }) => {
     const [text = '', replaced = ''] = description.slice(0, -1).split('. Replaces ')
     const [lists = ''] = text.split('. ')
-    const options = ofSources.filter((option) => option.path[0] === kind && isCommonInSource(option))
-    return `| \`${kind}\` | ${escape(lists)} | ${quoted(options.map(nameInSource))} | ${escape(replaced)} |\n`
+    return `| \`${kind}\` | ${escape(lists)} | ${escape(replaced)} |\n`
   })
-  return page.replace(
-    /(^\|.*\n)+/m,
-    () => `| Source | What it lists | Common options | Replaces |\n|---|---|---|---|\n${rows.join('')}`,
-  )
+  return page.replace(/(^\|.*\n)+/m, () => `| Source | What it lists | Replaces |\n|---|---|---|\n${rows.join('')}`)
 }
 
 function allOptions(): Record<'general' | 'kinds' | 'ofSources', Option[]> {

@@ -101,7 +101,7 @@ export function createReadiness(options: ReadinessOptions): Readiness {
     reset,
 
     update(plan) {
-      // A node that is leaving loses its peers on purpose. That is no reason for `not_formed`.
+      // A node that is leaving loses its peers on purpose. That is not a reason for `not_formed`.
       if (plan.leave) reset()
       else for (const topology of Object.keys(topologies)) formations.set(topology, nextFormation(topology, plan))
     },

@@ -1,6 +1,8 @@
-// Turns an entry of `sources` into something that the agent can query. `allSources` is the table of built-in sources: a new one is a file in this
-// directory and a line in that table. A path or a package name is loaded as a user's plugin by custom.ts. `openSource` gives every source the same
-// context, deadline and validation, and polls those that have no watch.
+// Turns an entry of `sources` into something that the agent can query. `openSource` gives every source the same context, deadline and
+// validation, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
+//
+// A new built-in implements `Source` (sources/source.ts) in this directory; rancher.ts is a short example. Register its code in `allSources` below,
+// and its options in `sourceSchemas` of core/config/config.ts.
 import type { SourceConfig, SourceKind } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
@@ -92,6 +94,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     now,
     ...(intervalMs > 0 && { intervalMs }),
     ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),
+    // A custom loader may return a user's source too.
     log: options.load !== undefined || isPlugin(config.kind) ? createPluginLog(log) : log,
     ...transports,
     fetch: fetchFor(config.options, transports, `source ${config.id}`),

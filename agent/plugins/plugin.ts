@@ -1,4 +1,4 @@
-// The interface that a plugin implements. docs/guides/plugins.md is its guide.
+// The interface that a user's plugin implements; docs/guides/plugins.md is its guide. Built-ins implement `Source` of sources/source.ts.
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { SourceContext } from '../../sources/source.ts'

@@ -83,7 +83,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
   'topologies.policy.maxWait':
     'The maximum backoff between dials of one peer, and so the longest delay after a network failure ends. A duration of at least 100ms.',
-  'topologies.policy.reconnect': 'Redial lost connections. If false, wait until a source lists the node anew.',
+  'topologies.policy.reconnect': 'Redial lost connections. If false, wait until a source lists the node again.',
   'topologies.policy.minPeers':
     'How many connected peers make the topology formed (ready). Default: 1 if a source lists another node, else 0.',
   'topologies.policy.readiness': 'latched: stay ready after losing peers. live: ready only while formed.',

@@ -188,7 +188,8 @@ const listen = z.string().check(
   z.refine((address) => Number(/\d+$/.exec(address)) <= 65_535, { error: 'expected a port of at most 65535' }),
 )
 
-const allSources = {
+/** The options of every built-in source, by kind. agent/plugins/open.ts has the matching table of their code. */
+const sourceSchemas = {
   ...functionSourceSchemas,
   ...awsSources,
   function: functionOptionsSchema,
@@ -200,11 +201,11 @@ const allSources = {
   gossip: gossipOptionsSchema,
   postgres: postgresOptionsSchema,
 }
-/** The kinds of source that every host can query. The others need access to the machine or the network of a node. */
+/** The kinds of source that need only HTTP or DNS, so that a serverless discovery function can query them too. */
 export type PortableKind = Exclude<keyof typeof functionSourceSchemas | keyof typeof awsSources, 'registry' | 'none'>
 /** The kinds of source that an agent can query. */
-export type SourceKind = Exclude<keyof typeof allSources, 'registry' | 'none'>
-const { $schema, topologies, auth, cors, log } = sharedConfigShape(allSources, unknownSource, customSourceSchema)
+export type SourceKind = Exclude<keyof typeof sourceSchemas, 'registry' | 'none'>
+const { $schema, topologies, auth, cors, log } = sharedConfigShape(sourceSchemas, unknownSource, customSourceSchema)
 
 /** The schema of `rollcall.yaml`, printed by `rollcall schema`. Later versions only add keys. */
 export const configSchema = z.strictObject({
@@ -269,7 +270,7 @@ function buildConfig(raw: unknown, interpolated: unknown, origin: ConfigOrigin):
   if (rest.node !== undefined && nameRuleOf(rest) === 'erlang' && !isErlangName(rest.node)) {
     throw configError(origin.file, ['node'], `${expectedName(rest.node)}, ${describeGot(raw, ['node'])}`)
   }
-  const configs = topologyConfigs(topologies, origin.file, allSources)
+  const configs = topologyConfigs(topologies, origin.file, sourceSchemas)
   for (const [topology, { sources }] of Object.entries(configs)) {
     const path = ['topologies', topology, 'sources']
     const entries = topologies[topology]?.sources ?? []

@@ -27,7 +27,8 @@ function inFairOrder(ready: readonly UnlinkedPeer[], self: NodeName, latest: Pee
   const sorted = keyed.sort((a, b) => a.turnAt - b.turnAt || a.order - b.order).map(({ dial }) => dial)
   const undialled = sorted.filter(({ peer }) => peer.attempt <= 0)
   const others = sorted.filter(({ peer }) => peer.attempt > 0)
-  const [first, second] = latest?.attempt === 1 ? [others, undialled] : [undialled, others]
+  const wasLatestFirstDial = latest?.attempt === 1
+  const [first, second] = wasLatestFirstDial ? [others, undialled] : [undialled, others]
   return sorted.flatMap((_, index) => [...first.slice(index, index + 1), ...second.slice(index, index + 1)])
 }
 

@@ -3,7 +3,8 @@
 //
 // Invariants, which invariants.ts checks again with code of its own:
 // - A node that no source ever listed is never disconnected.
-// - A node is removed only if every source that listed it is trusted and no longer lists it.
+// - A node is removed only if every source that listed it is trusted and no longer lists it. A listening source, such as gossip, loses its
+//   say when it has not heard the node for `confirm`.
 // - Mass-removal protection (`guard` in reports): beyond `budget`, removals wait for `confirm`. Beyond `limit`, no node is removed.
 import type { NodeName } from '../model/node-name.ts'
 import { confirmOf, graceOf, type Policy } from '../model/policy.ts'
@@ -32,20 +33,21 @@ interface Verdict {
 
 // If topologies have different reasons, the first one of this list is given.
 const REASON_ORDER: readonly DisconnectReason[] = ['leaving', 'absent', 'not_chosen']
-// In a smaller cluster, one node is already more than the default budget of 30%.
-const MIN_SIZE_FOR_BUDGET = 4
+// In a cluster of fewer nodes, a single one is more than the default budget of 30%, so every removal waits for `confirm`.
+const ALWAYS_CONFIRM_BELOW = 4
 
 /**
- * Removes the connected nodes that have been missing for long enough: for `grace` within the budget, for `confirm` beyond it or in a small
- * cluster, and never beyond the limit. The same wait applies to all of them, so that every agent removes the same nodes.
+ * Marks connected nodes as removed in the state once they have been missing for long enough: for `grace` within the budget, for `confirm` beyond
+ * it or in a small cluster, and never beyond the limit. That choice applies to all missing nodes, so that every agent removes the same ones.
  */
 export function decideRemovals(evaluation: Evaluation, context: PlanContext): DecidedTopology {
   const { state, policy, emit } = evaluation
   const absent = connectedAbsentNodes(evaluation, context)
-  // Counting is skipped in the usual case, in which no node is missing.
+  // The size only matters if a node is missing, so the usual plan skips the count.
   const members = absent.length > 0 ? clusterSize(evaluation, context) : 0
-  const { isOverBudget, isOverLimit } = checkThresholds(absent.length + state.removalClocks.length, members, policy)
-  const needsConfirmation = isOverBudget || members < MIN_SIZE_FOR_BUDGET
+  const recentRemovals = state.removalClocks.length
+  const { isOverBudget, isOverLimit } = checkThresholds(absent.length + recentRemovals, members, policy)
+  const needsConfirmation = isOverBudget || members < ALWAYS_CONFIRM_BELOW
   function remainingMs({ missedMs, periodMs }: Absent): number {
     const confirmMs = needsConfirmation ? confirmOf(policy, periodMs) : 0
     return Math.max(graceOf(policy, periodMs), confirmMs) - missedMs
@@ -57,7 +59,7 @@ export function decideRemovals(evaluation: Evaluation, context: PlanContext): De
     state.removed.push(node)
     state.removalClocks.push(state.clock)
     statuses.set(node, { kind: 'removed' })
-    emit('member_absent', 'node removed: no source lists it', node)
+    emit('member_absent', 'node is no longer listed by any source', node)
   }
 
   let guard: DecidedTopology['guard']
@@ -119,8 +121,9 @@ function verdictOf(node: NodeName, topology: DecidedTopology, { input: { now }, 
     const drainMs = status.sinceClock + policy.drain - state.clock
     return drainMs > 0 ? holdFor(drainMs, 'leaving') : disconnect('leaving')
   }
+  // The node is absent, and its removal is not due yet.
   if (guard !== undefined) return guard.limited ? hold('limit') : holdFor(topology.remainingMs(status), 'budget')
-  // `misses` is only the public name for the first responses of the grace period.
+  // Both reasons mean the grace period. It is reported as `misses` until that many responses have lacked the node.
   return status.misses < policy.misses ? hold('misses') : holdFor(topology.remainingMs(status), 'grace')
 }
 

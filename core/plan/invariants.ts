@@ -1,5 +1,5 @@
-// An independent check of every plan. It recounts from the returned state and shares no logic with the code that decided, so a bug in that
-// code throws instead of disconnecting a node.
+// An independent check of every plan. It recounts from the returned state, sharing only small accessors with the code that decided, so a bug
+// in that code throws instead of disconnecting a node.
 import { RollcallError } from '../common/error.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Plan, PlanInput } from './types.ts'

@@ -63,7 +63,7 @@ export interface SourceState extends Remarks {
   answeredClock?: number
   /** When the origin made the last response that counted. This is before `answeredAt` if it came from a cache. */
   statedAt?: number
-  /** The longest TTL of a response, in ms: in the window that began at `sinceClock`, and in the window before. */
+  /** The TTL, unrelated to the `hold` of a plan: the longest one of a response, in ms, in the window that began at `sinceClock`, and in the window before. */
   hold?: { ms: number; beforeMs: number; sinceClock: number }
   /** The TTL is so long that a removal takes longer than `grace`. This was reported. */
   slow?: true

@@ -42,7 +42,7 @@ for (const [what, response, code] of [
   })
 }
 
-test('a registration that is never answered is epmd_unreachable, and its connection is closed', async (t) => {
+test('a registration that gets no response is epmd_unreachable, and its connection is closed', async (t) => {
   const epmd = await startFake(() => {})
   t.after(epmd.close)
   const options = { host: '127.0.0.1', port: epmd.port, timeoutMs: 50 }

@@ -192,10 +192,13 @@ test('a handler that throws, accepts no calls or never answers affects only that
     throw new Error('sick')
   }
   b.register('sick', { call: bad, cast: bad, info: bad })
-  b.register('deaf', {})
+  b.register('no_handler', {})
   b.register('slow', { call: () => new Promise<Term>(() => undefined) })
   await assert.rejects(a.call({ node: b.name, name: 'sick' }, 1), { code: 'call_failed', message: /sick/ })
-  await assert.rejects(a.call({ node: b.name, name: 'deaf' }, 1), { code: 'call_failed', message: /no call handler/ })
+  await assert.rejects(a.call({ node: b.name, name: 'no_handler' }, 1), {
+    code: 'call_failed',
+    message: /no call handler/,
+  })
   await assert.rejects(a.call({ node: b.name, name: 'slow' }, 1, { timeoutMs: 20 }), { code: 'rpc_timeout' })
   b.register('late', { call: (request) => setTimeout(20, request) })
   assert.equal(await a.call({ node: b.name, name: 'late' }, 5, { timeoutMs: Infinity }), 5)

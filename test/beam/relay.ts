@@ -4,7 +4,7 @@ import { encodeName, encodeReply, encodeStatus, flagsOf } from '../../beam/hands
 import { createFrameReader, type FrameReader } from '../../beam/socket.ts'
 import { challengeOf, type FakeServer, frame, startFake } from '../support/fake-node.ts'
 
-/** A host without the cookie that nodes dial. It hands them the challenge of the node at `target`, and passes their answer on. */
+/** A host without the cookie that nodes dial. It hands them the challenge of the node at `target`, and passes their response on. */
 export interface Relay extends FakeServer {
   /** Resolves when the relay has tried: whether the target let it in. */
   readonly entered: Promise<boolean>

@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 
 const run = promisify(execFile)
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -21,11 +21,11 @@ const LAZY = {
   pg: 'SCRAM-SERVER-FIRST-MESSAGE',
 }
 
-let directory: Awaited<ReturnType<typeof temporaryFolder>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 let bin: string
 
 before(async () => {
-  directory = await temporaryFolder({
+  directory = await temporaryDirectory({
     // The bundle must run alone: without node_modules and without the package.json of another package.
     'package.json': '{ "type": "module" }',
     'rollcall.yaml': `topologies:

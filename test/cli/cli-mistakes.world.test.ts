@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { runCli, temporaryFolder } from '../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../support/cli-process.ts'
 
 // Every command of the config creates a file, which shows that it ran.
 const DIALS =
@@ -15,9 +15,9 @@ function config({ node = 'node: app@127.0.0.1', sources = ASKS, web = '', more =
 }
 
 describe('an invalid config ends a command with exit code 2 and one line, before any query or dial', () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   before(async () => {
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
   })
   after(() => directory.remove())
 
@@ -98,10 +98,10 @@ describe('an invalid config ends a command with exit code 2 and one line, before
 })
 
 describe('an invalid command line ends with exit code 2 and a message on stderr', () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   before(async () => {
     const two = 'node: a@h\ntopologies: { web: { sources: [] }, jobs: { sources: [] } }'
-    directory = await temporaryFolder({ 'rollcall.yaml': two })
+    directory = await temporaryDirectory({ 'rollcall.yaml': two })
   })
   after(() => directory.remove())
 
@@ -152,7 +152,7 @@ describe('a config with the wrong mode ends a command with exit code 2, before a
   ]
   for (const [command, beam, expected] of cases) {
     it(`rollcall ${command} with ${beam}`, async (t) => {
-      const directory = await temporaryFolder({ 'rollcall.yaml': withBeam(beam) })
+      const directory = await temporaryDirectory({ 'rollcall.yaml': withBeam(beam) })
       t.after(() => directory.remove())
       const { code, stdout, stderr } = await runCli([command], { cwd: directory.path })
       assert.match(stderr, expected)

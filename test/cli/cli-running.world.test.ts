@@ -4,19 +4,19 @@ import { after, before, describe, it } from 'node:test'
 import { sendCommand } from '../../agent/server/control-client.ts'
 import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
-import { type Running, runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { type Running, runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
 
 // Each line of a file is a connected node.
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: ["true"], list: [sh, -c, "cat links || true"] }`
 
-let directory: Awaited<ReturnType<typeof temporaryFolder>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 let agent: Running
 
 before(async () => {
   const topologies = 'topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }] } }'
   const listen = `127.0.0.1:${await freePort()}`
-  directory = await temporaryFolder({
+  directory = await temporaryDirectory({
     'rollcall.yaml': `node: a@h\n${MESH}\n${topologies}\nagent: { listen: "${listen}", control: control.sock }`,
     'other-user.yaml': `node: a@h\n${topologies}\nagent: { listen: "${listen}", control: ./none.sock }`,
     'stopped.yaml': `node: a@h\n${topologies}\nagent: { control: ./none.sock }`,

@@ -12,7 +12,7 @@ import { decode, encode } from 'dns-packet'
 import { parse } from 'yaml'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
 
 const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
@@ -20,7 +20,7 @@ const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: [sh, -c, 'echo "$1" >> cuts', sh, "{node}"], list: [sh, -c, "cat links || true"] }`
 
-let directory: Awaited<ReturnType<typeof temporaryFolder>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 // A source asks this server, which never responds.
 const silent = createSocket('udp4')
 // Knows no name.
@@ -36,7 +36,7 @@ before(async () => {
   nameserver.bind(0, '127.0.0.1')
   await once(nameserver, 'listening')
   const gone = `{ dns: { query: gone.test, basename: a, server: "udp://127.0.0.1:${nameserver.address().port}" } }`
-  directory = await temporaryFolder({
+  directory = await temporaryDirectory({
     'several.yaml': `node: a@h
 topologies:
   web:
@@ -67,7 +67,7 @@ function run(...args: string[]) {
 
 describe('rollcall init', () => {
   it('writes a config and prints the next command, and overwrites no file', async (t) => {
-    const own = await temporaryFolder()
+    const own = await temporaryDirectory()
     t.after(() => own.remove())
     const ERL_EPMD_PORT = String(await freePort())
     const start = (args: string[], env = {}) => runCli(args, { cwd: own.path, env: { ERL_EPMD_PORT, ...env } })
@@ -122,7 +122,7 @@ describe('rollcall look', () => {
   it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
     const listing = (node: string) =>
       JSON.stringify({ topologies: { web: { sources: [{ static: { nodes: [node] } }] } } })
-    const own = await temporaryFolder({ 'rollcall.json': listing('json@h') })
+    const own = await temporaryDirectory({ 'rollcall.json': listing('json@h') })
     t.after(() => own.remove())
     assert.match((await runCli(['look'], { cwd: own.path })).stdout, /json@h/)
     await writeFile(join(own.path, 'rollcall.yml'), listing('yml@h'))

@@ -13,7 +13,7 @@ import { parseConfig } from '../../core/config/config.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { serve } from '../../functions/node.ts'
 import { soon } from '../support/until.ts'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { serveDatabase, serveEcho } from '../support/repeating-servers.ts'
 import { fill, programs, requireHidden, secretOptions } from './secret-config.ts'
 import { textOptions } from './text-options.ts'
@@ -54,7 +54,7 @@ test('whatever a secret is made of, nothing that rollcall prints, writes or serv
   await fc.assert(
     fc.asyncProperty(texts, async (given) => {
       const { agent: raw, served, secrets, port } = await fill(given, url, database)
-      const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw) })
+      const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(raw) })
       const seen: Record<string, string> = {}
       try {
         const file = join(directory.path, 'rollcall.yaml')

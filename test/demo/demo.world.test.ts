@@ -4,7 +4,7 @@ import { readdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { soon } from '../support/until.ts'
 
@@ -45,7 +45,7 @@ describe('npm run demo', () => {
 
   /** Sends Ctrl-C once the demo has printed `last`. Then every process that the output names has ended, and no temporary file is left. */
   async function playUntil(t: TestContext, last: string, env: NodeJS.ProcessEnv = {}) {
-    const directory = await temporaryFolder()
+    const directory = await temporaryDirectory()
     t.after(() => directory.remove())
     const { child, says, ended } = start([], { ...process.env, TMPDIR: directory.path, ...env })
     await says(last)
@@ -71,7 +71,7 @@ describe('npm run demo', () => {
   })
 
   it('does the same with JavaScript nodes where there is no Erlang', async (t) => {
-    const directory = await temporaryFolder()
+    const directory = await temporaryDirectory()
     t.after(() => directory.remove())
     await symlink(process.execPath, join(directory.path, 'node'))
     const { stdout, processes } = await playUntil(t, INVITATION, { PATH: directory.path })

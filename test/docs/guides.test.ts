@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { parseConfig } from '../../core/config/config.ts'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { blocks, documents, PLACEHOLDER } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 
@@ -21,7 +21,7 @@ async function guide(name: string): Promise<string> {
 test('systemd accepts the units of docs/guides/sidecar.md', { skip: missingPrograms('systemd-analyze') }, async (t) => {
   const [agent = '', node = ''] = blocks(await guide('sidecar'), 'ini')
   const app = '[Service]\nUser=root\nExecStart=/bin/sleep 1\n'
-  const directory = await temporaryFolder({ 'rollcall.service': agent, 'app.service': app })
+  const directory = await temporaryDirectory({ 'rollcall.service': agent, 'app.service': app })
   t.after(() => directory.remove())
   await mkdir(join(directory.path, 'app.service.d'))
   await writeFile(join(directory.path, 'app.service.d/rollcall.conf'), node)

@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test'
 import { parseYaml } from '../../agent/config/yaml.ts'
 import { openSource } from '../../agent/plugins/open.ts'
 import { parseConfig } from '../../core/config/config.ts'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { serveLoopback } from '../support/loopback.ts'
@@ -16,7 +16,7 @@ const configOf = (source: object) => ({ topologies: { web: { sources: [source] }
 
 /** Opens the first source of a config that stands beside the files of the guide. */
 async function open(t: TestContext, raw: unknown) {
-  const directory = await temporaryFolder(await readPluginGuide())
+  const directory = await temporaryDirectory(await readPluginGuide())
   t.after(() => directory.remove())
   const { web } = parseConfig(raw, { file: join(directory.path, 'rollcall.yaml'), env }).topologies
   return await openSource(web?.sources[0] ?? assert.fail(), {

@@ -34,7 +34,7 @@ export const GUARANTEES: Readonly<Record<string, Readonly<Record<string, readonl
     ],
   },
   'Is dialled by a node or controller': {
-    'rnter the dialler itself by reflecting its challenge': [
+    'enter the dialler itself by reflecting its challenge': [
       ['test/beam/relay.test.ts', 'a host that sends a node its own challenge back does not get in'],
       [
         'test/agent/distributions/controller/boot.slow.test.ts',
@@ -267,7 +267,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     },
     {
       text: '65,535 bytes per HTTPS response',
-      name: 'MAX_ANSWER_BYTES',
+      name: 'MAX_RESPONSE_BYTES',
       file: 'sources/dns/over-https.ts',
       test: 'test/sources/dns/dns.test.ts',
     },

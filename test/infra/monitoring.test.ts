@@ -8,7 +8,7 @@ import { parse, stringify } from 'yaml'
 import { describeMetrics } from '../../agent/status/metrics.ts'
 import { functionMetrics } from '../../functions/routes/metrics.ts'
 import { renderMetrics } from '../../runtime/exposition.ts'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { createFakeView } from '../support/fakes.ts'
 import { missingPrograms } from '../support/programs.ts'
 
@@ -66,7 +66,7 @@ describe('the alert rules and the dashboard', () => {
         return { record: `panel_${index}`, expr: expr.replaceAll('$__rate_interval', '1m') }
       })
     assert.ok(rules.length >= all.length)
-    const folder = await temporaryFolder({})
+    const folder = await temporaryDirectory({})
     t.after(() => folder.remove())
     await writeFile(join(folder.path, 'panels.yaml'), stringify({ groups: [{ name: 'panels', rules }] }))
     await run('promtool', ['check', 'rules', join(folder.path, 'panels.yaml')])

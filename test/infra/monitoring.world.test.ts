@@ -5,7 +5,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { stringify } from 'yaml'
-import { startCli, temporaryFolder } from '../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
@@ -23,7 +23,7 @@ test('each panel shows data from real agents or a discovery function, and Promet
   timeout: 300_000,
 }, async (t) => {
   const epmd = await startEpmd()
-  const folder = await temporaryFolder()
+  const folder = await temporaryDirectory()
   const names = ['one@127.0.0.1', 'two@127.0.0.1']
   const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'demo', epmdPort: epmd.port })))
   t.after(async () => {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, before, it, type TestContext } from 'node:test'
 import { decode, encode } from 'dns-packet'
 import manifest from '../../package.json' with { type: 'json' }
-import { type Ended, type Running, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { type Ended, type Running, startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { PLUGIN_SPECIFIERS, writePluginPackages, writeTree } from '../support/plugin-packages.ts'
 import { until } from '../support/until.ts'
 
@@ -51,9 +51,9 @@ const BUG =
 
 /** Gives a suite the command in a directory, which is removed after the tests. */
 export function openShell({ program, env = () => ({}) }: Command): Shell {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>> | undefined
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>> | undefined
   before(async () => {
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
   })
   after(() => directory?.remove())
 
@@ -116,7 +116,7 @@ export function checkFirstSteps(command: Command): void {
   })
 
   it('loads plugins from beside the config, in each form in which packages are published', async (t) => {
-    const top = await temporaryFolder()
+    const top = await temporaryDirectory()
     t.after(() => top.remove())
     const directory = await writePluginPackages(top.path)
     const sources = PLUGIN_SPECIFIERS.map((name) => ({ [name]: { nodes: ['app@10.0.0.1'] } }))

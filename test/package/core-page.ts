@@ -7,7 +7,7 @@ import { bundleProgram, MARK } from '../lab/runtimes/bundle.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { type Installed, run } from './installed.ts'
 
-/** Runs the program of docs/reference/core.md on every runtime. `bin` is the folder of `node`. */
+/** Runs the program of docs/reference/core.md on every runtime. `bin` is the directory of `node`. */
 export function checkCorePage({ folder, root }: Pick<Installed, 'folder' | 'root'>, bin: string): void {
   for (const host of hosts()) {
     it(`has a page for the core, whose program prints what it says on ${host.name}`, {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
-import { runCli, startCli, temporaryFolder } from '../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { until } from '../support/until.ts'
 import type { Command } from './command.ts'
 
@@ -12,7 +12,7 @@ export async function connectThreeNodes(t: TestContext, command: Command): Promi
   const epmd = await startEpmd()
   const names = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
   const nodes = await Promise.all(names.map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
-  const home = await temporaryFolder({ '.erlang.cookie': COOKIE })
+  const home = await temporaryDirectory({ '.erlang.cookie': COOKIE })
   t.after(async () => {
     await home.remove()
     await Promise.all(nodes.map((node) => node.kill()))

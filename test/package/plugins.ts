@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { startCli, temporaryFolder } from '../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
 import { readPluginGuide, serveInventory } from '../support/plugin-guide.ts'
 import { writeTree } from '../support/plugin-packages.ts'
@@ -12,7 +12,7 @@ import { run } from './installed.ts'
 export async function runPackedPlugin(t: TestContext, { program, env }: Command): Promise<void> {
   const { packageConfig, 'package.json': manifest, 'inventory-watch.mjs': code } = await readPluginGuide()
   const inventory = await serveInventory(t, ['127.0.0.1'])
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const top = directory.path
   await writeTree(top, {

@@ -6,11 +6,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { readCa } from '../../runtime/http/ca.ts'
 import { fetchTrusting } from '../../runtime/http/node-fetch.ts'
 import { readPem } from '../../runtime/pem-file.ts'
-import { temporaryFolder } from '../support/cli-process.ts'
+import { temporaryDirectory } from '../support/cli-process.ts'
 import { certificateFiles, serveTls, withoutTls } from '../support/tls-servers.ts'
 
 async function setUp(t: TestContext) {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const files = certificateFiles()
   const [ca, other, key] = await Promise.all(

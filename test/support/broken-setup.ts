@@ -1,4 +1,4 @@
-// Runs `rollcall doctor` on a setup with one fault, and checks the finding against the test and against the tables of the troubleshooting page.
+// Runs `rollcall doctor` on a setup with one fault, and checks the finding against the test and against the manual.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
@@ -7,7 +7,9 @@ import { stringify } from 'yaml'
 import type { CheckResult } from '../../cli/doctor/check.ts'
 import { runCli } from './cli-process.ts'
 
-const PAGE = readFileSync(new URL('../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
+const PAGES = ['guides/troubleshooting', 'reference/errors']
+  .map((page) => readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8'))
+  .join('')
 const SIGNS = { ok: '√', warning: '!', error: '×' }
 
 /** A config with one fault, and what doctor must report about it. */
@@ -23,7 +25,7 @@ export interface BrokenSetup {
 
 /**
  * Runs `rollcall doctor` in `directory`. The fault must be its only finding, apart from the agent that is not running.
- * docs/guides/troubleshooting.md must have a row whose first cell has the sign and the code.
+ * The troubleshooting page or the error reference must have a row for its code.
  */
 export async function requireFinding(
   fault: string,
@@ -43,6 +45,6 @@ export async function requireFinding(
   assert.equal(`${group} ${SIGNS[status]} ${code}`, finding, message)
   assert.equal(ended.code, status === 'error' ? 1 : 0)
   for (const fact of facts) assert.ok(message.includes(fact), `"${fact}" is missing from: ${message}`)
-  const row = new RegExp(`^\\| ${SIGNS[status]} [^|]*\`${code}\``, 'm')
-  assert.ok(row.test(PAGE), `docs/guides/troubleshooting.md has no row ${SIGNS[status]} ${code} for: ${fault}`)
+  const row = new RegExp(`^\\| [^|]*\`${code}\``, 'm')
+  assert.ok(row.test(PAGES), `The manual has no row ${code} for: ${fault}`)
 }

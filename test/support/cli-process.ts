@@ -86,7 +86,7 @@ export function runCli(...given: Parameters<typeof startCli>): Promise<Ended> {
 }
 
 /** Creates a directory with these files for a suite. Call `remove` in `after`: it also ends the processes that a failed test left running. */
-export async function temporaryFolder(
+export async function temporaryDirectory(
   files: Record<string, string> = {},
 ): Promise<{ path: string; remove(): Promise<void> }> {
   const path = await mkdtemp(join(tmpdir(), 'rollcall-cli-'))

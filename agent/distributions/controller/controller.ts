@@ -105,13 +105,15 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
     if (sources === 'pending' || joins.isConnecting(group) || !group.isMeshKnown()) return false
     const mesh = group.mesh()
     const left = leaveNotices.ages()
-    const isAbsent = (node: NodeName) =>
+    const isDownOrStopping = (node: NodeName) =>
       nodes.groupOf(node) !== group ||
       views.get(node)?.isStopping ||
       isDown(nodes.errorOf(node)?.code) ||
       nodes.errorOf(node)?.code === 'timeout' ||
       Object.hasOwn(left, node)
-    return mesh.size > 1 || (sources === 'answered' && [...listed].every((node) => mesh.has(node) || isAbsent(node)))
+    return (
+      mesh.size > 1 || (sources === 'answered' && [...listed].every((node) => mesh.has(node) || isDownOrStopping(node)))
+    )
   }
 
   function forget(node: NodeName): void {

@@ -24,13 +24,15 @@ export interface Joins {
 
 // Nodes that are reached within this time join together.
 const GATHER_MS = 50
+// Probe results that arrive within this time share one plan.
+const DEBOUNCE_MS = 10
 /** `global` connects a node to the other members within this time. */
 export const GLOBAL_MS = 1_000
 // Hundreds of nodes are reached within this time.
 const START_MS = 5_000
-// Shared by all joining nodes. If each of 100 nodes makes three dials at once, some take longer than net_kernel's timeout of 7 s, and `global` then
+// The concurrent dials that one batch divides among its joining nodes; each gets at least one. If each of 100 nodes makes three dials at once, some take longer than net_kernel's timeout of 7 s, and `global` then
 // disconnects others.
-const MAX_CONCURRENT_DIALS = 16
+const SHARED_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
 export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal: AbortSignal }): Joins {
@@ -77,8 +79,7 @@ function createGroupJoins(
     isRunning = true
     while (isDue && !signal.aborted) {
       if (arrivals.size > 0) await gather()
-      // Debounce: results that arrive together share one plan.
-      else await clock.sleep(GATHER_MS / 5, probesEnded.signal)
+      else await clock.sleep(DEBOUNCE_MS, probesEnded.signal)
       if (probesEnded.signal.aborted) probesEnded = new AbortController()
       isDue = arrivals.size > 0
       step()
@@ -143,6 +144,7 @@ function createGroupJoins(
   }
 
   async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {
+    // Include the members: while newcomers are half connected, the largest fully connected set may briefly lack some of them.
     const admission = [...admit, ...mesh]
     admissions.add(admission)
     const alone = admit.filter((node) => !group.hasLinks(node))
@@ -203,10 +205,10 @@ function createGroupJoins(
   }
 }
 
-/** Calls `work` for each pair. Each joining node works through its own pairs in order, and all share {@link MAX_CONCURRENT_DIALS}. */
+/** Calls `work` for each pair. Each joining node works through its own pairs in order, with its share of {@link SHARED_DIALS}. */
 async function forEachPair(pairs: readonly Pair[], work: (a: NodeName, b: NodeName) => Promise<void>): Promise<void> {
   const byNode = Map.groupBy(pairs, ([node]) => node)
-  const concurrency = Math.max(1, Math.floor(MAX_CONCURRENT_DIALS / byNode.size))
+  const concurrency = Math.max(1, Math.floor(SHARED_DIALS / byNode.size))
   const workers = [...byNode.values()].flatMap((nodePairs) => {
     const queue = nodePairs.values()
     return Array.from({ length: concurrency }, async () => {

@@ -32,9 +32,9 @@ export interface JoinInput {
   /** The nodes that are to join, in the order of their arrival. */
   readonly newcomers: readonly NodeName[]
   readonly views: Views<JoinView>
-  /** The largest set of nodes that are all connected to each other. */
+  /** The established cluster: a fully connected set of nodes, as large as largest-mesh.ts can find. */
   readonly mesh: ReadonlySet<NodeName>
-  /** The nodes of joins that were admitted and have not ended. */
+  /** The nodes of joins in progress, and the members that they are connecting to. */
   readonly connecting: ReadonlySet<NodeName>
   /** Listed nodes that the controller cannot reach, although they may run. Other nodes can probe and dial them. */
   readonly unreachable: ReadonlySet<NodeName>
@@ -69,9 +69,10 @@ export function planJoins(input: JoinInput): JoinPlan {
   const plan: JoinPlan = { probe: [], admit: [], connect: [], out: new Map() }
   const newcomers = input.newcomers.filter((node) => {
     if (mesh.has(node) || connecting.has(node)) return false
+    // A node that the controller cannot reach may still be joined by the others, if any of them responds.
+    const canJoinIndirectly = unreachable.has(node) && views.size > 0
     if (views.get(node)?.isStopping) plan.out.set(node, { reason: 'stopping' })
-    else if (!views.has(node) && (!unreachable.has(node) || views.size === 0))
-      plan.out.set(node, { reason: 'no_response' })
+    else if (!views.has(node) && !canJoinIndirectly) plan.out.set(node, { reason: 'no_response' })
     return !plan.out.has(node)
   })
   const isColdStart = mesh.size < 2 && connecting.size === 0 && newcomers.some((node) => views.has(node))
@@ -91,9 +92,9 @@ function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Jo
   const nodes = [...views]
     .filter(([node, view]) => !view.isStopping && (requested.has(node) || mesh.has(node) || failedPairs.has(node)))
     .map(([node]) => node)
-  const suspect = pairsWithin(nodes).filter(([a, b]) => nodes.length === 2 || failedPairs.get(a)?.has(b))
-  plan.probe.push(...suspect.filter(([a, b]) => probeOf(a, b) === undefined))
-  if (suspect.some(([a, b]) => (probeOf(a, b) ?? 'running') === 'running')) return
+  const likelyToFail = pairsWithin(nodes).filter(([a, b]) => nodes.length === 2 || failedPairs.get(a)?.has(b))
+  plan.probe.push(...likelyToFail.filter(([a, b]) => probeOf(a, b) === undefined))
+  if (likelyToFail.some(([a, b]) => (probeOf(a, b) ?? 'running') === 'running')) return
   const chosen = largestMesh(graphOf(nodes, (a, b) => probeOf(a, b) !== 'failed'))
   if (chosen.size > 1) admit([...chosen], pairsWithin([...chosen]), plan)
   for (const node of newcomers) {
@@ -108,8 +109,9 @@ function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Joi
   const { views, mesh, connecting, unreachable, probeOf } = input
   // A member that has stopped responding is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
   const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || unreachable.has(node))
-  /** The nodes whose components passed with all members. Each probes the earlier ones right away, so that none waits for another's result. */
-  const qualified: NodeName[] = []
+  // A component must pass with the members, and with the newcomers admitted before it (`plan.admit`). It probes every earlier newcomer that has
+  // passed with the members, admitted or not, so that those probes run in parallel instead of one component after another.
+  const passedWithMembers: NodeName[] = []
   for (const component of componentsOf(newcomers, input)) {
     const withMembers = missingPairs(component, members, input)
     const needed = [...withMembers, ...missingPairs(component, plan.admit, input)]
@@ -123,8 +125,11 @@ function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Joi
       plan.probe.push(...nextProbes(withMembers, input))
     } else {
       if (needed.every(hasPassed)) admit(component, [...needed, ...missingWithin(component, input)], plan)
-      else plan.probe.push(...missingPairs(component, qualified, input).filter(([a, b]) => probeOf(a, b) === undefined))
-      qualified.push(...component)
+      else
+        plan.probe.push(
+          ...missingPairs(component, passedWithMembers, input).filter(([a, b]) => probeOf(a, b) === undefined),
+        )
+      passedWithMembers.push(...component)
     }
   }
 }
@@ -172,8 +177,10 @@ function outsideNeighbours({ views, mesh, connecting, unreachable }: JoinInput):
  */
 function nextProbes(pairs: readonly Pair[], { views, failedPairs, probeOf }: JoinInput): Pair[] {
   const isFirstOfNode = (index: number) => pairs[index - 1]?.[0] !== pairs[index]?.[0]
-  const suspect = pairs.filter(([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)))
-  const next = suspect.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : suspect
+  const likelyToFail = pairs.filter(
+    ([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)),
+  )
+  const next = likelyToFail.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : likelyToFail
   return next.filter(([a, b]) => probeOf(a, b) === undefined)
 }
 
@@ -192,7 +199,10 @@ function isMissing([a, b]: Pair, views: Views): boolean {
   return (views.has(a) || views.has(b)) && !areLinked(views, a, b)
 }
 
-/** Each pair once. All nodes connect to the first ones first: otherwise `global` has many partitions to merge, which takes twice as long. */
+/**
+ * Each pair once, with the earlier node first, so that the earliest nodes dial the most. In other orders `global` has many partitions to merge,
+ * which takes twice as long.
+ */
 function pairsWithin(nodes: Component): Pair[] {
   return nodes.flatMap((node, index) => nodes.slice(index + 1).map((other): Pair => [node, other]))
 }

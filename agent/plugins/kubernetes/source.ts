@@ -167,7 +167,7 @@ async function followFrom(
       waitMs = error.retryAfterMs ?? 0
       queue.fail({ source, at: stamp(), outcome: 'failed', error })
     }
-    // A successful list does not end the backoff, because the watch after it may fail each time. But after an outage it starts anew.
+    // A successful list does not end the backoff, because the watch after it may fail each time. But after an outage it starts over.
     const hasListed = cursor.confirmedAt >= startedAt
     failures = hasListed !== hadListed || now() - startedAt > MAX_LISTED_MS ? 0 : failures + 1
     hadListed = hasListed

@@ -3,10 +3,10 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCookieFile } from '../../../agent/config/cookie-file.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 
 test('a cookie file is read as people save it, and one without a cookie is rejected with the cause', async (t) => {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const file = join(directory.path, 'cookie')
   assert.throws(() => readCookieFile(file), { code: 'config', message: /cannot be read \(ENOENT\)/ })

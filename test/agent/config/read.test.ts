@@ -8,14 +8,14 @@ import { configJsonSchema } from '../../../cli/config/schema.ts'
 import { readConfig } from '../../../agent/config/read.ts'
 import { requireSelf } from '../../../agent/config/node-name.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 
 const SAMPLE = fileURLToPath(new URL('../../../rollcall.yaml', import.meta.url))
 
 describe('a config file', () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   before(async () => {
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
   })
   after(() => directory.remove())
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
 async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>) {
-  const directory = await temporaryFolder(files)
+  const directory = await temporaryDirectory(files)
   t.after(() => directory.remove())
   return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
 }

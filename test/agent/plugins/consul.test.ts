@@ -429,7 +429,7 @@ describe('a watch of Consul', () => {
     assert.deepEqual(nodesOf(whole), [SELF, 'app@10.0.0.3', 'app@10.2.0.9'])
   })
 
-  it('gives nothing before each datacenter has answered', async (t) => {
+  it('gives nothing before each datacenter has responded', async (t) => {
     const { url, asked } = await serveLoopback(t, () => undefined)
     const clock = createManualClock()
     const ended = new AbortController()

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { promisify } from 'node:util'
 import { missingPrograms } from '../../support/programs.ts'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const execute = promisify(execFile)
 
@@ -21,9 +21,9 @@ const CASES: readonly [readonly string[], readonly string[]][] = [
 ]
 
 describe('rollcall completion', () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   before(async () => {
-    directory = await temporaryFolder({ 'my config.yaml': '' })
+    directory = await temporaryDirectory({ 'my config.yaml': '' })
   })
   after(() => directory.remove())
 

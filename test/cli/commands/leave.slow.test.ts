@@ -5,15 +5,15 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 // This file would exist if the command had disconnected the node itself.
 const BY_ITSELF = '{ exec: { connect: [touch, dialled], disconnect: [touch, dialled], list: [touch, dialled] } }'
 
 describe('rollcall leave beside an agent', () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   before(async () => {
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
   })
   after(() => directory.remove())
 

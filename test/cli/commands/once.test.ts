@@ -3,10 +3,10 @@ import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { once } from '../../../cli/commands/once.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const config = join(directory.path, 'rollcall.json')
   const inFolder = (name: string) => join(directory.path, name)

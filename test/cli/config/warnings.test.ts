@@ -6,7 +6,7 @@ import { config, resolveConfig } from '../../../cli/config/config.ts'
 import { runChecks } from '../../../cli/doctor/doctor.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 
 const origin = { file: 'rollcall.yaml', env: {} }
@@ -18,7 +18,7 @@ const BARE = {
 const UNIT = /topologies\.web\.policy\.grace: 300 has no unit and is read as 300ms/
 
 async function fileWith(t: TestContext, raw: object): Promise<string> {
-  const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(raw, undefined, 1) })
+  const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(raw, undefined, 1) })
   t.after(() => directory.remove())
   return join(directory.path, 'rollcall.yaml')
 }

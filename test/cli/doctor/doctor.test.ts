@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -101,13 +101,21 @@ test('a listed node that is not an Erlang node connects itself, and one that is 
   assert.deepEqual(start?.nodes, [D], 'a restart does not fix a firewall')
 })
 
-test('a node that cannot join gets the settings to start it with, as docs/guides/troubleshooting.md shows', async () => {
+test('a node that cannot join gets the settings to start it with', () => {
   const help = (nodes: string[], beam = {}, isLong = true) => {
     return startHelpFor(nodes, { beam: { mode: 'controller', cookie: 'secret', ...beam }, env: {}, isLong })
   }
   const shown = help(['app@10.0.0.5'])
-  const page = await readFile(new URL('../../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
-  assert.ok(page.includes(`\n${describeStart(shown ?? assert.fail()).join('\n')}\n`))
+  const text = describeStart(shown ?? assert.fail()).join('\n')
+  const settings = [
+    'RELEASE_DISTRIBUTION=name',
+    'RELEASE_NODE=app@10.0.0.5',
+    'RELEASE_NODE="app@$(hostname -i)"',
+    'iex --name app@10.0.0.5',
+    'erl -name app@10.0.0.5',
+  ]
+  for (const setting of settings) assert.ok(text.includes(setting), text)
+  assert.doesNotMatch(text, /secret/)
   const safe = help(['app@fd00::5'], { tls: {}, epmd: { port: 4370 } })?.variables
   assert.deepEqual(
     [safe?.['ERL_FLAGS'], safe?.['ERL_EPMD_PORT']],

@@ -15,7 +15,7 @@ import { systemClock } from '../../../runtime/clock.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { startKubernetesServer } from '../../support/kubernetes-server.ts'
 import { type BrokenSetup, requireFinding } from '../../support/broken-setup.ts'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 
 const SELF = 'app@127.0.0.1'
@@ -255,7 +255,7 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
 describe('rollcall doctor reports each fault with a code that docs/guides/troubleshooting.md explains', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
-      const directory = await temporaryFolder()
+      const directory = await temporaryDirectory()
       t.after(() => directory.remove())
       await requireFinding(fault, directory.path, await prepare(t, directory.path))
     })
@@ -264,7 +264,7 @@ describe('rollcall doctor reports each fault with a code that docs/guides/troubl
 
 describe('rollcall doctor', () => {
   it('prints a line for each check, and changes no file', async (t) => {
-    const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(configOf()) })
+    const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(configOf()) })
     t.after(() => directory.remove())
     const { code, stdout, stderr } = await runCli(['doctor'], { cwd: directory.path })
     assert.deepEqual([code, stderr], [0, ''])

@@ -10,7 +10,7 @@ import { serveEpmd } from '../../../beam/epmd/server.ts'
 import { startMember } from '../../../beam/member.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { soon } from '../../support/until.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 
 const MANIFESTS = new URL('../../../infra/kubernetes/controller/', import.meta.url)
@@ -35,7 +35,7 @@ async function init(
   project: Readonly<Record<string, string | Uint8Array>>,
   { place, env = {} }: { place?: InitPlatform; env?: Record<string, string> } = {},
 ): Promise<InitResult> {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   for (const [name, text] of Object.entries(project)) {
     await mkdir(dirname(join(directory.path, name)), { recursive: true })

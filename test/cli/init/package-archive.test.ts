@@ -4,7 +4,7 @@ import { mkdir, utimes, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { packDirectory } from '../../../cli/init/package-archive.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 
 const MANIFEST = { name: 'rollcall', bin: { rollcall: 'dist/agent/cli.js' }, files: ['dist', 'docs', 'LICENSE'] }
 const LONG_PATH = `docs/${'deep/'.repeat(20)}é.md`
@@ -17,7 +17,7 @@ const PACKAGE = {
 }
 
 async function pack(t: TestContext, files: Record<string, string>, modified = 0) {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const root = directory.path
   for (const [name, text] of Object.entries(files)) {

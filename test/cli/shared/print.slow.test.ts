@@ -4,14 +4,14 @@ import { createLog } from '../../../agent/loop/log.ts'
 import { lineOf } from '../../../functions/http/plain-text.ts'
 import { createConsoleLog } from '../../../runtime/console-log.ts'
 import { html, sourceOf } from '../../../runtime/page/html.ts'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const TEXT = 'left\u202eright'
 
 it('a command prints no direction mark that a source lists', async (t) => {
   const members = [{ node: 'app@10.0.0.2', address: { host: TEXT, port: 1 } }]
   const config = { topologies: { web: { sources: [{ exec: { command: ['cat', 'members.json'] } }] } } }
-  const directory = await temporaryFolder({
+  const directory = await temporaryDirectory({
     'rollcall.yaml': JSON.stringify(config),
     'members.json': JSON.stringify(members),
   })

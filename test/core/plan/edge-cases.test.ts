@@ -181,7 +181,7 @@ test('a new node under an old name is dialled by its name if its source gives no
   ])
 })
 
-describe('doubt', () => {
+describe('suspect responses', () => {
   const without = (...nodes: string[]) => names(10).filter((node) => !nodes.includes(node))
   const isDoubted = (mesh: ReturnType<typeof agent>) => mesh.plan.topologies.web?.sources.dns?.doubted === true
 
@@ -207,7 +207,7 @@ describe('doubt', () => {
     assert.equal(isDoubted(mesh), false)
   })
 
-  test('is raised by a response that lists only this node, however often it comes', () => {
+  test('include one that lists only this node, however often it comes', () => {
     const mesh = agent()
     mesh.form(names(4))
     mesh.rounds(100, [SELF])
@@ -476,7 +476,7 @@ describe('a policy with values below the allowed minimum', () => {
   })
 })
 
-describe('the guard', () => {
+describe('mass-removal protection', () => {
   test('also keeps nodes whose removal was confirmed by the response that exceeds the limit', () => {
     const mesh = agent()
     mesh.form(names(10))

@@ -137,7 +137,7 @@ describe('how discovery fails', () => {
     assert.equal(both.connect.length, 1, 'the successor under the same name is up')
   })
 
-  test('F24 an active guard is always visible: in an event, in the report and in the holds', () => {
+  test('F24 active mass-removal protection is always visible: in an event, in the report and in the holds', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.rounds(2, names(6))
@@ -149,7 +149,7 @@ describe('how discovery fails', () => {
     assert.equal(mesh.eventTypes().filter((type) => type === 'guard_released').length, 1)
   })
 
-  test('a source that gives samples is recognised by the nodes that it brings back', () => {
+  test('a flapping source is recognised by the nodes that it brings back', () => {
     const mesh = agent()
     const next = random(3)
     mesh.form(names(10))

@@ -60,7 +60,7 @@ test('it is dialled when its source lists it with another id', () => {
   assert.deepEqual(mesh.dials, ['n6@h'])
 })
 
-test('a source that lists samples does not bring it back', () => {
+test('a flapping source does not bring it back', () => {
   const mesh = agent()
   mesh.form(ALL)
   const sample = (missing: string) => ({ dns: { names: without(missing), most: 5 } })

@@ -172,7 +172,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts, ['n5@h'])
   })
 
-  test('after a doubt, absence counts from zero', () => {
+  test('after a suspect response, absence counts from zero', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.rounds(10, names(9))
@@ -187,7 +187,7 @@ describe('removing', () => {
     assert.deepEqual(mesh.cuts, ['n10@h'])
   })
 
-  test('nodes that come back after their connections were gone, or after a partial response, raise no doubt', () => {
+  test('nodes that come back after their connections were gone, or after a partial response, do not make the source suspect', () => {
     const mesh = agent()
     mesh.form(names(10))
     mesh.round(names(8))
@@ -282,7 +282,7 @@ describe('removing', () => {
 })
 
 describe('leaving', () => {
-  test('a leaving node is not dialled, keeps its connection for drain, and is then removed outside the guard', () => {
+  test('a leaving node is not dialled, keeps its connection for drain, and is then removed outside mass-removal protection', () => {
     const mesh = agent()
     mesh.form(names(4))
     const leaving = names(4).map((node) => ({ node, status: node === 'n1@h' ? ('up' as const) : ('leaving' as const) }))

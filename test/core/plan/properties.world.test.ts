@@ -92,7 +92,7 @@ test('a node that sent a leave notice is dialled after 5 minutes, or once a sour
   )
 })
 
-test('no window has more removals than the guard allows, unless they are confirmed, whatever the observations', () => {
+test('no window has more removals than mass-removal protection allows, unless they are confirmed, whatever the observations', () => {
   const count = 12
   let removed = 0
   fc.assert(
@@ -101,7 +101,7 @@ test('no window has more removals than the guard allows, unless they are confirm
       mesh.form(names(count))
       const removals: number[] = []
       let observedMs = 0
-      // How long every response has omitted each node. The guard never counts more than this.
+      // How long every response has omitted each node. Mass-removal protection never counts more than this.
       const leftOutMs = new Map<string, number>()
       for (const { answer, other, elapsedMs, repeat } of rounds) {
         for (let index = 0; index < repeat; index++) {

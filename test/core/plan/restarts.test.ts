@@ -49,7 +49,7 @@ describe('a node that announced its leave and starts again under its name', () =
     assert.deepEqual(mesh.cuts, [])
   })
 
-  test('keeps that connection while the source that knew of its leave gives only answers in doubt or in part', () => {
+  test('keeps that connection while the source that knew of its leave gives only suspect or partial responses', () => {
     for (const answer of [[], { partial: [] }] satisfies ScriptedResponse[]) {
       const mesh = agent()
       for (const node of names(5, 2)) mesh.alive.add(node)

@@ -109,7 +109,7 @@ describe('the names that are registered in an epmd', () => {
     )
   })
 
-  test('are omitted and reported if no node can have them, and are a failure if there is no other', () => {
+  test('are skipped and reported if no node can have them, and are a failure if there is no other', () => {
     const { members, warnings } = nodesAt('h', ['app', 'a@b', 'x'.repeat(300)], '*')
     assert.deepEqual(members, [{ node: 'app@h', status: 'up' }])
     assert.equal(warnings.length, 2)

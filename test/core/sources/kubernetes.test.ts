@@ -258,7 +258,7 @@ describe('EndpointSlices', () => {
       ['app@10.0.0.1'],
     ],
     [
-      'make no more than ten complaints each',
+      'make no more than ten warnings each',
       [slice(Array.from({ length: 40 }, (_, index) => endpoint(`x${index}`, undefined)))],
       {},
       Array.from({ length: 10 }, (_, index) => `! "app-x7k2p": an address has the invalid IP address "x${index}"`),

@@ -2,16 +2,19 @@ import assert from 'node:assert/strict'
 import { readdir, stat } from 'node:fs/promises'
 import { after, before, it } from 'node:test'
 import { membersDocumentSchema } from '../../../core/api/documents.ts'
-import { type Running, startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const CONFIG = 'topologies: { web: { sources: [{ registry: { ttl: 10m } }] } }'
 const CLIENTS = 20
 const REGISTRATIONS = 400
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let folder: Awaited<ReturnType<typeof temporaryDirectory>>
 
 before(async () => {
-  folder = await temporaryFolder({ 'rollcall.yaml': CONFIG, 'named.yaml': CONFIG.replace('ttl', 'store: sqlite, ttl') })
+  folder = await temporaryDirectory({
+    'rollcall.yaml': CONFIG,
+    'named.yaml': CONFIG.replace('ttl', 'store: sqlite, ttl'),
+  })
 })
 after(async () => await folder?.remove())
 

@@ -39,7 +39,7 @@ export interface SourceRecord {
   listed: ReadonlySet<NodeName>
   /** The nodes that the source reported as leaving, and not as up since. */
   readonly leaving: Set<NodeName>
-  /** The last response is in doubt, so it removes no node. This comes from the plan: a plan that doubts more can only remove less. */
+  /** The last response is suspect, so it removes no node. This comes from the plan: a plan that doubts more can only remove less. */
   doubted: boolean
   /** The number of complete responses so far. */
   completes: number
@@ -149,7 +149,7 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
       for (const [id, source] of sources) {
         source.doubted = topologies.web?.sources[id]?.doubted === true
         if (!source.doubted) continue
-        // A response in doubt does not bring this node itself back.
+        // A suspect response does not bring this node itself back.
         for (const node of source.left.keys()) if (node !== self) removed.delete(node)
       }
     },

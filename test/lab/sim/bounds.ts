@@ -22,7 +22,7 @@ export function healingMs({ policy, intervalMs }: Rules): number {
 
 /**
  * Returns how long the mesh may take to be right after the last fault. First the connections to dead hosts break, and every source is queried
- * again. Then the doubt lasts for `confirm`, and a removal takes `grace` and another `confirm`.
+ * again. Then the suspicion lasts for `confirm`, and a removal takes `grace` and another `confirm`.
  */
 export function settlingMs(rules: Rules): number {
   const { policy, intervalMs, periodMs = intervalMs } = rules

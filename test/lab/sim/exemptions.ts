@@ -204,7 +204,7 @@ function omissionIn(
   // A response that is as long as it can be removes no node.
   if (fault.kind === 'sampled') return fault.isMost ? sure(0) : { ms: forMs, isSampled: true, isMany: false }
   if (fault.kind === 'adding') return undefined
-  // The response is in doubt while a known member is connected. An agent without connections forgets nodes that no response lists for `confirm`.
+  // The response is suspect while a known member is connected. An agent without connections forgets nodes that no response lists for `confirm`.
   if (fault.kind === 'replacing') return { ...sure(forMs), isAlone: true }
   return sure(0)
 }

@@ -56,7 +56,7 @@ describe('found by the simulator', () => {
   })
 
   // Seed 234, 7 nodes, 3 hours, --driver plan. An agent that forgets a node also forgets that its source had brought it back.
-  test('a node that was missing, listed again and has died since does not count for the doubt of its source', () => {
+  test('a node that was missing, listed again and has died since does not count as flapping of its source', () => {
     const mesh = agent()
     mesh.form(names(10))
     const without = (node: string) => names(10).filter((other) => other !== node)

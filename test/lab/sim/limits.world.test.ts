@@ -26,7 +26,7 @@ async function watched(scenario: Scenario, from: string, to: string) {
 describe('the known limits of the rules', () => {
   test(twoFlap.about, async () => {
     const { world, linkedMinutes } = await watched(twoFlap, N1, N4)
-    // The records change until minute 16. The doubt lasts for `confirm` after that, and then the grace begins.
+    // The records change until minute 16. The suspicion lasts for `confirm` after that, and then the grace begins.
     assert.deepEqual([linkedMinutes.includes(15), linkedMinutes.includes(25)], [true, false])
     assert.ok(world.log.tail(Infinity).some((line) => line.includes('source_doubted')))
   })

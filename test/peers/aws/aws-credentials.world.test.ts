@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, suite, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { ec2Page, serveAws } from '../../support/aws-server.ts'
 import { type Moto, startMoto } from './moto.ts'
@@ -20,13 +20,13 @@ suite('An agent without keys in its environment finds its credentials', {
   skip: missingNamespaces() || missingPrograms('moto_server'),
   timeout: 600_000,
 }, () => {
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   let network: Network
   let moto: Moto
   let services: ReturnType<typeof spawn>
 
   before(async () => {
-    directory = await temporaryFolder({ token: TOKEN })
+    directory = await temporaryDirectory({ token: TOKEN })
     network = createNetwork(1)
     moto = await startMoto()
     const [program, ...enter] = enterPod()

@@ -7,7 +7,7 @@ import { ec2Page, serveAws } from '../../support/aws-server.ts'
 import { startConsulAgent } from '../../support/consul-agent.ts'
 import { serveLoopback } from '../../support/loopback.ts'
 import { metadataService } from '../../support/rancher-metadata.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { type LambdaHost, missingLambda, startHandler } from './lambda.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -30,7 +30,7 @@ describe('the controller in the runtime client of Lambda', {
   skip: missingLambda() || missingPrograms('erl', 'epmd'),
 }, () => {
   let epmd: Epmd
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   let lambda: LambdaHost
   const peers: Peer[] = []
 
@@ -52,7 +52,7 @@ describe('the controller in the runtime client of Lambda', {
 
   before(async () => {
     epmd = await startEpmd()
-    directory = await temporaryFolder({ 'entry.mjs': ENTRY })
+    directory = await temporaryDirectory({ 'entry.mjs': ENTRY })
     await bundle(directory.path, join(directory.path, 'entry.mjs'))
     await Promise.all(
       NODES.map(async (name) => peers.push(await startErl({ name, cookie: COOKIE, epmdPort: epmd.port }))),

@@ -63,7 +63,7 @@ describe('the Lambda handler', { skip }, () => {
     assert.deepEqual(await refusal(await lambda.fetch('/v1/topologies')), [401, 'unauthenticated'])
   })
 
-  it('has answered a request of its own before the first call, so that no caller waits for modules to load', async (t) => {
+  it('has served a request of its own before the first call, so that no caller waits for modules to load', async (t) => {
     const lambda = await startLambda({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
     t.after(lambda.close)
     await lambda.fetch('/v1/topologies')

@@ -67,7 +67,7 @@ export async function startCachedMesh(options: CachedMeshOptions): Promise<Cache
   const ending: (() => Promise<void>)[] = [() => rm(folder, { recursive: true, force: true })]
   const [origins, servers]: [Samples[], string[]] = [[], []]
   const [peers, agents] = [new Map<number, Peer>(), new Map<number, Agent>()]
-  // A doubt lasts for ten TTLs, and a removal takes four.
+  // A suspicion lasts for ten TTLs, and a removal takes four.
   const timeoutMs = 180_000 + Math.max(300_000, 20 * ttlMs)
   const wait: CachedMesh['until'] = (what, condition) => until(what, condition, { timeoutMs })
   const answers = () => origins.map((origin) => origin.answers.length)

@@ -45,7 +45,7 @@ describe('a cluster whose DNS responses are cached samples', {
     ['a cache for each agent', false, 71],
     ['one cache for all agents', true, 72],
   ] as const) {
-    test(`${caches}: only a node that is stopped or consistently left out is removed`, async () => {
+    test(`${caches}: only a node that is stopped or consistently missing is removed`, async () => {
       const policy = { grace: '10s', confirm: '10s' }
       const pace = { ttlMs: 5_000, intervalMs: 1_000, answers: 13 }
       const { sampled, leftOut } = await runCachedMesh({ ...pace, net, shared, policy, seed: SEED })

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { generateInitFiles } from '../../../cli/init/platform.ts'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
@@ -74,7 +74,7 @@ async function writeAll(folder: string, files: Readonly<Record<string, string>>)
 
 /** Runs `init` in a project and builds its release. Creates three hosts with an epmd each, and one for DNS and the controller. */
 async function openSite(t: TestContext, project: Readonly<Record<string, string>>, family: 4 | 6 = 4) {
-  const temporary = await temporaryFolder()
+  const temporary = await temporaryDirectory()
   const folder = temporary.path
   await writeAll(folder, { 'mix.exs': 'def project, do: [app: :app]', ...project })
   const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
@@ -177,7 +177,7 @@ describe('the files that init generates connect unmodified releases', {
     skip: missingPrograms('kube-apiserver', 'openssl'),
   }, async (t) => {
     const site = await openSite(t, { 'k8s/app.yaml': STATEFUL_SET })
-    const certificates = await temporaryFolder()
+    const certificates = await temporaryDirectory()
     const plane = await createControlPlane(certificates.path)
     t.after(async () => {
       await plane.kill()

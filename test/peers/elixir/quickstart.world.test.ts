@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { runCli, startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { startEpmd } from '../erlang/erlang.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -47,7 +47,7 @@ describe('docs/guides/quickstart.md connects two nodes with a controller', () =>
       const commands = blocks(page, 'sh').flatMap((block) => block.trim().split('\n'))
       const [config = ''] = blocks(page, 'yaml')
       const epmd = await startEpmd()
-      const directory = await temporaryFolder({ 'rollcall.yaml': config })
+      const directory = await temporaryDirectory({ 'rollcall.yaml': config })
       const children: ChildProcess[] = []
       t.after(async () => {
         for (const child of children) process.kill(-(child.pid ?? assert.fail()), 'SIGKILL')

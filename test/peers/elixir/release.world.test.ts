@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { Plan } from '../../../core/plan/types.ts'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { startEpmd } from '../erlang/erlang.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { environmentOf, missingReleases } from '../../support/otp.ts'
@@ -26,7 +26,7 @@ test('each Elixir release is listed exactly once, even while an rpc command runs
   timeout: 900_000,
 }, async (t) => {
   const epmd = await startEpmd()
-  const folder = await temporaryFolder({ 'mix.exs': MIX })
+  const folder = await temporaryDirectory({ 'mix.exs': MIX })
   const children: ChildProcess[] = []
   t.after(async () => {
     await Promise.all(children.map(end))

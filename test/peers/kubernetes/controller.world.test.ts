@@ -6,7 +6,7 @@ import { missingReleases } from '../../support/otp.ts'
 import { buildRelease, ELIXIR_OTP } from '../elixir/releases.ts'
 import { assertOneCluster, SINGLETON_APP, startOf } from '../elixir/singleton-app.ts'
 import { NODEDOWNS } from '../erlang/erlang.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { readKustomization } from '../../infra/manifests.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { apply, type AppPod, CONTROLLERS, deployControllers, hasJoined, isCluster } from './controller-lab.ts'
@@ -18,12 +18,12 @@ const HOUR_MS = 3_600_000
 const skip = missingPrograms('kube-apiserver', 'openssl')
 const skipWithErlang = skip || missingPrograms('erl', 'epmd', 'named') || missingNamespaces()
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let folder: Awaited<ReturnType<typeof temporaryDirectory>>
 let plane: ControlPlane
 
 before(async () => {
   if (skip) return
-  folder = await temporaryFolder()
+  folder = await temporaryDirectory()
   plane = await createControlPlane(folder.path, { controllers: ['statefulset-controller'] })
   await plane.start()
   await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })

@@ -8,7 +8,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { createApi } from '../../../agent/plugins/kubernetes/api.ts'
 import { createKubernetesSource } from '../../../agent/plugins/kubernetes/source.ts'
 import { observe } from '../../../sources/source.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { createNamespace, type Namespace } from './namespace.ts'
@@ -19,12 +19,12 @@ import { until } from '../../support/until.ts'
 const skip = missingPrograms('kube-apiserver', 'openssl')
 const MAX_BACKOFF_MS = 5_000
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>
+let folder: Awaited<ReturnType<typeof temporaryDirectory>>
 let plane: ControlPlane
 
 before(async () => {
   if (skip) return
-  folder = await temporaryFolder()
+  folder = await temporaryDirectory()
   plane = await createControlPlane(folder.path)
   await plane.start()
   await createWorker()

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Running, startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { createControlPlane } from './control-plane.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { createNamespace } from './namespace.ts'
@@ -25,7 +25,7 @@ test('Erlang nodes in pods find each other through the API server, and lose only
   skip: missingPrograms('kube-apiserver', 'openssl', 'erl', 'epmd') || missingNamespaces(),
   timeout: 600_000,
 }, async (t) => {
-  const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
+  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
   t.after(() => folder.remove())
   const plane = await createControlPlane(folder.path)
   t.after(() => plane.kill())

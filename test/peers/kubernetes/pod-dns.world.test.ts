@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { startEpmd, startErl } from '../erlang/erlang.ts'
 import { startNamed } from '../dns/named.ts'
 import { createNetwork, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
@@ -24,7 +24,7 @@ async function startPods(t: TestContext, family: 4 | 6) {
   const named = await startNamed({ zones: { 'cluster.local': records }, host: dns, port: 53 })
   t.after(() => named.stop())
 
-  const folder = await temporaryFolder({
+  const folder = await temporaryDirectory({
     'resolv.conf': [
       'search default.svc.cluster.local svc.cluster.local cluster.local corp.example',
       `nameserver ${family === 4 ? '10.77.0.99' : 'fd00:77::99'}`,

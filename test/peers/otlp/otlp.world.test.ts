@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { serveProxy } from '../../support/proxy-server.ts'
 
@@ -51,7 +51,7 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
   }
   const collector = createServer((request, response) => void respond(request, response)).listen(0, '127.0.0.1')
   await once(collector, 'listening')
-  const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
+  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
   t.after(async () => {
     collector.close()
     collector.closeAllConnections()
@@ -91,7 +91,7 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
 
 test('a failed export names the proxy that it went through, without its password', { timeout: 60_000 }, async (t) => {
   const proxy = await serveProxy(t, { handle: (_request, response) => void response.writeHead(403).end() })
-  const folder = await temporaryFolder({ 'rollcall.yaml': CONFIG })
+  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
   t.after(() => folder.remove())
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: 'http://collector.test:4318',

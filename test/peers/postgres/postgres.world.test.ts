@@ -8,7 +8,7 @@ import type { Observation } from '../../../core/model/member.ts'
 import { serve } from '../../../functions/node.ts'
 import { createPostgresSource } from '../../../sources/postgres/source.ts'
 import { requireFinding } from '../../support/broken-setup.ts'
-import { temporaryFolder } from '../../support/cli-process.ts'
+import { temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { parseOptions, sourceContract } from '../../contract/source-contract.ts'
 import { certificateFiles, withoutTls } from '../../support/tls-servers.ts'
@@ -263,7 +263,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
         continue
       }
       await Promise.all([a, b].map((each) => each.until(fails('postgres_pooler'))))
-      const directory = await temporaryFolder()
+      const directory = await temporaryDirectory()
       t.after(() => directory.remove())
       const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
       const sources = [{ postgres: { url: '${DATABASE_URL}' } }]

@@ -10,7 +10,7 @@ import { claim, type Lease, type LeaseChange } from '../../../core/api/lease.ts'
 import type { RegistryOptions } from '../../../core/sources/registry.ts'
 import { openPostgresStore } from '../../../functions/stores/postgres.ts'
 import type { Decide, StoreOptions } from '../../../functions/stores/store.ts'
-import { startCli, temporaryFolder } from '../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { type Postgres, startPgbouncer, startPostgres } from './postgres.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -52,7 +52,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
   /** Starts a function in a process of its own. */
   async function serve(t: TestContext) {
     const sources = [{ registry: { store: 'postgres', url: '${DATABASE_URL}', ttl: '10m' } }]
-    const directory = await temporaryFolder({
+    const directory = await temporaryDirectory({
       'rollcall.yaml': JSON.stringify({ topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }),
     })
     t.after(() => directory.remove())

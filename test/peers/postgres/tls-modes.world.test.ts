@@ -7,7 +7,7 @@ import type { RollcallError } from '../../../core/common/error.ts'
 import type { RegistryOptions } from '../../../core/sources/registry.ts'
 import { openPostgresStore } from '../../../functions/stores/postgres.ts'
 import { connectPostgres } from '../../../sources/postgres/connection.ts'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { setVariable } from '../../support/environment.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { missingPrograms, postgresPrograms } from '../../support/programs.ts'
@@ -42,12 +42,12 @@ function transportOfPsql(url: string): Promise<string> {
 
 suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', 'openssl'), timeout: 600_000 }, () => {
   let [withoutTls, both, onlyTls, onlyPlain]: Postgres[] = []
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 
   before(async () => {
     const { key, certificates } = certificateFiles()
     const identity = { key, certificate: certificates.good }
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
     withoutTls = await startPostgres()
     both = await startPostgres(identity)
     onlyTls = await startPostgres(identity)

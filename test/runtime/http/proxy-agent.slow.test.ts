@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import type { RequestListener } from 'node:http'
 import { describe, it, type TestContext } from 'node:test'
-import { runCli, temporaryFolder } from '../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { type ProxyBehaviour, serveProxy } from '../../support/proxy-server.ts'
 import { certificateFiles, serveTls } from '../../support/tls-servers.ts'
@@ -23,7 +23,7 @@ async function compare(t: TestContext, { target, credentials = '', env, ...behav
   const url = proxy.url.replace('//', `//${credentials}`)
   const variables = { http_proxy: url, https_proxy: url, NODE_EXTRA_CA_CERTS: ca, ...env }
   const config = { topologies: { web: { sources: [{ http: { url: target, node: '{name}' } }] } } }
-  const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+  const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
   t.after(() => directory.remove())
   const { stdout } = await runCli(['look'], { cwd: directory.path, env: variables })
   const requests = proxy.requests.splice(0)

@@ -13,7 +13,7 @@ import { serve } from '../../../../functions/node.ts'
 import { observe } from '../../../../sources/source.ts'
 import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../../../support/loopback.ts'
 import { type OpenFixture, sourceContract } from '../../../contract/source-contract.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 
 const B = 'b@10.0.0.2'
@@ -403,7 +403,7 @@ test('rollcall look reports that the node cannot register, and nothing is regist
 })
 
 test('a new token in tokenFile counts from the next request on, also as Windows saves it', async (t) => {
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const [tokenFile, log] = [`${directory.path}/token`, createFakeLog()]
   const auth = [{ name: 'agents', sha256: createHash('sha256').update('the-new-one').digest('hex') }]

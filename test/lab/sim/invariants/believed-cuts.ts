@@ -57,7 +57,7 @@ function isWithinBudget(
   if (linked.has(self)) known.add(self)
   const absent = [...known].filter((node) => {
     const sources = record.sourcesOf(node)
-    // The guard does not count nodes that are leaving, or that only a failing or doubted source omits.
+    // Mass-removal protection does not count nodes that are leaving, or that only a failing or suspect source omits.
     const isOut = sources.every(({ listed, leaving, outcome, doubted }) => {
       return !listed.has(node) && !leaving.has(node) && outcome === 'complete' && !doubted
     })

@@ -44,7 +44,7 @@ function missingLinkOf(self: NodeName, { platform, machines, beam, agents }: Wor
 
 function extraLinkOf(self: NodeName, world: World, memoryLostAt: ReadonlyMap<NodeName, number>): string | undefined {
   const { platform, beam, agents, scenario } = world
-  // A response that lists no other node stays in doubt forever.
+  // A response that lists no other node stays suspect forever.
   if (platform.entry(self) === undefined || platform.members(0).length < 3) return undefined
   const extra = [...beam.links(self)].find((node) => {
     const deciders = scenario.controllers ?? (agents.has(node) ? [node] : [])

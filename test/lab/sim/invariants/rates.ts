@@ -53,7 +53,7 @@ export const rates: Invariant = {
             report({ message: `${self} plans ${plans} times a minute: ${why}` })
           minutes.set(self, { plans: 0, answers: 0, changes: 0, earlier: changes, events: new Map() })
           for (const [event, count] of events) {
-            // The guard counts connected members, so a changed connection can raise it.
+            // Mass-removal protection counts connected members, so a changed connection can raise it.
             const causes = answers + (/^(guard|limit)_/.test(event) ? changes : 0)
             if (count > IDLE_EVENTS + causes)
               report({ message: `${self} reports "${event}" ${count} times a minute: ${why}` })

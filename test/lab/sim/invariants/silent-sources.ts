@@ -2,7 +2,7 @@ import type { Invariant } from '../invariant.ts'
 import type { SourceRecord } from '../agent-record.ts'
 import { checkEachPlan } from './each-plan.ts'
 
-/** Checks each removal: all sources that ever listed the node must have given complete responses that are not in doubt. */
+/** Checks each removal: all sources that ever listed the node must have given complete responses that are not suspect. */
 export const silentSources: Invariant = {
   name: '(b) Failed, partial and suspect responses disconnect no node.',
   watch(world, report) {

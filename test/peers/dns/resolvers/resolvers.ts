@@ -12,7 +12,7 @@ const GO = new URL('./lookup.go', import.meta.url).pathname
 const ROLLCALL = new URL('./lookup.ts', import.meta.url).pathname
 const run = promisify(execFile)
 
-// glibc waits for ever for a TCP server that does not respond.
+// glibc waits forever for a TCP server that does not respond.
 const HANGS_MS = 10_000
 
 // Looks up one name after the other, as libcluster does it. Only a distributed node reads resolv.conf by itself.

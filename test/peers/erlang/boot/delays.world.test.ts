@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
@@ -19,7 +19,7 @@ const IMPATIENT = { waitsS: 2 }
 async function startDns(t: TestContext, lab: BootLab, addresses: readonly string[] = []) {
   const host = lab.host(lab.network.hosts.length - 1)
   const named = await startNamed({ zones: { test: addresses.map((address) => `app A ${address}`) }, host, port: 53 })
-  const directory = await temporaryFolder({ 'resolv.conf': `nameserver ${host.address}\n` })
+  const directory = await temporaryDirectory({ 'resolv.conf': `nameserver ${host.address}\n` })
   t.after(() => Promise.all([named.stop(), directory.remove()]))
   const topology = { sources: [{ dns: { query: 'app.test.', basename: 'app', server: named.server } }] }
   return { named, topology, resolvConf: join(directory.path, 'resolv.conf') }
@@ -185,7 +185,7 @@ suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
 
   test('if new nodes have replaced those in the state file of a controller whose DNS responds late', async (t) => {
     const lab = await openBootLab(t, { hosts: 6 })
-    const directory = await temporaryFolder()
+    const directory = await temporaryDirectory()
     t.after(() => directory.remove())
     const { named, topology } = await startDns(t, lab, [lab.host(1).address])
     const options = { topology, agent: { state: join(directory.path, 'state.json') } }

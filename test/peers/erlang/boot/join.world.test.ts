@@ -9,7 +9,7 @@ import type { AgentStatus } from '../../../../agent/status/status.ts'
 import { generateInitFiles } from '../../../../cli/init/platform.ts'
 import { startNamed } from '../../dns/named.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -70,7 +70,7 @@ for (const otp of releases) {
 
     test('over TLS', { skip: missingPrograms('openssl') }, async (t) => {
       const lab = await openBootLab(t, { otp })
-      const directory = await temporaryFolder()
+      const directory = await temporaryDirectory()
       t.after(() => directory.remove())
       const names = lab.network.hosts.flatMap(({ address }) => [`DNS:${address}`, `IP:${address}`])
       const { tls, flags } = makeCertificates(directory.path, names.join())
@@ -179,7 +179,7 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     const lab = await openBootLab(t, { family: 6 })
     const records = [`shop-rollcall AAAA ${lab.host(0).address}`]
     const named = await startNamed({ zones: { internal: records }, host: lab.host(4), port: 53 })
-    const directory = await temporaryFolder({
+    const directory = await temporaryDirectory({
       'fly.toml': 'app = "shop"\n',
       'resolv.conf': `nameserver ${named.address}\n`,
     })

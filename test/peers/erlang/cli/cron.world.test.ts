@@ -7,7 +7,7 @@ import { describe, test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { startElixir, startEpmd } from '../erlang.ts'
@@ -41,7 +41,7 @@ describe('cron.sh of docs/guides/scheduled.md', {
       NODES.map(async (name) => {
         const peer = await startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
         t.after(() => peer.kill())
-        const directory = await temporaryFolder({ 'cron.sh': edit(script) })
+        const directory = await temporaryDirectory({ 'cron.sh': edit(script) })
         t.after(() => directory.remove())
         const { path } = directory
         await mkdir(join(path, 'bin'))
@@ -72,7 +72,7 @@ describe('cron.sh of docs/guides/scheduled.md', {
   })
 
   test('runs no code from an untrusted node name', async (t) => {
-    const directory = await temporaryFolder({})
+    const directory = await temporaryDirectory({})
     t.after(() => directory.remove())
     const proof = join(directory.path, 'proof')
     const plan = `connect x#{File.touch!("${proof}")}@127.0.0.1\nconnect b@127.0.0.1\n`

@@ -5,7 +5,7 @@ import { createAgent } from '../../../../agent/agent.ts'
 import { announce } from '../../../../beam/epmd/client.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { type BrokenSetup, requireFinding } from '../../../support/broken-setup.ts'
-import { runCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { runCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
@@ -18,13 +18,13 @@ const COOKIE = 'a-cookie-of-32-random-characters'
 describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', 'epmd', 'openssl') }, () => {
   let epmd: Epmd
   let own: Peer
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   let certificates: ReturnType<typeof makeCertificates>
 
   before(async () => {
     epmd = await startEpmd()
     own = await startErl({ name: 'app@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port })
-    directory = await temporaryFolder()
+    directory = await temporaryDirectory()
     certificates = makeCertificates(directory.path)
   })
   after(async () => {
@@ -193,7 +193,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
   }
 
   it('says how to start the listed nodes that cannot join the cluster', async (t) => {
-    const mesh = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(controllerOf('peer@127.0.0.1')) })
+    const mesh = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(controllerOf('peer@127.0.0.1')) })
     t.after(() => mesh.remove())
     const { stdout } = await runCli(['doctor'], { cwd: mesh.path })
     assert.match(stdout, /\n\nHow to start peer@127\.0\.0\.1 .*\n.*\n {4}RELEASE_DISTRIBUTION=name\n/)
@@ -204,7 +204,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
     assert.equal(await own.evaluate(`net_kernel:connect_node('${peer.node}')`), 'true')
     for (const node of [own, peer]) await node.evaluate(COUNT_NODEDOWN)
     const config = configOf(own.node, { others: [peer.node] })
-    const mesh = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+    const mesh = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
     t.after(() => mesh.remove())
     const { code, stdout } = await runCli(['doctor'], { cwd: mesh.path })
     assert.match(stdout, /√ peer@127\.0\.0\.1 is connected\n\nerrors: 0, warnings: 1\n$/)

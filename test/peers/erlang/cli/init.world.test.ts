@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -12,7 +12,7 @@ const NAMES = [1, 2, 3, 4, 5].map((number) => `init${number}@127.0.0.1`)
 
 describe('from an empty directory to a full mesh', { skip: missingReleases(releases, 'epmd') }, () => {
   let epmd: Epmd
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   const peers: Peer[] = []
   const start = async (name: string, cookie: string, otp = defaultRelease) => {
     peers.push(await startErl({ name, cookie, epmdPort: epmd.port, otp }))
@@ -24,7 +24,7 @@ describe('from an empty directory to a full mesh', { skip: missingReleases(relea
   before(async () => {
     epmd = await startEpmd()
     // The directory is the home of the command too, where `erl` keeps the cookie of a user.
-    directory = await temporaryFolder({ '.erlang.cookie': `${COOKIE}\n` })
+    directory = await temporaryDirectory({ '.erlang.cookie': `${COOKIE}\n` })
     await Promise.all(NAMES.map((name, index) => start(name, COOKIE, releases[index % releases.length])))
   })
   after(async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
@@ -13,14 +13,14 @@ describe('rollcall plan beside nodes that something else has connected', {
   skip: missingPrograms('erl', 'epmd'),
 }, () => {
   let epmd: Epmd
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   let peers: Peer[] = []
   const run = (args: string[], env: Record<string, string> = { RELEASE_COOKIE: COOKIE }) =>
     runCli(args, { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port), ...env } })
 
   before(async () => {
     epmd = await startEpmd()
-    directory = await temporaryFolder({
+    directory = await temporaryDirectory({
       'sidecar.yaml': `node: ${NODES[0]}\ndistribution: { beam: { cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
       'controller.yaml': `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }\n${TOPOLOGIES}`,
     })

@@ -5,7 +5,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
@@ -28,7 +28,7 @@ for (const { agent: kind, head, connected, count } of [
   }, () => {
     const summary = `formed, ${count}; ${MISSING}`
     let epmd: Epmd
-    let directory: Awaited<ReturnType<typeof temporaryFolder>>
+    let directory: Awaited<ReturnType<typeof temporaryDirectory>>
     let peers: Peer[] = []
     let agent: ReturnType<typeof startCli> | undefined
     let port = 0
@@ -41,7 +41,7 @@ for (const { agent: kind, head, connected, count } of [
     before(async () => {
       epmd = await startEpmd()
       port = await freePort()
-      directory = await temporaryFolder({
+      directory = await temporaryDirectory({
         list: ALL.join('\n'),
         'rollcall.yaml': `${head === '' ? `node: ${A}` : ''}
 distribution: { beam: { ${head}cookie: ${COOKIE} } }
@@ -155,7 +155,7 @@ it('a controller reports no lost connection for the nodes that run, while most o
   await once(silent, 'listening')
   const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
   const others = ['x', 'y', 'z'].map((name) => ({ node: `${name}@127.0.0.1`, status: 'up', address }))
-  const directory = await temporaryFolder({
+  const directory = await temporaryDirectory({
     list: JSON.stringify([...[A, B].map((node) => ({ node, status: 'up' })), ...others]),
     'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: ${COOKIE} } }
 topologies: { web: { policy: { dialTimeout: 1m }, sources: [{ exec: { command: [cat, list] } }] } }`,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
@@ -26,7 +26,7 @@ test('three nodes that start together with a new function connect without a seco
   )
 
   async function coldStart(round: number): Promise<number> {
-    const folder = await temporaryFolder({})
+    const folder = await temporaryDirectory({})
     const { url, close } = await serve({ config, log: createMemoryLog(), port: 0, folder: folder.path })
     const names = ['a', 'b', 'c'].map((name) => `${name}${round}@127.0.0.1`)
     const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'cold', epmdPort: epmd.port, flags })))

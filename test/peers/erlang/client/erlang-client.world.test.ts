@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { COUNT_NODEDOWN, type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
@@ -13,7 +13,7 @@ for (const otp of releases) {
     const peers: Peer[] = []
     let epmd: Epmd
     let client: CompiledClient
-    let folder: Awaited<ReturnType<typeof temporaryFolder>>
+    let folder: Awaited<ReturnType<typeof temporaryDirectory>>
     let port = 0
     let serving: ReturnType<typeof startCli>
 
@@ -21,7 +21,7 @@ for (const otp of releases) {
       epmd = await startEpmd()
       client = await compileClient(otp)
       const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
-      folder = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+      folder = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
       port = await freePort()
       await startFunction()
     })

@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
 import { startUpstream, type Upstream } from '../../../support/upstream.ts'
 import { blocks } from '../../../support/documents.ts'
@@ -69,7 +69,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     it(`finds its cluster over https on OTP ${otp}, and asks no function whose certificate another CA has signed`, {
       skip: missingReleases([otp]),
     }, async (t) => {
-      const folder = await temporaryFolder({})
+      const folder = await temporaryDirectory({})
       t.after(() => folder.remove())
       const { tls } = makeCertificates(folder.path)
       const url = await serveWeb(t, { registry: { store: 'memory' } })

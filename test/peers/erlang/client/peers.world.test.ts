@@ -44,7 +44,7 @@ for (const otp of releases) {
       return peer
     }
 
-    /** A function that gives each node its orders, again and again. As those of earlier releases it knows no farewells. */
+    /** A function that gives each node its orders, again and again. As those of earlier releases it knows no leave notices. */
     async function servePlans(t: TestContext) {
       const plans = new Map<string, string>()
       const waiting = new Set<(asked: Asked) => void>()
@@ -129,7 +129,7 @@ for (const otp of releases) {
         assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
         plans.set(FIRST, `connect ${SECOND} lost\n`)
         await when('a dial that is not made', FIRST, isRefused)
-        await when('the farewell', FIRST, ({ farewells }) => (farewells[SECOND] ?? -1) >= 0)
+        await when('the leave notice', FIRST, ({ farewells }) => (farewells[SECOND] ?? -1) >= 0)
       }
 
       await leaveFirst(second)
@@ -137,7 +137,7 @@ for (const otp of releases) {
       const again = await start(t, SECOND)
       await startClient(again, options)
       await again.evaluate(`net_kernel:connect_node('${FIRST}')`)
-      await when('no farewell', FIRST, ({ farewells }) => !(SECOND in farewells))
+      await when('no leave notice', FIRST, ({ farewells }) => !(SECOND in farewells))
       await when('a dial of the node that has started again', FIRST, isDialled)
 
       await leaveFirst(again)

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
 import { lookUpPort } from '../../../../beam/epmd/client.ts'
 import { basenameOf, hostOf } from '../../../../core/model/node-name.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
@@ -48,7 +48,7 @@ for (const otp of releases) {
 
     test('its default name is one that hash rings skip, and its state keeps the name without the prefix', async (t) => {
       const { mesh, peers } = await setUp(t)
-      const directory = await temporaryFolder()
+      const directory = await temporaryDirectory()
       t.after(() => directory.remove())
       const state = join(directory.path, 'state.json')
       const controller = await mesh.control({ name: null, agent: { state } })
@@ -92,7 +92,7 @@ for (const otp of releases) {
     })
 
     test('a node that has left the cluster in its shutdown is not connected again', async (t) => {
-      const directory = await temporaryFolder({
+      const directory = await temporaryDirectory({
         'drain.erl': `-module(drain).
           -export([start/2, init/1, prep_stop/1, stop/1]).
           start(_, _) -> supervisor:start_link(?MODULE, []).
@@ -161,7 +161,9 @@ for (const otp of releases) {
 
     test('the wait of the guide ends when the node has joined, also after a round of once', async (t) => {
       const [wait = assert.fail()] = blocks(await readDocument('docs/guides/controller.md'), 'erlang')
-      const directory = await temporaryFolder({ 'guide.erl': `-module(guide).\n-export([await_cluster/1]).\n${wait}` })
+      const directory = await temporaryDirectory({
+        'guide.erl': `-module(guide).\n-export([await_cluster/1]).\n${wait}`,
+      })
       t.after(() => directory.remove())
       await compile(otp, directory.path, join(directory.path, 'guide.erl'))
       const { mesh, peers } = await setUp(t, ['-pa', directory.path])

@@ -6,7 +6,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { compile } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
@@ -46,7 +46,7 @@ async function intercept(
 
 /** Flags for three kinds of nodes: `member` has a certificate of another CA, which `usual` nodes trust and `wary` ones do not. */
 async function certificatesIn(t: TestContext) {
-  const [usual, member, wary] = await Promise.all([temporaryFolder(), temporaryFolder(), temporaryFolder()])
+  const [usual, member, wary] = await Promise.all([temporaryDirectory(), temporaryDirectory(), temporaryDirectory()])
   t.after(() => Promise.all([usual, member, wary].map((directory) => directory.remove())))
   const [ofUsual, ofMember] = [makeCertificates(usual.path), makeCertificates(member.path)]
   await cp(usual.path, wary.path, { recursive: true })
@@ -64,7 +64,7 @@ for (const otp of releases) {
     }, async (t) => {
       const mesh = await openControlledMesh({ otp })
       t.after(() => mesh.end())
-      const directory = await temporaryFolder({ 'detour.erl': DETOUR })
+      const directory = await temporaryDirectory({ 'detour.erl': DETOUR })
       t.after(() => directory.remove())
       await compile(otp, directory.path, join(directory.path, 'detour.erl'))
       const secure = carrier === 'TLS' ? await certificatesIn(t) : undefined

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { runCli, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 
@@ -9,7 +9,7 @@ const NODES = ['app1@127.0.0.1', 'app2@127.0.0.1', 'app3@127.0.0.1'] as const
 
 describe('the commands for a controller', { skip: missingPrograms('erl', 'epmd') }, () => {
   let epmd: Epmd
-  let directory: Awaited<ReturnType<typeof temporaryFolder>>
+  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
   const peers: Peer[] = []
 
   async function start(name: string, cookie = COOKIE): Promise<void> {
@@ -22,7 +22,7 @@ describe('the commands for a controller', { skip: missingPrograms('erl', 'epmd')
 
   before(async () => {
     epmd = await startEpmd()
-    directory = await temporaryFolder({
+    directory = await temporaryDirectory({
       'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }
 topologies: { web: { sources: [{ static: { nodes: [${NODES.join()}] } }] } }
 agent: { control: control.sock }`,

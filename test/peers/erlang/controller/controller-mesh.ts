@@ -1,7 +1,7 @@
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Ended, type Running, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { type Ended, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, freeze, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { compile } from '../client/erlang-client.ts'
 import { until } from '../../../support/until.ts'
@@ -79,7 +79,7 @@ export function seen(peers: readonly Peer[]): Promise<string[]> {
 
 /** Sets up an epmd, a directory and the compiled application. Without `epmd`, the nodes need one of their own. `otp` is the oldest release of the nodes. */
 export async function openControlledMesh({ otp, epmd: given }: { otp: string; epmd?: Epmd }): Promise<ControlledMesh> {
-  const directory = await temporaryFolder({ nodes: '[]' })
+  const directory = await temporaryDirectory({ nodes: '[]' })
   await compile(otp, directory.path, APP)
   const epmd = given ?? (await startEpmd())
   const peers: Peer[] = []

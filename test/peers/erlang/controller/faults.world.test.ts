@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -134,7 +134,7 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
 
   test('ends each round of once with 0 while a listed host is off', async (t) => {
     const { mesh, optionsAt, startAll, list, runAt } = await setUp(t)
-    const directory = await temporaryFolder()
+    const directory = await temporaryDirectory()
     t.after(() => directory.remove())
     const nodes = await startAll(0, 1)
     await list(0, 1, 2)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, test } from 'node:test'
 import { startMember } from '../../../../beam/member.ts'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { type ControlledMesh, COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
 import { type Epmd, type Peer, startEpmd } from '../erlang.ts'
@@ -103,7 +103,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
 
   test('nodes over TLS', { skip: missingPrograms('openssl') }, async (t) => {
     const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
-    const directory = await temporaryFolder()
+    const directory = await temporaryDirectory()
     t.after(() => Promise.all([mesh.end(), directory.remove()]))
     const { tls, flags } = makeCertificates(
       directory.path,
@@ -167,7 +167,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const client = await compileClient(defaultRelease)
     const port = await freePort()
     const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } } }
-    const directory = await temporaryFolder({ 'rollcall.yaml': JSON.stringify(config) })
+    const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
     const serving = startCli(['serve', '--port', String(port)], { cwd: directory.path })
     t.after(async () => {
       await mesh.end()

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -24,7 +24,7 @@ async function openLab(t: TestContext, count: number) {
   const network = createNetwork(count + 1)
   const { hosts } = network
   const [{ enter }, ...listed] = hosts
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   const epmds = await Promise.all(listed.map((host) => startEpmd({ port: EPMD_PORT, enter: host.enter })))
   const named = await startNamed({
     zones: { test: listed.map(({ address }) => `app A ${address}`) },

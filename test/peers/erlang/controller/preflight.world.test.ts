@@ -8,7 +8,7 @@ import { announce, lookUpPort } from '../../../../beam/epmd/client.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { basenameOf } from '../../../../core/model/node-name.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -31,7 +31,7 @@ for (const otp of releases) {
       skip: missingReleases([otp], 'epmd', 'openssl'),
       timeout: 300_000,
     }, () => {
-      let directory: Awaited<ReturnType<typeof temporaryFolder>>
+      let directory: Awaited<ReturnType<typeof temporaryDirectory>>
       let secure: ReturnType<typeof makeCertificates> | undefined
       let mesh: ControlledMesh
       let prober: Peer
@@ -40,7 +40,7 @@ for (const otp of releases) {
       const listed = (peers: readonly Peer[]) => mesh.list(peers.map(({ node }) => node))
 
       before(async () => {
-        directory = await temporaryFolder()
+        directory = await temporaryDirectory()
         secure = carrier === 'TLS' ? makeCertificates(directory.path) : undefined
         mesh = await openControlledMesh({ otp })
         prober = await start('prober')
@@ -148,7 +148,7 @@ for (const otp of releases) {
         })
 
         test('names TLS if the certificate of the peer has another CA', async (t) => {
-          const foreign = await temporaryFolder()
+          const foreign = await temporaryDirectory()
           t.after(() => foreign.remove())
           const stranger = await start('stranger', makeCertificates(foreign.path).flags)
           assert.equal(await failedStep(stranger.node), 'tls')

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { startNamed } from '../../dns/named.ts'
@@ -28,7 +28,7 @@ test('pods that have only IPv6 find each other in DNS, form their mesh, and are 
   skip: missingNamespaces() || missingPrograms('erl', 'epmd', 'named'),
   timeout: 600_000,
 }, async (t) => {
-  const folder = await temporaryFolder()
+  const folder = await temporaryDirectory()
   const network = createNetwork(3)
   t.after(async () => {
     network.remove()

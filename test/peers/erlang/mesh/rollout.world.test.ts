@@ -3,7 +3,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { parse } from 'yaml'
-import { type Running, startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Peer, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -45,7 +45,7 @@ async function deploy(t: TestContext, first: Version) {
     topologies: { app: { policy?: object } }
   }
   const { policy } = topologies.app
-  const folder = await temporaryFolder()
+  const folder = await temporaryDirectory()
   const [port, endpoints] = [await freePort(), join(folder.path, 'endpoints')]
   let pods: Pod[] = []
   let started = 0

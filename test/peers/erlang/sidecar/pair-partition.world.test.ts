@@ -7,7 +7,7 @@ import { runChecks } from '../../../../cli/doctor/doctor.ts'
 import { describeStatus } from '../../../../cli/commands/status.ts'
 import type { AgentStatus } from '../../../../agent/status/status.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
-import { temporaryFolder } from '../../../support/cli-process.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
@@ -61,7 +61,7 @@ for (const otp of releases) {
     /** Starts an agent beside each of `some` nodes. Its source lists all `peers`. */
     async function control(t: TestContext, peers: readonly Peer[], { port }: Epmd, some = peers): Promise<Sidecar[]> {
       const nodes = peers.map(({ node }) => node)
-      const directory = await temporaryFolder()
+      const directory = await temporaryDirectory()
       const agents: Sidecar[] = []
       for (const { node } of some) {
         const listen = `127.0.0.1:${await freePort()}`

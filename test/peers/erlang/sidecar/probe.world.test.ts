@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
@@ -49,7 +49,7 @@ for (const otp of releases) {
   }, () => {
     async function prepare(t: TestContext, count: number) {
       const network = createNetwork(count)
-      const directory = await temporaryFolder({ 'port_in_name.erl': PORT_IN_NAME })
+      const directory = await temporaryDirectory({ 'port_in_name.erl': PORT_IN_NAME })
       const peers: Peer[] = []
       t.after(async () => {
         await directory.remove()
@@ -112,7 +112,7 @@ for (const otp of releases) {
     })
 
     test('and a peer with TLS accepts the dial after it, and logs nothing', async (t) => {
-      const [epmd, directory] = await Promise.all([startEpmd(), temporaryFolder()])
+      const [epmd, directory] = await Promise.all([startEpmd(), temporaryDirectory()])
       t.after(() => Promise.all([epmd.stop(), directory.remove()]))
       const { tls, flags } = makeCertificates(directory.path)
       const start = (name: string) => startErl({ name, cookie, epmdPort: epmd.port, otp, flags })

@@ -9,7 +9,7 @@ import type { Distribution } from '../../../../agent/distributions/distribution.
 import { openDistribution } from '../../../../agent/distributions/open.ts'
 import type { AgentPlan } from '../../../../agent/loop/dialler.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
-import { startCli, temporaryFolder } from '../../../support/cli-process.ts'
+import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
@@ -26,7 +26,7 @@ const MINUTE = 60_000
 async function setUp(t: TestContext) {
   const epmd = await startEpmd()
   const peers: Peer[] = []
-  const directory = await temporaryFolder()
+  const directory = await temporaryDirectory()
   t.after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
     await epmd.stop()
