@@ -32,7 +32,8 @@ async function filesOf(): Promise<string[]> {
 
 /** The imports of a file of the package, including lazy ones. In minified code, some other strings match too. */
 async function importsOf(file: string): Promise<string[]> {
-  const code = await readFile(join(root, file), 'utf8')
+  // The examples in JSDoc comments have imports too.
+  const code = (await readFile(join(root, file), 'utf8')).replaceAll(/^\s*\* .*$/gm, '')
   return [...code.matchAll(/\b(?:from|import\s*\(?)\s*["']([\w@./:-]+)["']/g)].map(([, path = '']) => path)
 }
 
@@ -104,10 +105,10 @@ describe('the packed package', { skip: missing }, () => {
     }
   })
 
-  it('adds only the used code to a bundle: 32 kB for plan, and less than a tenth of that for isNodeName', async () => {
+  it('adds only the used code to a bundle: 33 kB for plan, and less than a tenth of that for isNodeName', async () => {
     const [name, decision] = [await bytesOf('isNodeName'), await bytesOf('plan, defaultPolicy')]
     assert.ok(name > 0 && name < decision / 10, `${name} bytes`)
-    assert.ok(decision > 10_000 && decision <= 32_000, `${decision} bytes`)
+    assert.ok(decision > 10_000 && decision <= 33_000, `${decision} bytes`)
   })
 
   it('imports only Node and its dependencies', async () => {

@@ -196,7 +196,7 @@ describe('suspect responses', () => {
     return mesh
   }
 
-  test('is prolonged by each further node that is brought back', () => {
+  test('stay suspect for longer with each further node that is listed again', () => {
     const mesh = listedAgain(['n2@h', 'n3@h'])
     mesh.rounds(50, names(10))
     mesh.round(without('n4@h'))

@@ -46,7 +46,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const peers = await startAll(mesh, [{}, {}])
     await mesh.list([...peers.map(({ node }) => node), 'odd#{1}@127.0.0.2', 'odd@127.0.0.2:4000'])
     const { stdout } = await mesh.run(['plan', '--connected', ''])
-    assert.match(stdout, /2 skipped: .*not an Erlang node name/)
+    assert.match(stdout, /skipped 2 .*not an Erlang node name/)
     assert.doesNotMatch(stdout, /^connect +odd/m)
     const controller = await mesh.control()
     await mesh.untilFullMesh(peers)

@@ -142,7 +142,7 @@ test('a node behind a firewall is not ready, and says so', {
   for (const host of others) network.lose({ from: own, to: host })
   const [self = ''] = names
   const seen = await observe({ directory, epmdPort, self, listed: names, enter: own.enter })
-  isOutside(seen, /10\.77\.0\.2.*firewall/)
+  isOutside(seen, /10\.77\.0\.2.*TCP \d+ is open/)
 })
 
 test('a node that is the only one listed is ready at once', { skip }, async (t) => {
