@@ -18,6 +18,10 @@ const { createTestHarness } = await import('wrangler')
 const bin = dirname(process.execPath)
 const EXAMPLE_URL = 'https://rollcall.example.workers.dev'
 
+// A little more than a minute. With exactly one, the lease and the grace period both end at a run, and the jobs' startup times decide on which
+// side each agent is. One may then remove the node while another still dials it.
+const PERIOD_MS = 72_000
+
 // The test moves the clocks of the agents and of the Worker, so that ten minutes take seconds.
 const WORKER_WITH_CLOCK = `import worker from './worker.js'
 export { RegistryObject } from './worker.js'
@@ -96,19 +100,19 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
       return { peer, runJob: () => promisify(execFile)('/bin/sh', ['-c', job], { cwd: home, env }) }
     }
 
-    async function runMinute(minute: number, some: typeof machines): Promise<void> {
-      const offsetMs = Math.max(0, startedAt + minute * 60_000 - Date.now())
+    async function runRound(round: number, some: typeof machines): Promise<void> {
+      const offsetMs = Math.max(0, startedAt + round * PERIOD_MS - Date.now())
       await writeNode(programs, offsetMs)
       await fetch(url, { headers: { offset: String(offsetMs) } })
       const outputs = await Promise.all(some.map(({ runJob }) => runJob()))
-      for (const { stdout, stderr } of outputs) assert.equal(stdout + stderr, '', `in minute ${minute}`)
+      for (const { stdout, stderr } of outputs) assert.equal(stdout + stderr, '', `in round ${round}`)
     }
 
     const machines = await Promise.all(['a', 'b', 'c', 'd'].map((name) => setUpMachine(`${name}@127.0.0.1`)))
     const peers = machines.map(({ peer }) => peer)
     const [staying, fourth] = [machines.slice(0, 3), peers[3]]
     const startedAt = Date.now()
-    for (const minute of [0, 1]) await runMinute(minute, machines)
+    for (const round of [0, 1]) await runRound(round, machines)
     await meshOf(peers)
     const check = blocks(page, 'sh')
       .find((text) => text.startsWith('curl'))
@@ -117,15 +121,17 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
     assert.equal(listed.match(/^member /gm).length, 4)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
-    for (let minute = 2; minute <= 6; minute++) await runMinute(minute, staying)
-    assert.equal(await fourth.evaluate('length(nodes())'), '3', '5 minutes after its last run')
-    for (const minute of [7, 8, 9]) await runMinute(minute, staying)
+    for (let round = 2; round <= 6; round++) await runRound(round, staying)
+    assert.equal(await fourth.evaluate('length(nodes())'), '3', '6 minutes after its last run')
+    await runRound(7, staying)
     await until('the fourth node to be alone', async () => (await fourth.evaluate('nodes()')) === '[]', {
       timeoutMs: 30_000,
     })
 
+    for (const round of [8, 9]) await runRound(round, staying)
+
     await stop()
-    await writeNode(programs, startedAt + 10 * 60_000 - Date.now())
+    await writeNode(programs, startedAt + 10 * PERIOD_MS - Date.now())
     await Promise.allSettled(staying.map(({ runJob }) => runJob()))
     await meshOf(peers.slice(0, 3))
     for (const { peer } of staying) assert.equal(await peer.evaluate(NODEDOWNS), '1')
