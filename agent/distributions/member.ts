@@ -26,7 +26,6 @@ export async function openMemberDistribution(
  * Returns the distribution of a running JavaScript node, so that an agent can manage its connections. The node keeps running when the agent stops.
  *
  * @example
- * ```ts
  * import { createAgent, distributionOf } from 'rollcall/agent'
  * import { startMember } from 'rollcall/beam'
  * import { parseConfig } from 'rollcall/core'
@@ -36,7 +35,6 @@ export async function openMemberDistribution(
  * const config = parseConfig({ topologies: { shop: { sources } } }, { file: 'shop', env: process.env })
  * const agent = createAgent(config, { distribution: distributionOf(node) })
  * await agent.start()
- * ```
  */
 export function distributionOf(given: MemberNode): Distribution {
   const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given

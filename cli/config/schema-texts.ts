@@ -68,7 +68,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
     "How long a node must be missing before removal. Raised to at least 3 periods (the interval or the source's TTL, whichever is longer). The default outlasts two typical DNS TTLs. A duration.",
   'topologies.policy.misses': 'Raises `grace` to at least `misses` - 1 periods. Prefer `grace`.',
   'topologies.policy.budget':
-    'The fraction of nodes that may be removed within `confirm` after only `grace`. More suggests a broken source.',
+    'The fraction of nodes that may be removed after `grace`. If more are missing, the source may be broken, and they wait for `confirm`.',
   'topologies.policy.limit':
     'If more than this fraction of connected nodes is missing, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
@@ -83,7 +83,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
   'topologies.policy.maxWait':
     'The maximum backoff between dials of one peer, and so the longest delay after a network failure ends. A duration of at least 100ms.',
-  'topologies.policy.reconnect': 'Redial lost connections. If false, wait until a source lists the node again.',
+  'topologies.policy.reconnect':
+    'Redial lost connections. If false, wait until a source drops and relists the node, or gives it a new id.',
   'topologies.policy.minPeers':
     'How many connected peers make the topology formed (ready). Default: 1 if a source lists another node, else 0.',
   'topologies.policy.readiness': 'latched: stay ready after losing peers. live: ready only while formed.',

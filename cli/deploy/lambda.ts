@@ -56,14 +56,12 @@ const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
  * the function would refuse the config, if the config has no `auth`, if it is too large for Lambda, or if none of its sources can work there.
  *
  * @example
- * ```ts
  * import { readFileSync } from 'node:fs'
  * import { readDeployment } from 'rollcall/deploy'
  *
  * const file = 'rollcall.yaml'
  * const { config, variables } = readDeployment(readFileSync(file, 'utf8'), { file, env: process.env })
  * // Set ROLLCALL_CONFIG to `config`, and give the function a value for each name in `variables`.
- * ```
  */
 export function readDeployment(text: string, { file, env }: DeploymentOrigin): Deployment {
   const raw = functionPart(requireMap(parseYaml(text, file), file))
@@ -82,14 +80,12 @@ export function readDeployment(text: string, { file, env }: DeploymentOrigin): D
  * the bundle, if its cookie is a literal, or if none of its sources can work there.
  *
  * @example
- * ```ts
  * import { readFileSync } from 'node:fs'
  * import { readScheduled } from 'rollcall/deploy'
  *
  * const file = 'rollcall.yaml'
  * const { variables } = readScheduled(readFileSync(file, 'utf8'), { file, env: process.env })
  * console.log(variables) // ['RELEASE_COOKIE'] for cookie: "${RELEASE_COOKIE}"
- * ```
  */
 export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
   const { agent: _agent, auth: _auth, ...raw } = requireMap(parseYaml(text, file), file)

@@ -26,12 +26,10 @@ const DUMMY_SECRET = 'a1'.repeat(32)
  * for the secrets. A secret needs one only if it must have a certain format, such as a URL.
  *
  * @example
- * ```ts
  * import { checkWorker } from 'rollcall/deploy'
  *
  * const config = { auth: 'none', topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }] } } }
  * checkWorker({ vars: { ROLLCALL_CONFIG: JSON.stringify(config) } }, { file: 'wrangler.toml', env: process.env })
- * ```
  */
 export function checkWorker(
   { vars = {}, secrets, durable_objects }: WorkerSettings,

@@ -235,7 +235,7 @@ export const configSchema = z.strictObject({
  * @example
  * const raw = { topologies: { web: { sources: [{ dns: { query: '${DNS_QUERY}', basename: 'app' } }] } } }
  * const config = parseConfig(raw, { file: 'rollcall.yaml', env: { DNS_QUERY: 'web.internal' } })
- * config.topologies.web.intervalMs // 5000
+ * config.topologies.web?.intervalMs // 5000
  */
 export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
   try {

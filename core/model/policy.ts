@@ -66,7 +66,7 @@ export interface Policy {
    */
   maxWait: number
   /**
-   * Whether a node is dialled again after its connection was lost. If false, it is dialled only when a source lists it again.
+   * Whether a node is dialled again after its connection was lost. If false, it is dialled only when a source newly lists it.
    * @default true
    */
   reconnect: boolean

@@ -18,7 +18,7 @@ export interface Limit {
 /** For each attacker in SECURITY.md, what it cannot do, and the tests that try it. */
 export const GUARANTEES: Readonly<Record<string, Readonly<Record<string, readonly TestReference[]>>>> = {
   'Has a `read` or `plan` token': {
-    'see other topologies or register nodes, or request plans with only `read`': [
+    'see other topologies or register nodes': [
       [
         'test/functions/api/app.test.ts',
         'depends on the verb, the topology and the node pattern, and an error reveals nothing else',
@@ -59,7 +59,7 @@ export const GUARANTEES: Readonly<Record<string, Readonly<Record<string, readonl
     'disconnect nodes with errors, empty responses or rotating subsets': [
       ['test/core/plan/failures.test.ts', 'F1 an error or a timeout removes no node and reports the source once'],
       ['test/core/plan/failures.test.ts', 'F2 a successful but empty answer is doubted and removes no node'],
-      ['test/core/plan/failures.test.ts', 'a source that gives samples is recognised by the nodes that it brings back'],
+      ['test/core/plan/failures.test.ts', 'a flapping source is recognised by the nodes that it brings back'],
     ],
     'make a BEAM node dial an invalid name': [
       ['test/core/plan/failures.test.ts', 'F6 one malformed record is skipped and reported, and the rest is kept'],
