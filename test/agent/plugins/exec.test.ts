@@ -254,3 +254,8 @@ sourceContract({
   hangs: hanging,
   floods: () => ({ options: { command: ['yes', B] }, code: 'program_output' }),
 })
+
+test('an error about the output of a program has no direction mark', () => {
+  assert.throws(() => parseOutput('not\u202e one'), { message: /"not\\u202e one"/ })
+  assert.throws(() => parseOutput('{"a": \u202e}'), { message: /^[ -~]+$/ })
+})

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { parseOutput } from '../../../agent/plugins/exec.ts'
 import { excerpt, printable, printableJson } from '../../../core/common/excerpt.ts'
 
 // Direction marks, a control sequence in 7 and 8 bits, a line separator, a space without width, a filler, and a tag.
@@ -25,9 +24,4 @@ it('JSON shows such characters as escapes, and keeps its value and its indentati
 
 it('a quoted value shows which invisible character it has', () => {
   assert.equal(excerpt('ab\u202ec'), '"ab\\u202ec"')
-})
-
-it('an error about the output of a program has no direction mark', () => {
-  assert.throws(() => parseOutput('not\u202e one'), { message: /"not\\u202e one"/ })
-  assert.throws(() => parseOutput('{"a": \u202e}'), { message: /^[ -~]+$/ })
 })

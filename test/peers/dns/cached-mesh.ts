@@ -115,7 +115,7 @@ export async function startCachedMesh(options: CachedMeshOptions): Promise<Cache
           .slice(0, -1)
           .map((line) => JSON.parse(line)),
     })
-    await run.says(/answers \/healthz/)
+    await run.says(/http server listening/)
   }
 
   async function kill(last: number): Promise<void> {
