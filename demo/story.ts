@@ -98,7 +98,7 @@ async function killFunction(stage: Stage): Promise<void> {
   await cluster.kill(FUNCTION)
   // Until an agent has noticed, connections that stay prove nothing.
   await pollUntil(stage, () => !startAgent(stage) && cluster.functionStatus().failure !== undefined)
-  screen.tell(`lookups now fail: ${cluster.functionStatus().failure}`)
+  screen.tell(`the agent logs: ${cluster.functionStatus().failure}`)
   const nodes = await requireConnected(stage)
   screen.tell('the cluster stays up: each node says that it is still connected to all the others')
   screen.show(nodes)

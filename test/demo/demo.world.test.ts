@@ -12,7 +12,7 @@ const DEMO = fileURLToPath(new URL('../../demo/demo.ts', import.meta.url))
 const INVITATION = 'kill -9 one of the pids'
 // At the end, each of five nodes has four connections.
 const STORY =
-  /connected after \d+ ms.*killing ada.*still connected to each other.*restarting ada.*reconnected after \d+ ms.*killing the discovery function.*lookups now fail: [^\n]*127\.0\.0\.1.*the cluster stays up([^●○]*●){20}[^●○]*done: /s
+  /connected after \d+ ms.*killing ada.*still connected to each other.*restarting ada.*reconnected after \d+ ms.*killing the discovery function.*the agent logs: [^\n]*127\.0\.0\.1.*the cluster stays up([^●○]*●){20}[^●○]*done: /s
 // Only a limit for a demo that hangs.
 const PATIENCE_MS = 120_000
 
