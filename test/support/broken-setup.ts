@@ -45,6 +45,7 @@ export async function requireFinding(
   assert.equal(`${group} ${SIGNS[status]} ${code}`, finding, message)
   assert.equal(ended.code, status === 'error' ? 1 : 0)
   for (const fact of facts) assert.ok(message.includes(fact), `"${fact}" is missing from: ${message}`)
-  const row = new RegExp(`^\\| [^|]*\`${code}\``, 'm')
+  // A code of a family, such as dns_servfail, is named in the second cell.
+  const row = new RegExp(`^(\\| [^|]*){1,2}\`${code}\``, 'm')
   assert.ok(row.test(PAGES), `The manual has no row ${code} for: ${fault}`)
 }

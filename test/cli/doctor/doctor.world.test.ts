@@ -252,7 +252,7 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
   },
 }
 
-describe('rollcall doctor reports each fault with a code that docs/guides/troubleshooting.md explains', () => {
+describe('rollcall doctor reports each fault with a code that the manual explains', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
       const directory = await temporaryDirectory()

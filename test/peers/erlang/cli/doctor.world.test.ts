@@ -187,7 +187,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
   }
 
   for (const [fault, prepare] of Object.entries({ ...SETUPS, ...CONTROLLER_SETUPS })) {
-    it(`reports that ${fault}, with a code that docs/guides/troubleshooting.md explains`, async (t) => {
+    it(`reports that ${fault}, with a code that the manual explains`, async (t) => {
       await requireFinding(fault, directory.path, await prepare(t))
     })
   }

@@ -51,7 +51,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const controller = await mesh.control()
     await mesh.untilFullMesh(peers)
     await controller.emits('formed')
-    assert.match((await controller.emits('members_skipped')).msg ?? '', /^2 skipped: .*not an Erlang node name/)
+    assert.match((await controller.emits('members_skipped')).msg ?? '', /skipped 2 .*not an Erlang node name/)
     assert.deepEqual(controller.events('dial_failed'), [])
     for (const { evaluate } of peers)
       assert.equal(await evaluate('try list_to_existing_atom("odd@127.0.0.2:4000") catch _:_ -> none end'), 'none')
