@@ -24,8 +24,8 @@ const modules = new Map(
     .map((file) => [file, importsOf(file)]),
 )
 
-function filesIn(folder: string): string[] {
-  const entries = readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
+function filesIn(directory: string): string[] {
+  const entries = readdirSync(join(ROOT, directory), { recursive: true, withFileTypes: true })
   return entries.flatMap((entry) => {
     return entry.isFile() && entry.name.endsWith('.ts') ? [join(entry.parentPath, entry.name).slice(ROOT.length)] : []
   })
@@ -108,12 +108,12 @@ test('no type name has two meanings', () => {
 })
 
 test('docs/design/architecture.md says what each directory is for', () => {
-  const folders = readdirSync(ROOT, { withFileTypes: true })
+  const directories = readdirSync(ROOT, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !/^\.|^node_modules$|^dist$/.test(entry.name))
     .map(({ name }) => name)
   const [, table = ''] = readFileSync(join(ROOT, 'docs/design/architecture.md'), 'utf8').split('| Directory |')
   const told = [...(table.split('\n\n', 1)[0] ?? '').matchAll(/^\| `(\w+)\/` \|/gm)].map(([, name = '']) => name)
-  assert.deepEqual(told.toSorted(), folders.toSorted())
+  assert.deepEqual(told.toSorted(), directories.toSorted())
 })
 
 test('every kind of source has a fuzz target, and a test from the package', () => {

@@ -1023,9 +1023,9 @@ test('an agent whose node is down says over HTTP why there is no plan', async (t
   await agent.start()
   await clock.advance(INTERVAL)
   for (const path of ['v1/plan', 'readyz']) {
-    const answer = await fetch(`http://127.0.0.1:${port}/${path}`)
-    assert.equal(answer.status, 503)
-    assert.match(((await answer.json()) as { detail: string }).detail, /Cannot reach epmd \(ECONNREFUSED\)/)
+    const response = await fetch(`http://127.0.0.1:${port}/${path}`)
+    assert.equal(response.status, 503)
+    assert.match(((await response.json()) as { detail: string }).detail, /Cannot reach epmd \(ECONNREFUSED\)/)
   }
 })
 

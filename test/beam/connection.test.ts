@@ -159,10 +159,10 @@ test('the response to a ping has its improper tag unchanged', async (t) => {
   socket.write(
     message(tuple(6, theirs, atom(''), atom('net_kernel')), tuple(atom('$gen_call'), tuple(theirs, tag), request)),
   )
-  const [control, answer] = await next()
+  const [control, response] = await next()
   // The reply goes to an alias, so a ping that timed out leaves no message in the caller's mailbox.
   assert.ok(isTuple(control, 3))
-  assert.deepEqual([control.elements[0], control.elements[2], answer], [33, ref, tuple(tag, atom('yes'))])
+  assert.deepEqual([control.elements[0], control.elements[2], response], [33, ref, tuple(tag, atom('yes'))])
 })
 
 test('a peer that kills net_kernel is notified, and its next ping is answered', async (t) => {

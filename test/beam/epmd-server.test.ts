@@ -77,9 +77,9 @@ test('a name that is looked up may end with a zero, as programs in C send it', a
   const { port } = await serve(t)
   const node = await say(port, alive('a', { port: 5 }))
   await node.heard(6)
-  const answers = await Promise.all(['za', 'za\0'].map((request) => ask(port, framed(request))))
-  assert.deepEqual(answers[0], answers[1])
-  assert.equal(answers[0]?.readUInt16BE(2), 5)
+  const responses = await Promise.all(['za', 'za\0'].map((request) => ask(port, framed(request))))
+  assert.deepEqual(responses[0], responses[1])
+  assert.equal(responses[0]?.readUInt16BE(2), 5)
 })
 
 for (const [what, bytes] of [

@@ -236,10 +236,10 @@ test('a peer that sends requests and never reads is disconnected, and its replie
   const answer = new Uint8Array(4 * 1024 * 1024)
   // Three times what the node may keep for one peer.
   const calls = 200
-  let answered = 0
+  let responded = 0
   const over = new Promise<void>((resolve) => {
     node.onLink(({ node: peer, up }) => void (!up && peer === evil.name && resolve()))
-    node.expose({ big: { answer: () => (++answered === calls && setImmediate(resolve), answer) } })
+    node.expose({ big: { answer: () => (++responded === calls && setImmediate(resolve), answer) } })
   })
   const socket = await connectAsPeer(node)
   socket.pause()

@@ -406,10 +406,10 @@ test('connections to 300 members leave no sockets and no memory behind', async (
         await Promise.all(nodes.slice(first, first + 200).map((node) => node.connect(hub.name)))
       }
       assert.equal(hub.nodes().length, 300)
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         nodes.map((node) => node.rpc(hub.name, 'hub', 'name', [], { timeoutMs: stepTimeoutMs })),
       )
-      assert.ok(answers.every((response) => isAtom(response, hub.name)))
+      assert.ok(responses.every((response) => isAtom(response, hub.name)))
       const pings = await Promise.all(hub.nodes().map((name) => hub.ping(name)))
       assert.ok(pings.every(Boolean))
     } finally {

@@ -247,10 +247,10 @@ test('the signal ends the registration in each state: waiting for a response, re
   const epmd = await startScripted(t)
   const waiting = new AbortController()
   const never = register(options(epmd.port, { signal: waiting.signal, clock }))
-  const unanswered = await epmd.next()
+  const unresponded = await epmd.next()
   waiting.abort(reason)
   await assert.rejects(never, reason)
-  await (unanswered.closed || once(unanswered, 'close'))
+  await (unresponded.closed || once(unresponded, 'close'))
 
   const held = new AbortController()
   const registering = register(options(epmd.port, { signal: held.signal, clock }))

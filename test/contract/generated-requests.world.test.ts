@@ -49,7 +49,7 @@ const hosts: Record<string, () => Promise<Served>> = {
   },
 }
 
-async function folderOf(t: TestContext): Promise<string> {
+async function directoryOf(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-requests-'))
   t.after(() => rm(folder, { recursive: true }))
   return folder
@@ -62,7 +62,7 @@ for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || n
   }, async (t) => {
     const { url, lacks = [], close } = await start()
     t.after(close)
-    const folder = await folderOf(t)
+    const folder = await directoryOf(t)
     await writeFile(join(folder, 'schemathesis.toml'), SETTINGS)
     const args = ['run', `${url}/openapi.json`, '--header', `Authorization: Bearer ${TOKEN}`, '--checks', 'all']
     // A caller may wait 30 s for a change, and a busy machine may be slow.
@@ -108,7 +108,7 @@ print(*[member.node for member in answer.members] if isinstance(answer, Members)
 const LISTED = 'app@10.0.0.1 app@10.0.0.2\n'
 
 async function serveFor(t: TestContext): Promise<{ folder: string; call: [url: string, token: string] }> {
-  const folder = await folderOf(t)
+  const folder = await directoryOf(t)
   for (const [name, text] of Object.entries(PROGRAMS)) await writeFile(join(folder, name), text)
   const { url, close } = await (hosts['Node'] ?? assert.fail())()
   t.after(close)

@@ -23,12 +23,12 @@ interface ObjectHost extends StoreHost {
 
 /** Objects in a workerd whose storage is on disk, as at Cloudflare. */
 async function startObjects(): Promise<ObjectHost> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-object-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-object-'))
   const port = await freePort()
   let end = await start()
 
   async function start(): Promise<() => Promise<void>> {
-    const flags = ['--port', `${port}`, '--ip', '127.0.0.1', '--inspector-port', '0', '--persist-to', folder]
+    const flags = ['--port', `${port}`, '--ip', '127.0.0.1', '--inspector-port', '0', '--persist-to', directory]
     const child = spawn(process.execPath, [WRANGLER, 'dev', '--config', CONFIG, ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' },
@@ -73,7 +73,7 @@ async function startObjects(): Promise<ObjectHost> {
     },
     async close() {
       await end()
-      await rm(folder, { recursive: true })
+      await rm(directory, { recursive: true })
     },
   }
 }

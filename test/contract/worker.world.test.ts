@@ -116,8 +116,8 @@ describe('the worker', () => {
     const { revision } = registeredDocumentSchema.parse(await put.json())
     const woken = await waiting
     assert.deepEqual([woken.status, woken.headers.get('etag')], [200, `W/"${revision}"`])
-    const documents = [woken, await worker.elsewhere(path)].map(async (answer) =>
-      membersDocumentSchema.parse(await answer.json()),
+    const documents = [woken, await worker.elsewhere(path)].map(async (reply) =>
+      membersDocumentSchema.parse(await reply.json()),
     )
     const [atFirst, atOther] = await Promise.all(documents)
     assert.deepEqual(atFirst?.members, atOther?.members)

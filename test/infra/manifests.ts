@@ -63,7 +63,7 @@ interface Kustomization {
 }
 
 /** A directory in infra/ that `kubectl apply -k` applies. */
-export interface ManifestFolder {
+export interface ManifestDirectory {
   readonly url: URL
   readonly kustomization: Kustomization
   readonly manifests: readonly Manifest[]
@@ -74,7 +74,7 @@ export interface ManifestFolder {
 }
 
 /** Reads a directory in infra/, such as `kubernetes`, or one at a URL. */
-export async function readKustomization(name: string | URL): Promise<ManifestFolder> {
+export async function readKustomization(name: string | URL): Promise<ManifestDirectory> {
   const url = typeof name === 'string' ? new URL(`../../infra/${name}/`, import.meta.url) : name
   const read = (file: string) => readFile(new URL(file, url), 'utf8')
   const kustomization = parse(await read('kustomization.yaml')) as Kustomization

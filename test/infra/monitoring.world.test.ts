@@ -23,12 +23,12 @@ test('each panel shows data from real agents or a discovery function, and Promet
   timeout: 300_000,
 }, async (t) => {
   const epmd = await startEpmd()
-  const folder = await temporaryDirectory()
+  const directory = await temporaryDirectory()
   const names = ['one@127.0.0.1', 'two@127.0.0.1']
   const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'demo', epmdPort: epmd.port })))
   t.after(async () => {
     await Promise.all(peers.map((peer) => peer.kill()))
-    await Promise.all([epmd.stop(), folder.remove()])
+    await Promise.all([epmd.stop(), directory.remove()])
   })
   const targets: string[] = []
   // Only a controller has the metric of each node.
@@ -40,16 +40,16 @@ test('each panel shows data from real agents or a discovery function, and Promet
       topologies: { web: { interval: '1s', sources: [{ static: { nodes: [...names, 'gone@127.0.0.1'] } }] } },
       agent: { listen, control: `${node}.sock` },
     }
-    await writeFile(join(folder.path, `${node}.json`), JSON.stringify(config))
+    await writeFile(join(directory.path, `${node}.json`), JSON.stringify(config))
     const env = { ERL_EPMD_PORT: String(epmd.port) }
-    await startCli(['agent', '--config', `${node}.json`], { cwd: folder.path, env }).says(/web is formed/)
+    await startCli(['agent', '--config', `${node}.json`], { cwd: directory.path, env }).says(/web is formed/)
     targets.push(listen)
   }
   let status = 200
   const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(status).end('[]'))
   const served = { topologies: { web: { sources: [{ http: { url, node: '{name}' } }] } } }
-  await writeFile(join(folder.path, 'rollcall.json'), JSON.stringify(served))
-  const [, host = ''] = await startCli(['serve', '--port', '0'], { cwd: folder.path }).says(
+  await writeFile(join(directory.path, 'rollcall.json'), JSON.stringify(served))
+  const [, host = ''] = await startCli(['serve', '--port', '0'], { cwd: directory.path }).says(
     /on http:..(127\.0\.0\.1:\d+)\D/,
   )
   targets.push(host)
@@ -60,9 +60,9 @@ test('each panel shows data from real agents or a discovery function, and Promet
     rule_files: [join(DIRECTORY, 'rules.yaml')],
     scrape_configs: [{ job_name: 'rollcall', static_configs: [{ targets }] }],
   }
-  await writeFile(join(folder.path, 'prometheus.yml'), stringify(settings))
+  await writeFile(join(directory.path, 'prometheus.yml'), stringify(settings))
   const server = spawn('prometheus', ['--config.file=prometheus.yml', `--web.listen-address=${address}`], {
-    cwd: folder.path,
+    cwd: directory.path,
     stdio: 'ignore',
   })
   t.after(async () => {

@@ -30,7 +30,7 @@ export async function replayDockerfile(top: string, bin: string): Promise<Image>
       const [, name = 'last'] = / AS (\w+)$/.exec(rest) ?? []
       const root = join(top, name)
       stages.set(name, root)
-      for (const folder of ['tmp', 'usr/local/bin']) await mkdir(join(root, folder), { recursive: true })
+      for (const directory of ['tmp', 'usr/local/bin']) await mkdir(join(root, directory), { recursive: true })
       image = { root, workdir: root, env: {}, entrypoint: [], command: [] }
       continue
     }

@@ -29,14 +29,14 @@ export async function serveAws(
   reply: (call: Call, index: number) => Reply | RequestListener,
 ): Promise<AwsServer> {
   const calls: Call[] = []
-  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const call = callOf(request, await text(request))
     const given = reply(call, calls.push(call) - 1)
     if (typeof given === 'function') return given(request, response)
     response.writeHead(given.status ?? 200, given.headers)
     response.end(given.body)
   }
-  const loopback = await serveLoopback(t, (request, response) => void answer(request, response))
+  const loopback = await serveLoopback(t, (request, response) => void respond(request, response))
   return { ...loopback, calls }
 }
 

@@ -56,10 +56,10 @@ export interface SimulatedMesh {
   state: State | undefined
   plan: Plan
   /** Makes one plan without changing the time or the mesh. */
-  decide(answers: Record<string, ScriptedResponse>, extra?: Partial<PlanInput>): Plan
+  decide(responses: Record<string, ScriptedResponse>, extra?: Partial<PlanInput>): Plan
   /** One interval passes, the sources answer, and the plan is executed. */
-  round(answers: Answers, elapsedMs?: number): Plan
-  rounds(count: number, answers: Answers): void
+  round(responses: Answers, elapsedMs?: number): Plan
+  rounds(count: number, responses: Answers): void
   /** Forms a mesh of these nodes: all run, are listed and are connected. */
   form(nodes: readonly string[]): void
   eventTypes(): string[]
@@ -99,8 +99,8 @@ export function agent(
     plan: undefined as unknown as Plan,
     policy,
     intervalMs,
-    decide(answers, extra = {}) {
-      const observations = Object.entries(answers).flatMap(([source, answer]) =>
+    decide(responses, extra = {}) {
+      const observations = Object.entries(responses).flatMap(([source, answer]) =>
         answer === 'silent' ? [] : [observation(source, mesh.now, answer)],
       )
       const input: PlanInput = {
@@ -110,7 +110,7 @@ export function agent(
         links: [...mesh.links],
         awake: mesh.awake,
         farewells: Object.fromEntries([...mesh.farewells].map(([node, at]) => [node, mesh.now - at])),
-        topologies: { web: { sources: Object.keys(answers), intervalMs, policy, mesh: shape, observations } },
+        topologies: { web: { sources: Object.keys(responses), intervalMs, policy, mesh: shape, observations } },
         ...extra,
       }
       mesh.plan = plan(mesh.state, input)
@@ -118,11 +118,11 @@ export function agent(
       for (const event of mesh.plan.events) mesh.events.push(event)
       return mesh.plan
     },
-    round(answers, elapsedMs = intervalMs) {
+    round(responses, elapsedMs = intervalMs) {
       mesh.now += elapsedMs
       for (const node of mesh.links) if (!mesh.alive.has(node)) mesh.links.delete(node)
       const made = mesh.decide(
-        Array.isArray(answers) ? { dns: answers } : (answers as Record<string, ScriptedResponse>),
+        Array.isArray(responses) ? { dns: responses } : (responses as Record<string, ScriptedResponse>),
       )
       for (const { node } of made.connect) {
         mesh.dials.push(node)
@@ -135,8 +135,8 @@ export function agent(
       }
       return made
     },
-    rounds(count, answers) {
-      for (let index = 0; index < count; index++) mesh.round(answers)
+    rounds(count, responses) {
+      for (let index = 0; index < count; index++) mesh.round(responses)
     },
     form(nodes) {
       for (const node of nodes) if (node !== self) mesh.alive.add(node)

@@ -69,9 +69,9 @@ commonName = supplied
 `
 
 function makeFiles(): CertificateFiles {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
-  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' })
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' })
   const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
   for (const ca of ['ca', 'other']) {
     openssl('req', '-x509', ...newKey, '-keyout', `${ca}.key`, '-out', `${ca}.pem`, '-subj', '/CN=test', '-days', '2')
@@ -79,19 +79,19 @@ function makeFiles(): CertificateFiles {
   openssl('req', ...newKey, '-keyout', 'server.key', '-out', 'server.csr', '-subj', '/CN=server')
 
   // Only `openssl ca` takes dates in the past on every version: 3.0 lacks `x509 -not_after`, and 3.6 refuses negative `-days`.
-  writeFileSync(join(folder, 'ca.conf'), CA_CONFIG)
-  writeFileSync(join(folder, 'index'), '')
+  writeFileSync(join(directory, 'ca.conf'), CA_CONFIG)
+  writeFileSync(join(directory, 'index'), '')
 
   function sign(name: ServerCertificate, host: string, validity = ['-days', '2']): string {
-    writeFileSync(join(folder, 'extensions'), `subjectAltName=${host}\n`)
+    writeFileSync(join(directory, 'extensions'), `subjectAltName=${host}\n`)
     const signed = ['-config', 'ca.conf', '-extfile', 'extensions', ...validity]
     openssl('ca', '-batch', '-notext', '-in', 'server.csr', ...signed, '-out', `${name}.pem`)
-    return join(folder, `${name}.pem`)
+    return join(directory, `${name}.pem`)
   }
   return {
-    ca: join(folder, 'ca.pem'),
-    otherCa: join(folder, 'other.pem'),
-    key: join(folder, 'server.key'),
+    ca: join(directory, 'ca.pem'),
+    otherCa: join(directory, 'other.pem'),
+    key: join(directory, 'server.key'),
     certificates: {
       good: sign('good', 'IP:127.0.0.1'),
       expired: sign('expired', 'IP:127.0.0.1', ['-startdate', '20200101000000Z', '-enddate', '20200102000000Z']),

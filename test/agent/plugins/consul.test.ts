@@ -434,12 +434,12 @@ describe('a watch of Consul', () => {
     const clock = createManualClock()
     const ended = new AbortController()
     const context = { source: 'consul', self: SELF, signal: ended.signal, now: clock.now, log: createFakeLog(), fetch }
-    const answers: typeof fetch = async (target, init) =>
+    const responses: typeof fetch = async (target, init) =>
       JSON.stringify(target).includes('dc=dc1')
         ? Response.json([], { headers: { 'X-Consul-Index': '1' } })
         : await fetch(target, init)
     const options = parseOptions('consul', { url, service: 'web', datacenters: ['dc1', 'dc2'] })
-    const stream = createConsulSource(clock).watch?.(options as never, { ...context, fetch: answers })
+    const stream = createConsulSource(clock).watch?.(options as never, { ...context, fetch: responses })
     const iterator = stream?.[Symbol.asyncIterator]()
     const first = iterator?.next()
     await asked

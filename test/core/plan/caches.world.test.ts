@@ -50,12 +50,12 @@ function formedMesh(
 function removals(
   mesh: SimulatedMesh,
   forMs: number,
-  answer: (now: number) => ScriptedResponse,
+  respond: (now: number) => ScriptedResponse,
 ): { node: string; afterMs: number }[] {
   const begin = mesh.now
   const found: { node: string; afterMs: number }[] = []
   while (mesh.now - begin < forMs) {
-    const { events } = mesh.round({ dns: answer(mesh.now + mesh.intervalMs) })
+    const { events } = mesh.round({ dns: respond(mesh.now + mesh.intervalMs) })
     for (const { type, node = '' } of events)
       if (type === 'member_absent') found.push({ node, afterMs: mesh.now - begin })
   }
@@ -92,8 +92,8 @@ describe('a name with more addresses than one response can have', () => {
       for (let seed = 1; seed <= 4; seed++) {
         const next = random(seed)
         const mesh = formedMesh(10, { intervalMs })
-        const answer = () => ({ names: sample(names(10), 8, next), most: 8 })
-        assert.deepEqual(removals(mesh, 500 * intervalMs, answer), [], `${intervalMs} ms, seed ${seed}`)
+        const respond = () => ({ names: sample(names(10), 8, next), most: 8 })
+        assert.deepEqual(removals(mesh, 500 * intervalMs, respond), [], `${intervalMs} ms, seed ${seed}`)
       }
     }
   })
@@ -114,18 +114,18 @@ describe('a name with more addresses than one response can have', () => {
     for (let seed = 1; seed <= 40; seed++) {
       const next = random(seed)
       const mesh = formedMesh(5)
-      let [answers, untilS, listed] = [0, 0, 5]
+      let [responses, untilS, listed] = [0, 0, 5]
       while (mesh.links.size === 4) {
         const elapsedMs = 4_000 + 1_000 * next()
         const nowS = Math.floor((mesh.now + elapsedMs) / 1_000)
         if (nowS >= untilS) {
           untilS = nowS + 60
-          answers++
-          if (answers > 2) listed = 4
+          responses++
+          if (responses > 2) listed = 4
         }
         mesh.round({ dns: { names: names(listed), holdsMs: 1_000 * (untilS - nowS), most: 8 } }, elapsedMs)
       }
-      assert.equal(answers - 2, 4, `seed ${seed}`)
+      assert.equal(responses - 2, 4, `seed ${seed}`)
     }
   })
 

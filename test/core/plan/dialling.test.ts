@@ -60,7 +60,7 @@ function dialler(
   }
 }
 
-const unanswered: Outcome = { ok: false, code: 'timeout', afterMs: 7 * SECOND }
+const unresponded: Outcome = { ok: false, code: 'timeout', afterMs: 7 * SECOND }
 const connected: Outcome = { ok: true, afterMs: 5 }
 
 describe('more unreachable hosts than dials at once', () => {
@@ -73,7 +73,7 @@ describe('more unreachable hosts than dials at once', () => {
       const alive = names(10)
       const agents = dialler(
         () => [...alive, ...names(dead, 1_000)],
-        (node) => (alive.includes(node) ? connected : unanswered),
+        (node) => (alive.includes(node) ? connected : unresponded),
         { dialsPerRound: slots },
       )
       agents.run(Math.ceil(dead / slots) * 10 * SECOND + 20 * SECOND)
@@ -82,11 +82,11 @@ describe('more unreachable hosts than dials at once', () => {
   }
 
   test('a healthy node that is listed later gets its turn, whatever new names come with each response', () => {
-    let answers = 0
+    let responses = 0
     let isThere = false
     const agents = dialler(
-      () => [...names(10), ...(isThere ? ['late@h'] : []), ...names(16, 1_000 + 16 * answers++)],
-      (node) => (names(10).includes(node) || (node === 'late@h' && isThere) ? connected : unanswered),
+      () => [...names(10), ...(isThere ? ['late@h'] : []), ...names(16, 1_000 + 16 * responses++)],
+      (node) => (names(10).includes(node) || (node === 'late@h' && isThere) ? connected : unresponded),
       { dialsPerRound: 4 },
     )
     agents.run(2 * MINUTE)
@@ -98,7 +98,7 @@ describe('more unreachable hosts than dials at once', () => {
   test('each of them is dialled again: none waits forever', () => {
     const agents = dialler(
       () => ['n1@h', ...names(40, 1_000)],
-      () => unanswered,
+      () => unresponded,
       { dialsPerRound: 4 },
     )
     agents.run(10 * MINUTE)
@@ -149,12 +149,12 @@ test('a successful dial whose connection is gone at once counts as a lost connec
 })
 
 test('an id that alternates does not make a new node each time', () => {
-  let answers = 0
+  let responses = 0
   const mesh = agent()
   for (let round = 0; round < 120; round++) {
     mesh.round([
       { node: 'n1@h', status: 'up' },
-      { node: 'n2@h', status: 'up', id: `life ${answers++ % 2}` },
+      { node: 'n2@h', status: 'up', id: `life ${responses++ % 2}` },
     ])
   }
   assert.ok(mesh.dials.length <= 75, `${mesh.dials.length} dials in 10 minutes`)
@@ -183,7 +183,7 @@ test('without reconnect, a lost node is dialled again only if it is listed again
 })
 
 describe('the number of plans a minute is limited', () => {
-  for (const [what, intervalMs, answers] of [
+  for (const [what, intervalMs, responses] of [
     ['while a source that called a node leaving fails', 5 * SECOND, 'failed'],
     ['with the guard up and an interval of 5 min', 5 * MINUTE, ['n1@h', 'n2@h']],
   ] as const) {
@@ -195,7 +195,7 @@ describe('the number of plans a minute is limited', () => {
       for (const end = mesh.now + 120 * MINUTE; mesh.now < end; plans++) {
         const nextMs = Math.min(mesh.plan.recheckAt - mesh.now, intervalMs)
         assert.ok(nextMs > 0, 'recheckAt is after now')
-        mesh.round({ dns: nextMs < intervalMs ? 'silent' : answers }, nextMs)
+        mesh.round({ dns: nextMs < intervalMs ? 'silent' : responses }, nextMs)
       }
       assert.ok(plans / 120 <= 15, `${plans / 120} plans a minute`)
     })

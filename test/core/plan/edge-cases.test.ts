@@ -17,8 +17,8 @@ const HOUR_MS = 3_600_000
 function topologiesOf(listed: (now: number) => Record<string, Observation | readonly string[]>) {
   let state: State | undefined
   return (now: number, extra: Partial<PlanInput> = {}): Plan => {
-    const topologies = Object.entries(listed(now)).map(([name, answer]) => {
-      const heard = 'outcome' in answer ? answer : observation(name, now, answer)
+    const topologies = Object.entries(listed(now)).map(([name, response]) => {
+      const heard = 'outcome' in response ? response : observation(name, now, response)
       return [name, { sources: [name], intervalMs: 5_000, policy: defaultPolicy, observations: [heard] }]
     })
     const links = names(3, 2)
@@ -39,31 +39,31 @@ test('a response that lists this node alone is suspect, also while no other node
 describe('time', () => {
   test('a source gives one response at a time: a second one with the same time changes nothing', () => {
     const error = { code: 'timeout', message: 'no answer' }
-    let answer: Observation = { source: 'web', at: HOUR_MS, outcome: 'failed', error }
-    const planAt = topologiesOf(() => ({ web: answer }))
+    let response: Observation = { source: 'web', at: HOUR_MS, outcome: 'failed', error }
+    const planAt = topologiesOf(() => ({ web: response }))
     planAt(HOUR_MS)
-    answer = observation('web', HOUR_MS, names(3))
+    response = observation('web', HOUR_MS, names(3))
     assert.equal(planAt(HOUR_MS + 1).topologies['web']?.sources['web']?.outcome, 'failed')
   })
 
   test('setting the clock back does not prolong the drain of a leaving node', () => {
     const mesh = agent()
     mesh.form(names(4))
-    const answer = [SELF, LEAVING, 'n3@h', 'n4@h']
-    mesh.rounds(6, answer)
-    mesh.round(answer, -HOUR_MS)
-    mesh.rounds(7, answer)
+    const response = [SELF, LEAVING, 'n3@h', 'n4@h']
+    mesh.rounds(6, response)
+    mesh.round(response, -HOUR_MS)
+    mesh.rounds(7, response)
     assert.deepEqual(mesh.cuts, ['n2@h'])
   })
 
   test('time in which the process stood still does not count for the drain of a leaving node', () => {
     const mesh = agent()
     mesh.form(names(4))
-    const answer = [SELF, LEAVING, 'n3@h', 'n4@h']
-    mesh.round(answer)
-    mesh.round(answer, HOUR_MS)
+    const response = [SELF, LEAVING, 'n3@h', 'n4@h']
+    mesh.round(response)
+    mesh.round(response, HOUR_MS)
     assert.deepEqual(mesh.cuts, [])
-    mesh.rounds(12, answer)
+    mesh.rounds(12, response)
     assert.deepEqual(mesh.cuts, ['n2@h'])
   })
 
@@ -124,11 +124,11 @@ describe('self', () => {
   test('a node that leaves removes no other node', () => {
     const mesh = agent()
     mesh.form(names(4))
-    const answer = [SELF, LEAVING, 'n3@h', 'n4@h']
-    mesh.rounds(12, answer)
+    const response = [SELF, LEAVING, 'n3@h', 'n4@h']
+    mesh.rounds(12, response)
     assert.deepEqual(mesh.cuts, [])
     mesh.now += mesh.intervalMs
-    assert.deepEqual(mesh.decide({ dns: answer }, { leaving: true }).disconnect, [])
+    assert.deepEqual(mesh.decide({ dns: response }, { leaving: true }).disconnect, [])
     assert.deepEqual(mesh.decide({ dns: 'silent' }).disconnect, [{ node: 'n2@h', reason: 'leaving' }])
   })
 
@@ -228,11 +228,11 @@ describe('the budget', () => {
     const mesh = agent()
     mesh.form(names(10))
     const leaving = ['n7@h', 'n8@h', 'n9@h', 'n10@h'].map((node) => ({ node, status: 'leaving' }) as const)
-    const answer = [...names(6), ...leaving]
-    mesh.round(answer)
+    const response = [...names(6), ...leaving]
+    mesh.round(response)
     for (const node of ['n2@h', 'n3@h']) mesh.links.delete(node)
     // Two of six: this node is the likely cause, so the peers have no penalty and are dialled at once.
-    const { connect } = mesh.round(answer)
+    const { connect } = mesh.round(response)
     assert.deepEqual(connect.map(({ node }) => node).sort(), ['n2@h', 'n3@h'])
   })
 
@@ -431,13 +431,13 @@ test('a topology whose source failed from the start is not formed without a conn
   assert.equal(mesh.plan.topologies.web?.formed, false)
 })
 
-for (const [kind, answer] of [
+for (const [kind, response] of [
   ['partial', { partial: names(3, 2) }],
   ['doubted', []],
 ] as const) {
   test(`a ${kind} answer without this node is no sign of a wrong name`, () => {
     const mesh = agent()
-    mesh.rounds(3, { dns: answer })
+    mesh.rounds(3, { dns: response })
     assert.ok(!mesh.eventTypes().includes('self_not_listed'))
   })
 }

@@ -323,9 +323,9 @@ describe('leaving', () => {
 
   test('self that is listed as leaving dials no node and leaves after drain', () => {
     const mesh = agent()
-    const answer = [{ node: 'n1@h', status: 'leaving' as const }, ...names(3, 2)]
-    assert.deepEqual([mesh.round(answer).connect, mesh.plan.leave], [[], false])
-    mesh.rounds(12, answer)
+    const reply = [{ node: 'n1@h', status: 'leaving' as const }, ...names(3, 2)]
+    assert.deepEqual([mesh.round(reply).connect, mesh.plan.leave], [[], false])
+    mesh.rounds(12, reply)
     assert.equal(mesh.plan.leave, true)
     mesh.round(names(4))
     assert.equal(mesh.plan.leave, false)
@@ -420,19 +420,19 @@ describe('several sources and topologies', () => {
       const mesh = agent()
       const others = names(5).filter((other) => other !== node)
       mesh.form(names(5))
-      const round = (second: string, answer: 'failed' | readonly string[]) => {
+      const round = (second: string, reply: 'failed' | readonly string[]) => {
         mesh.now += mesh.intervalMs
-        const topology = (source: string, listed: typeof answer) => ({
+        const topology = (source: string, listed: typeof reply) => ({
           sources: [source],
           intervalMs: mesh.intervalMs,
           policy: mesh.policy,
           observations: [observation(source, mesh.now, listed)],
         })
-        return mesh.decide({}, { topologies: { web: topology('dns', others), [second]: topology('consul', answer) } })
+        return mesh.decide({}, { topologies: { web: topology('dns', others), [second]: topology('consul', reply) } })
       }
       for (let index = 0; index < 30; index++) round('store', names(5))
-      for (const answer of ['failed', 'failed', names(5)] as const) {
-        const { disconnect, leave } = round('database', answer)
+      for (const reply of ['failed', 'failed', names(5)] as const) {
+        const { disconnect, leave } = round('database', reply)
         assert.deepEqual([disconnect, leave], [[], false])
       }
       const { disconnect, leave } = round('database', others)
@@ -482,8 +482,8 @@ describe('formed', () => {
   })
 
   test('is true for a single node with minPeers 0, whatever its sources answer', () => {
-    for (const answer of [names(3), 'failed'] as const) {
-      const made = agent({ policy: { minPeers: 0 } }).round({ dns: answer })
+    for (const reply of [names(3), 'failed'] as const) {
+      const made = agent({ policy: { minPeers: 0 } }).round({ dns: reply })
       assert.equal(made.topologies.web?.formed, true)
     }
   })

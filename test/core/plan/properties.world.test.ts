@@ -106,12 +106,12 @@ test('no window has more removals than mass-removal protection allows, unless th
       for (const { answer, other, elapsedMs, repeat } of rounds) {
         for (let index = 0; index < repeat; index++) {
           observedMs += Math.min(Math.max(0, elapsedMs), mesh.intervalMs)
-          const answers = { a: answer, b: index % 2 === 0 ? other : answer }
+          const responses = { a: answer, b: index % 2 === 0 ? other : answer }
           for (const node of names(count)) {
-            const named = Object.values(answers).some((each) => Array.isArray(each) && each.includes(node))
+            const named = Object.values(responses).some((each) => Array.isArray(each) && each.includes(node))
             leftOutMs.set(node, named ? 0 : (leftOutMs.get(node) ?? 0) + mesh.intervalMs)
           }
-          const made = mesh.round(answers, elapsedMs)
+          const made = mesh.round(responses, elapsedMs)
           for (const { node } of made.events.filter(({ type }) => type === 'member_absent')) {
             if ((leftOutMs.get(node ?? '') ?? 0) < defaultPolicy.confirm) removals.push(observedMs)
           }
@@ -395,9 +395,9 @@ test('the same input gives the same output, and the input is unchanged', () => {
 })
 
 test('the order of a response does not matter', () => {
-  const answers = fc.array(fc.subarray(names(30), { minLength: 1 }), { minLength: 1, maxLength: 30 })
+  const responses = fc.array(fc.subarray(names(30), { minLength: 1 }), { minLength: 1, maxLength: 30 })
   fc.assert(
-    fc.property(answers, fc.integer(), (rounds, seed) => {
+    fc.property(responses, fc.integer(), (rounds, seed) => {
       const next = random(seed)
       const [sorted, shuffled] = [agent(), agent()]
       for (const listed of rounds) {

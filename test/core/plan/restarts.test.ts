@@ -12,11 +12,11 @@ function leaving(node: string): Member {
 function rounds(
   mesh: SimulatedMesh,
   forMs: number,
-  answers: Record<string, ScriptedResponse>,
+  responses: Record<string, ScriptedResponse>,
   look: () => void = () => {},
 ): void {
   for (const begin = mesh.now; mesh.now - begin < forMs; ) {
-    mesh.round(answers)
+    mesh.round(responses)
     look()
   }
 }
@@ -78,8 +78,8 @@ describe('a node that announced its leave and starts again under its name', () =
     rounds(mesh, 10_000, { registry: [leaving('n1@h'), ...names(5, 2)], dns: names(6) })
     mesh.links.clear()
     const begin = mesh.now
-    const answers = { registry: names(5, 2), dns: names(6) }
-    while (mesh.links.size < 5 && mesh.now - begin < 10 * MINUTE) mesh.round(answers)
+    const responses = { registry: names(5, 2), dns: names(6) }
+    while (mesh.links.size < 5 && mesh.now - begin < 10 * MINUTE) mesh.round(responses)
     assert.ok(mesh.now - begin <= 75_000, `${mesh.now - begin} ms`)
   })
 

@@ -201,15 +201,15 @@ describe('a plan', () => {
       return planDocumentSchema.parse(await (await post(PLAN, body)).json())
     }
     scripted.say(complete(...everybody))
-    let answer = await call()
+    let reply = await call()
     scripted.say(complete(...everybody.slice(0, 4)))
     let rounds = 0
-    while (answer.disconnect.length === 0 && rounds < 20) {
+    while (reply.disconnect.length === 0 && rounds < 20) {
       clock.pass(5_000)
-      answer = await call(answer.state)
+      reply = await call(reply.state)
       rounds++
     }
-    assert.deepEqual(answer.disconnect, [{ node: 'e@h', reason: 'absent' }])
+    assert.deepEqual(reply.disconnect, [{ node: 'e@h', reason: 'absent' }])
     assert.ok(rounds >= 12, `grace is a minute, got ${rounds} rounds of 5 s`)
   })
 
@@ -220,9 +220,9 @@ describe('a plan', () => {
     scripted.say(DOWN)
     for (let round = 0; round < 100; round++) {
       clock.pass(5_000)
-      const answer = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify({ ...body, state }))).json())
-      assert.deepEqual([answer.disconnect, answer.leave], [[], false])
-      state = answer.state
+      const reply = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify({ ...body, state }))).json())
+      assert.deepEqual([reply.disconnect, reply.leave], [[], false])
+      state = reply.state
     }
   })
 
@@ -464,9 +464,9 @@ describe('authorization', () => {
       [plan('app@h', tokens.planner, '/v1/topologies/gone/plan'), 404, 'unknown_topology'],
     ]
     for (const [index, [response, status, code]] of table.entries()) {
-      const answer = await response
-      assert.equal(answer.headers.get('www-authenticate'), status === 401 ? 'Bearer realm="rollcall"' : null)
-      const found = await problemOf(answer)
+      const reply = await response
+      assert.equal(reply.headers.get('www-authenticate'), status === 401 ? 'Bearer realm="rollcall"' : null)
+      const found = await problemOf(reply)
       assert.deepEqual([found.status, found.code], [status, code], `row ${index}`)
       assert.doesNotMatch(found.text, /secretplan/)
     }

@@ -44,9 +44,9 @@ function setUp(t: TestContext, { policy = {}, interval = '5s' }: { policy?: obje
     let isDone = false
     const response = Promise.resolve(
       app.request(`${MEMBERS}?wait=${ms}`, { headers: { 'if-none-match': known }, ...rest }),
-    ).then((answer) => {
+    ).then((reply) => {
       isDone = true
-      return answer
+      return reply
     })
     await settled()
     return { response, isDone: () => isDone }
@@ -187,10 +187,10 @@ describe('a server with open long polls', () => {
   it('ends them when it closes, and stops without a delay', async () => {
     const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
     const sent = await waitAt(url)
-    const answered = once(sent, 'response')
+    const responded = once(sent, 'response')
     await close()
     // If the request still waited, the server would cut the connection after 5 s without a response.
-    const [response] = await answered
+    const [response] = await responded
     assert.equal(response.statusCode, 304)
   })
 

@@ -78,8 +78,8 @@ describe('a registration', () => {
     const store = createCountingStore()
     const { put } = setUp({ stores: { memory: store.open } })
     const nodes = Array.from({ length: 100 }, (_, index) => `n${index}@h`)
-    const answers = await Promise.all(nodes.map(async (node) => await put(node, { id: '1' })))
-    assert.ok(answers.every(({ status }) => status === 200))
+    const responses = await Promise.all(nodes.map(async (node) => await put(node, { id: '1' })))
+    assert.ok(responses.every(({ status }) => status === 200))
     assert.equal(store.reads, 2, 'one counts the nodes, and one lists them')
   })
 
@@ -301,8 +301,8 @@ describe('the rate limit', () => {
     assert.deepEqual(await refusal(refused), [429, 'too_many_requests'])
     assert.equal((await app.request('/healthz')).status, 200)
     clock.pass(1)
-    const answers = await Promise.all(Array.from({ length: 6 }, ask))
-    assert.equal(answers.filter((status) => status === 200).length, 5)
+    const responses = await Promise.all(Array.from({ length: 6 }, ask))
+    assert.equal(responses.filter((status) => status === 200).length, 5)
   })
 
   it('applies to all unknown callers together, and they cannot block a known one', async () => {

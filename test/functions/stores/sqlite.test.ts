@@ -9,7 +9,7 @@ import { createSqliteStores } from '../../../functions/stores/sqlite.ts'
 import { createInstance } from '../../contract/store-instance.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
-async function folderOf(t: TestContext): Promise<string> {
+async function directoryOf(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-file-'))
   t.after(() => rm(folder, { recursive: true }))
   return folder
@@ -32,7 +32,7 @@ async function nodesOf(client: ReturnType<typeof createClient>): Promise<string[
 }
 
 test('topologies share a file, and each keeps its own nodes, even if only the case of their names differs', async (t) => {
-  const folder = await folderOf(t)
+  const folder = await directoryOf(t)
   const names = { web: {}, Web: {}, '^web': {}, 'a "b"; --': {} }
   const { clients, close } = await start(t, folder, names)
   for (const [index, client] of clients.entries()) await client.register({ node: `n${index}@h`, id: '1' })
@@ -42,7 +42,7 @@ test('topologies share a file, and each keeps its own nodes, even if only the ca
 })
 
 test('a corrupt file is moved aside with a warning, and the new registry does not claim to know every node', async (t) => {
-  const folder = await folderOf(t)
+  const folder = await directoryOf(t)
   const file = join(folder, 'rollcall.db')
   const first = await start(t, folder, { web: {} })
   const meta = { pad: 'x'.repeat(1_000) }
@@ -69,7 +69,7 @@ test('a corrupt file is moved aside with a warning, and the new registry does no
 })
 
 test('without a file that can be written, the registry uses memory with one warning, unless the config names the store', async (t) => {
-  const folder = await folderOf(t)
+  const folder = await directoryOf(t)
   const other = join(folder, 'rollcall.db')
   await writeFile(other, 'a file of another program\n'.repeat(100))
   for (const [place, got] of [
@@ -92,7 +92,7 @@ test('without a file that can be written, the registry uses memory with one warn
 })
 
 test('registrations that arrive together share a transaction, which is committed before they resolve and waits for no timer', async (t) => {
-  const sqlite = createSqliteStores(await folderOf(t))
+  const sqlite = createSqliteStores(await directoryOf(t))
   t.after(() => sqlite.close())
   const registry = createInstance({ store: 'sqlite' }, { sqlite: sqlite.open }, 'web')
   const now = Date.UTC(2026, 0, 1)

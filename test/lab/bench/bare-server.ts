@@ -14,12 +14,12 @@ async function take(
   from: string | URL,
   init?: RequestInit,
 ): Promise<{ text: string; headers: Record<string, string> }> {
-  const answer = await fetch(from, init)
-  if (!answer.ok) throw new Error(`expected an answer, got ${answer.status}`)
-  const kept = [...answer.headers].filter(
+  const response = await fetch(from, init)
+  if (!response.ok) throw new Error(`expected an answer, got ${response.status}`)
+  const kept = [...response.headers].filter(
     ([name]) => !/^(connection|content-(length|encoding)|date|keep-alive)$/.test(name),
   )
-  return { text: await answer.text(), headers: Object.fromEntries(kept) }
+  return { text: await response.text(), headers: Object.fromEntries(kept) }
 }
 
 // With a plain object of headers, the adapter for Node does not make a `Headers`. `c.body` and `c.json` would, and take longer.

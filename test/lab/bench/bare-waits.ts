@@ -66,10 +66,10 @@ export function createBareTopology(): (request: Request) => Promise<Response> {
 
 /** Replaces rollcall's own object. */
 export class RegistryObject {
-  readonly #answer = createBareTopology()
+  readonly #response = createBareTopology()
 
   fetch(request: Request): Promise<Response> {
-    return this.#answer(request)
+    return this.#response(request)
   }
 }
 

@@ -93,8 +93,8 @@ async function coldStart(folder: string, root: string): Promise<ColdStart> {
   const args = ['--input-type=module', '-e', COLD_START, join(folder, 'index.mjs'), configOf(['a@h']), PATH]
   const child = startNode(args, { root })
   try {
-    const [imported, answered] = (await lineOf(child, /cold start \d+ \d+/)).split(' ').slice(2).map(Number)
-    return { importMs: Number(imported) / 1e3, answerMs: Number(answered) / 1e3 }
+    const [imported, responded] = (await lineOf(child, /cold start \d+ \d+/)).split(' ').slice(2).map(Number)
+    return { importMs: Number(imported) / 1e3, answerMs: Number(responded) / 1e3 }
   } finally {
     await child.end()
   }

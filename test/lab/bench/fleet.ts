@@ -18,7 +18,7 @@ const PATH = '/v1/topologies/registered/members'
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /** A server with its agents. */

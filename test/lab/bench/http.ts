@@ -80,10 +80,10 @@ export async function serveDefaults(source: object, { root, folder }: Place): Pr
 
 /** The request of a node that is connected to all others. Its state is one interval old, so the plan has a new response of the source to read. */
 async function steadyPlanRequest({ url }: Serving, [self, ...connected]: readonly string[]): Promise<string> {
-  const answer = await fetch(`${url}${TOPOLOGY}/plan`, { method: 'POST', body: JSON.stringify({ self, connected }) })
-  if (!answer.ok) throw new Error(`expected a plan, got ${answer.status}`)
+  const response = await fetch(`${url}${TOPOLOGY}/plan`, { method: 'POST', body: JSON.stringify({ self, connected }) })
+  if (!response.ok) throw new Error(`expected a plan, got ${response.status}`)
   const earlier = (key: string, value: unknown) => (/^at$|At$/.test(key) ? Number(value) - INTERVAL_MS : value)
-  const { state } = JSON.parse(await answer.text(), earlier) as { state: unknown }
+  const { state } = JSON.parse(await response.text(), earlier) as { state: unknown }
   return JSON.stringify({ self, connected, state })
 }
 

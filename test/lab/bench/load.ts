@@ -105,7 +105,7 @@ function converse(socket: Socket, requests: Iterator<Buffer>, expected: number):
     function read(chunk: Buffer): void {
       if (end === undefined) start = received === 0 ? chunk : Buffer.concat([start, chunk])
       received += chunk.length
-      end ??= answerEnd(start)
+      end ??= respondEnd(start)
       if (end === undefined || received < end) return
       const status = start.toString('latin1', 9, 12)
       if (status !== String(expected)) return reject(new Error(`expected status ${expected}, got ${status}`))
@@ -125,7 +125,7 @@ function converse(socket: Socket, requests: Iterator<Buffer>, expected: number):
 }
 
 /** The end of the response, known once its headers have arrived. */
-function answerEnd(bytes: Buffer): number | undefined {
+function respondEnd(bytes: Buffer): number | undefined {
   const head = bytes.indexOf('\r\n\r\n')
   if (head < 0) return undefined
   const [, length = '0'] = /\r\ncontent-length: (\d+)/i.exec(bytes.toString('latin1', 0, head)) ?? []

@@ -14,7 +14,7 @@ const MEMORY_MB = 100
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /**

@@ -16,10 +16,10 @@ const INODE_COLUMN = 9
 export async function readResources(pid: number): Promise<Resources | undefined> {
   try {
     const status = await readFile(`/proc/${pid}/status`, 'utf8')
-    const folder = `/proc/${pid}/fd`
-    const names = await readdir(folder)
+    const directory = `/proc/${pid}/fd`
+    const names = await readdir(directory)
     // A file that was closed in the meantime does not count.
-    const targets = await Promise.all(names.map((name) => readlink(`${folder}/${name}`).catch(() => undefined)))
+    const targets = await Promise.all(names.map((name) => readlink(`${directory}/${name}`).catch(() => undefined)))
     const network = await networkSockets(pid)
     const open = targets.filter((target) => target !== undefined)
     const memoryBytes = kilobytes(status, 'VmRSS')

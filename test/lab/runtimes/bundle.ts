@@ -18,22 +18,22 @@ const FORMS: Record<Form, { readonly file: string; readonly main: string }> = {
 }
 
 /**
- * Bundles the test files into `folder` and returns the file to run. Fails if a file imports a module of Node other than the two that have a
+ * Bundles the test files into `directory` and returns the file to run. Fails if a file imports a module of Node other than the two that have a
  * replacement.
  */
-export async function bundle(form: Form, files: readonly string[], folder: string): Promise<string> {
+export async function bundle(form: Form, files: readonly string[], directory: string): Promise<string> {
   const imports = files.map((path) => `import ${JSON.stringify(path)}`)
   return await bundleProgram(
     form,
     [...imports, "import { runTests as result } from './node-test.ts'"].join('\n'),
-    folder,
+    directory,
   )
 }
 
 /** The same for any code that has a function `result`. The runtime prints what it gives. */
-export async function bundleProgram(form: Form, code: string, folder: string): Promise<string> {
+export async function bundleProgram(form: Form, code: string, directory: string): Promise<string> {
   const { file, main } = FORMS[form]
-  const outfile = join(folder, file)
+  const outfile = join(directory, file)
   await build({
     stdin: {
       contents: [
@@ -59,14 +59,14 @@ export async function bundleProgram(form: Form, code: string, folder: string): P
     logLevel: 'warning',
   })
   if (form === 'script') return outfile
-  return form === 'worker' ? workerConfig(folder, file) : page(folder, outfile)
+  return form === 'worker' ? workerConfig(directory, file) : page(directory, outfile)
 }
 
 /** See https://github.com/cloudflare/workerd/blob/main/src/workerd/server/workerd.capnp. */
-async function workerConfig(folder: string, file: string): Promise<string> {
+async function workerConfig(directory: string, file: string): Promise<string> {
   const deployed = await readFile(join(here, '../../../wrangler.toml'), 'utf8')
   const [, date] = /^compatibility_date = "(.+)"$/m.exec(deployed) ?? []
-  const config = join(folder, 'worker.capnp')
+  const config = join(directory, 'worker.capnp')
   const worker = `modules = [(name = "${file}", esModule = embed "${file}")], compatibilityDate = "${date}", compatibilityFlags = ["no_nodejs_compat"]`
   await writeFile(
     config,
@@ -81,8 +81,8 @@ const config :Workerd.Config = (services = [(name = "tests", worker = (${worker}
  * The script is inside the page, because a page from a file may not load modules from other files. At the end, the page only contains the
  * outcomes, or the error of a script that did not load.
  */
-async function page(folder: string, script: string): Promise<string> {
-  const file = join(folder, 'page.html')
+async function page(directory: string, script: string): Promise<string> {
+  const file = join(directory, 'page.html')
   const code = await readFile(script, 'utf8')
   const told = "addEventListener('error', ({ message }) => { document.documentElement.textContent = message })"
   await writeFile(

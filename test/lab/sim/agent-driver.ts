@@ -68,9 +68,9 @@ function sourceOf(id: string, environment: AgentEnvironment): Source<unknown> {
     look: (_options, { signal }) =>
       new Promise<Observation>((resolve, reject) => {
         signal.addEventListener('abort', () => reject(signal.reason), { once: true })
-        environment.ask(id, (answer) => {
+        environment.ask(id, (response) => {
           try {
-            resolve(answer())
+            resolve(response())
           } catch (error) {
             reject(error)
           }

@@ -27,7 +27,7 @@ export interface AgentEnvironment {
   /** Calls `run` on its machine after `ms`. Returns a function that cancels this. */
   readonly after: (ms: number, run: () => void) => () => void
   /** Queries a source. `ended` gets a function that returns the observation or throws. If the source hangs, `ended` is never called. */
-  ask(source: string, ended: (answer: () => Observation) => void): void
+  ask(source: string, ended: (response: () => Observation) => void): void
   links(): NodeName[]
   /** Calls `listener` after each change of the node's connections. Returns a function that removes the listener. */
   readonly onLinks: (listener: (node: NodeName, up: boolean) => void) => () => void

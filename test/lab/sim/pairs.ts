@@ -21,8 +21,8 @@ export interface PairsWorld {
 /** Returns what a sidecar has to find out about its pairs, over the simulated BEAM. */
 export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
   const { time, beam, latencyMs, canAsk, here, told, hasLeft } = world
-  const after = <T>(ms: number, answer: () => T) =>
-    new Promise<T>((resolve) => void time.after(ms, () => here(() => resolve(answer()))))
+  const after = <T>(ms: number, response: () => T) =>
+    new Promise<T>((resolve) => void time.after(ms, () => here(() => resolve(response()))))
   return {
     listen(hear) {
       told.set(self, { own: { node: self, apart: [], isOut: false }, hear: (other) => here(() => hear(other)) })

@@ -107,10 +107,10 @@ export function startPlanning(environment: AgentEnvironment): void {
   function poll(source: string, failures: number): void {
     const { intervalMs, random } = environment
     let pending = true
-    function deliver(answer: () => Observation): void {
+    function deliver(response: () => Observation): void {
       if (!pending) return
       pending = false
-      const observation = observed(source, answer)
+      const observation = observed(source, response)
       const failed = observation.outcome === 'failed' ? failures + 1 : 0
       const wantedMs = Math.max(
         intervalMs * 2 ** Math.max(0, failed - 1),
@@ -129,9 +129,9 @@ export function startPlanning(environment: AgentEnvironment): void {
     })
   }
 
-  function observed(source: string, answer: () => Observation): Observation {
+  function observed(source: string, response: () => Observation): Observation {
     try {
-      return answer()
+      return response()
     } catch (error) {
       return { source, at: environment.now(), outcome: 'failed', error: describeError(error) }
     }

@@ -47,7 +47,7 @@ describe('the controller in the runtime client of Lambda', {
     })
   }
   const call = (host = lambda) => host.invoke({ source: 'aws.events' }) as Promise<Discovery & { cost: object }>
-  const answers = async (code: string) =>
+  const responses = async (code: string) =>
     [...new Set(await Promise.all(peers.map((peer) => peer.evaluate(code))))].join()
 
   before(async () => {
@@ -67,9 +67,9 @@ describe('the controller in the runtime client of Lambda', {
   })
 
   it('connects five nodes without an agent in one call, and names a listed one that does not run', async (t) => {
-    assert.equal(await answers('nodes(connected)'), '[]')
+    assert.equal(await responses('nodes(connected)'), '[]')
     const { connected, errors, cost } = await call()
-    assert.equal(await answers('length(nodes())'), '4')
+    assert.equal(await responses('length(nodes())'), '4')
     assert.deepEqual(connected.toSorted(), NODES)
     assert.deepEqual(
       errors.map(({ node, code }) => [node, code]),
@@ -79,19 +79,19 @@ describe('the controller in the runtime client of Lambda', {
   })
 
   it('has a fixed name, costs the nodes no atom at later calls, and leaves no connection of its own', async (t) => {
-    assert.equal(await answers('is_atom(list_to_existing_atom("remsh-rollcall@lambda"))'), 'true')
+    assert.equal(await responses('is_atom(list_to_existing_atom("remsh-rollcall@lambda"))'), 'true')
     await call()
-    const atoms = await answers('erlang:system_info(atom_count)')
+    const atoms = await responses('erlang:system_info(atom_count)')
     t.diagnostic(`finds the mesh formed: ${JSON.stringify((await call()).cost)}`)
-    assert.equal(await answers('erlang:system_info(atom_count)'), atoms)
-    await until('no hidden connection', async () => (await answers('nodes(hidden)')) === '[]')
+    assert.equal(await responses('erlang:system_info(atom_count)'), atoms)
+    await until('no hidden connection', async () => (await responses('nodes(hidden)')) === '[]')
   })
 
   it('removes no node that is missing from the source', async (t) => {
     const other = await startWith({ static: { nodes: NODES.slice(1) } })
     t.after(other.close)
     await call(other)
-    assert.equal(await answers('length(nodes())'), '4')
+    assert.equal(await responses('length(nodes())'), '4')
   })
 
   it('asks the addresses of each kind of source for their nodes, and connects those that match a pattern', async (t) => {
@@ -138,7 +138,7 @@ describe('the controller in the runtime client of Lambda', {
     const late = await startErl({ name: LATE, cookie: 'another', epmdPort: epmd.port })
     t.after(() => late.kill())
     await assert.rejects(call(), /late@127.*cookie/)
-    assert.equal(await answers('length(nodes())'), '4')
+    assert.equal(await responses('length(nodes())'), '4')
     assert.ok(!lambda.logs().includes(COOKIE))
   })
 })

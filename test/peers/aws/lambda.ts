@@ -49,14 +49,14 @@ export async function startLambda(
   environment: Record<string, string>,
   front: Front = 'function-url',
 ): Promise<LambdaHost> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-lambda-'))
-  await bundle(folder, fileURLToPath(new URL('../../../functions/lambda.ts', import.meta.url)))
-  const host = await startHandler(folder, environment, front)
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-lambda-'))
+  await bundle(directory, fileURLToPath(new URL('../../../functions/lambda.ts', import.meta.url)))
+  const host = await startHandler(directory, environment, front)
   return {
     ...host,
     async close() {
       await host.close()
-      await rm(folder, { recursive: true })
+      await rm(directory, { recursive: true })
     },
   }
 }
@@ -66,19 +66,19 @@ export async function startLambda(
  * Runtime API that this process serves: https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html
  */
 export async function startHandler(
-  folder: string,
+  directory: string,
   environment: Record<string, string>,
   front: Front = 'function-url',
 ): Promise<LambdaHost> {
   const api = await startRuntimeApi()
   const child = spawn(process.execPath, [RIC, 'index.handler'], {
-    cwd: folder,
+    cwd: directory,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       PATH: process.env.PATH,
       AWS_LAMBDA_RUNTIME_API: api.address,
       AWS_EC2_METADATA_DISABLED: 'true',
-      LAMBDA_TASK_ROOT: folder,
+      LAMBDA_TASK_ROOT: directory,
       _HANDLER: 'index.handler',
       AWS_LAMBDA_FUNCTION_NAME: 'rollcall',
       AWS_LAMBDA_FUNCTION_VERSION: '1',

@@ -33,8 +33,8 @@ export async function startSamples({ name, ttlMs, next }: SamplesOptions): Promi
     const drawn = isAsked ? draw(served, next) : []
     if (isAsked) answers.push(drawn)
     const records = drawn.map((data) => ({ type: 'A' as const, name, ttl: ttlMs / 1_000, data }))
-    const answer = encode({ type: 'response', id, flags: AUTHORITATIVE_ANSWER, questions, answers: records })
-    socket.send(answer, port, address)
+    const response = encode({ type: 'response', id, flags: AUTHORITATIVE_ANSWER, questions, answers: records })
+    socket.send(response, port, address)
   })
   socket.bind(0, '127.0.0.1')
   await once(socket, 'listening')

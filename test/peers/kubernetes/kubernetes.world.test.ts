@@ -19,20 +19,20 @@ import { until } from '../../support/until.ts'
 const skip = missingPrograms('kube-apiserver', 'openssl')
 const MAX_BACKOFF_MS = 5_000
 
-let folder: Awaited<ReturnType<typeof temporaryDirectory>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 let plane: ControlPlane
 
 before(async () => {
   if (skip) return
-  folder = await temporaryDirectory()
-  plane = await createControlPlane(folder.path)
+  directory = await temporaryDirectory()
+  plane = await createControlPlane(directory.path)
   await plane.start()
   await createWorker()
 })
 
 after(async () => {
   await plane?.kill()
-  await folder?.remove()
+  await directory?.remove()
 })
 
 /** The EndpointSlice controller skips pods whose Node does not exist. */
@@ -88,7 +88,7 @@ function watch(t: TestContext, { inCluster }: Namespace, options: object = {}) {
 
 describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   test('lists the same nodes for every resource and every host format', async () => {
-    const namespace = await createNamespace(plane, 'forms', folder.path)
+    const namespace = await createNamespace(plane, 'forms', directory.path)
     await namespace.pod('app-0', { ips: ['10.77.0.10', 'fd77::10'] })
     await namespace.pod('app-1', { ips: ['10.77.0.11', 'fd77::11'], ready: false })
     await namespace.pod('app-2', { ips: ['10.77.0.12', 'fd77::12'] })
@@ -126,7 +126,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   })
 
   test('reports a pod that starts, terminates, and is replaced with the same name and address', async (t) => {
-    const namespace = await createNamespace(plane, 'lives', folder.path)
+    const namespace = await createNamespace(plane, 'lives', directory.path)
     await namespace.pod('app-0', { ips: ['10.77.1.10', 'fd77:1::10'] })
     const { shows, told } = watch(t, namespace)
     await shows('complete, 10.77.1.10')
@@ -144,7 +144,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   })
 
   test('accepts a watch from a compacted resource version, and reports 410 in the first event', async (t) => {
-    const { inCluster, name } = await createNamespace(plane, 'old', folder.path)
+    const { inCluster, name } = await createNamespace(plane, 'old', directory.path)
     await plane.compact()
     // A server that has just started knows no older versions.
     await plane.kill()
@@ -161,7 +161,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
 
   // It waits for two minutes.
   itInFullRun('gets two requests at the start, and at most one a minute when idle', async (t) => {
-    const namespace = await createNamespace(plane, 'rest', folder.path)
+    const namespace = await createNamespace(plane, 'rest', directory.path)
     const requests = () => plane.requests('rest')
     await namespace.pod('app-0', { ips: ['10.77.2.10'] })
     const begin = performance.now()
@@ -177,7 +177,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   })
 
   test('is listed again after a refused token, a missing permission and an outage, with a backoff of at most 5 s', async (t) => {
-    const namespace = await createNamespace(plane, 'refusals', folder.path)
+    const namespace = await createNamespace(plane, 'refusals', directory.path)
     await namespace.pod('app-0', { ips: ['10.77.3.10'] })
     await writeFile(join(namespace.inCluster.serviceAccount, 'token'), 'a-wrong-token')
     const { shows } = watch(t, namespace)
@@ -204,7 +204,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
   })
 
   test('is listed again after a restore from backup, and after losing all data', async (t) => {
-    const namespace = await createNamespace(plane, 'backup', folder.path)
+    const namespace = await createNamespace(plane, 'backup', directory.path)
     await namespace.pod('app-0', { ips: ['10.77.4.10'] })
     const { shows, log } = watch(t, namespace)
     await shows('complete, 10.77.4.10')
@@ -230,7 +230,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     await plane.start()
     await shows('failed http_401')
     await createWorker()
-    const next = await createNamespace(plane, 'backup', folder.path)
+    const next = await createNamespace(plane, 'backup', directory.path)
     await next.pod('app-0', { ips: ['10.77.4.20'] })
     await shows('complete, 10.77.4.20')
     assert.equal(wentBack(), 2, log.lines.join('\n'))

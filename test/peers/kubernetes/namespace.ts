@@ -35,11 +35,11 @@ export interface Namespace {
 const RESOURCES: readonly KubernetesResource[] = ['endpointslices', 'endpoints', 'pods']
 const RBAC = '/apis/rbac.authorization.k8s.io/v1'
 
-/** Creates a namespace with everything in it. `folder` is for the files of its service account. */
-export async function createNamespace(plane: ControlPlane, name: string, folder: string): Promise<Namespace> {
+/** Creates a namespace with everything in it. `directory` is for the files of its service account. */
+export async function createNamespace(plane: ControlPlane, name: string, directory: string): Promise<Namespace> {
   const core = `/api/v1/namespaces/${name}`
   const rbac = `${RBAC}/namespaces/${name}`
-  const serviceAccount = join(folder, name)
+  const serviceAccount = join(directory, name)
   const { hostname, port } = new URL(plane.url)
 
   async function renewToken(): Promise<void> {

@@ -24,7 +24,7 @@ async function startPods(t: TestContext, family: 4 | 6) {
   const named = await startNamed({ zones: { 'cluster.local': records }, host: dns, port: 53 })
   t.after(() => named.stop())
 
-  const folder = await temporaryDirectory({
+  const directory = await temporaryDirectory({
     'resolv.conf': [
       'search default.svc.cluster.local svc.cluster.local cluster.local corp.example',
       `nameserver ${family === 4 ? '10.77.0.99' : 'fd00:77::99'}`,
@@ -33,7 +33,7 @@ async function startPods(t: TestContext, family: 4 | 6) {
       '',
     ].join('\n'),
   })
-  t.after(() => folder.remove())
+  t.after(() => directory.remove())
   return await Promise.all(
     pods.map(async ({ address, enter }) => {
       const epmd = await startEpmd({ port: EPMD_PORT, enter })
@@ -46,10 +46,10 @@ async function startPods(t: TestContext, family: 4 | 6) {
         distribution: { beam: { mode: 'sidecar', cookie: COOKIE } },
         topologies: { web: { sources: [{ dns: { query: 'app-headless.default.svc.cluster.local' } }] } },
       }
-      const file = join(folder.path, `${address}.json`)
+      const file = join(directory.path, `${address}.json`)
       await writeFile(file, JSON.stringify(config))
-      const [program, ...args] = [...withResolvConf(enter, join(folder.path, 'resolv.conf')), process.execPath, CLI]
-      const agent = startCli(['agent', '--config', file], { cwd: folder.path, program: [program, ...args] })
+      const [program, ...args] = [...withResolvConf(enter, join(directory.path, 'resolv.conf')), process.execPath, CLI]
+      const agent = startCli(['agent', '--config', file], { cwd: directory.path, program: [program, ...args] })
       t.after(async () => {
         agent.child.kill('SIGTERM')
         await agent.ended

@@ -33,27 +33,27 @@ const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {}
 
 /** Starts a server. With `tls`, the files of its certificate, it also accepts TLS. */
 export async function startPostgres(tls?: { readonly key: string; readonly certificate: string }): Promise<Postgres> {
-  const folder = await ownFolder()
-  const passwords = join(folder, 'password')
+  const directory = await ownFolder()
+  const passwords = join(directory, 'password')
   await writeFile(passwords, PASSWORD)
-  const data = join(folder, 'data')
+  const data = join(directory, 'data')
   const locale = ['--no-locale', '--encoding=UTF8', '--no-sync']
   await run('initdb', ['-D', data, '-U', 'app', '-A', 'scram-sha-256', `--pwfile=${passwords}`, ...locale])
-  if (tls === undefined) return await startIn(folder)
-  const [key, certificate] = [join(folder, 'server.key'), join(folder, 'server.crt')]
+  if (tls === undefined) return await startIn(directory)
+  const [key, certificate] = [join(directory, 'server.key'), join(directory, 'server.crt')]
   await copyFile(tls.certificate, certificate)
   // It refuses a key that others can read.
   await writeFile(key, await readFile(tls.key), { mode: 0o600 })
   await give(key)
-  return await startIn(folder, { ssl: 'on', ssl_key_file: key, ssl_cert_file: certificate })
+  return await startIn(directory, { ssl: 'on', ssl_key_file: key, ssl_cert_file: certificate })
 }
 
-async function startIn(folder: string, settings: Record<string, string> = {}): Promise<Postgres> {
-  const data = join(folder, 'data')
+async function startIn(directory: string, settings: Record<string, string> = {}): Promise<Postgres> {
+  const data = join(directory, 'data')
   const port = await freePort()
   const url = `postgres://app:${PASSWORD}@127.0.0.1:${port}/postgres`
   // The tests kill processes, not machines, so nothing has to reach the disk.
-  const all = { listen_addresses: '127.0.0.1', unix_socket_directories: folder, fsync: 'off', ...settings }
+  const all = { listen_addresses: '127.0.0.1', unix_socket_directories: directory, fsync: 'off', ...settings }
   const flags = Object.entries(all).flatMap(([name, value]) => ['-c', `${name}=${value}`])
   let child: ChildProcess | undefined
   let output = ''
@@ -114,7 +114,7 @@ async function startIn(folder: string, settings: Record<string, string> = {}): P
     async remove() {
       await killed(child)
       // Processes of its connections may still write.
-      await rm(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })
+      await rm(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })
     },
   }
 }
@@ -124,9 +124,9 @@ export async function startPgbouncer(
   server: Postgres,
   mode: 'session' | 'transaction',
 ): Promise<{ url: string; kill: () => Promise<void> }> {
-  const folder = await ownFolder()
+  const directory = await ownFolder()
   const port = await freePort()
-  const file = join(folder, 'pgbouncer.ini')
+  const file = join(directory, 'pgbouncer.ini')
   await writeFile(
     file,
     `[databases]
@@ -147,15 +147,15 @@ pool_mode = ${mode}
     url: server.url.replace(`:${server.port}/`, `:${port}/`),
     async kill() {
       await killed(child)
-      await rm(folder, { recursive: true, force: true })
+      await rm(directory, { recursive: true, force: true })
     },
   }
 }
 
 async function ownFolder(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-postgres-'))
-  await give(folder)
-  return folder
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-postgres-'))
+  await give(directory)
+  return directory
 }
 
 async function give(path: string): Promise<void> {

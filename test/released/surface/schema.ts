@@ -17,7 +17,7 @@ export interface SchemaUse {
   /** The document that `$ref` refers to. */
   readonly document: unknown
   /**
-   * `given`: who writes the data may leave out what is marked with `?`. `answered`: who reads it finds everything that is marked with `!`.
+   * `given`: who writes the data may leave out what is marked with `?`. `responded`: who reads it finds everything that is marked with `!`.
    */
   readonly use: 'given' | 'answered'
 }

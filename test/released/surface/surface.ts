@@ -51,15 +51,15 @@ if (import.meta.main) {
   const [release = ''] = process.argv.slice(2)
   if (!/^[\w.-]+$/.test(release))
     throw new TypeError('expected the name of the release, as in: node test/released/surface/surface.ts 1.2.3')
-  const folder = join(import.meta.dirname, '..', release, 'surface')
+  const directory = join(import.meta.dirname, '..', release, 'surface')
   const { lines, types } = await readSurface()
-  mkdirSync(folder, { recursive: true })
-  writeFileSync(join(folder, '../ended.txt'), '', { flag: 'a' })
+  mkdirSync(directory, { recursive: true })
+  writeFileSync(join(directory, '../ended.txt'), '', { flag: 'a' })
   for (const [name, each] of Object.entries({ ...lines, types: types.lines() })) {
     const all = new Set(each)
     // A line with a mark says that the field exists, too.
     const told = [...all].filter((line) => !all.has(`${line}?`) && !all.has(`${line}!`))
-    writeFileSync(join(folder, `${name}.txt`), `${told.toSorted().join('\n')}\n`)
+    writeFileSync(join(directory, `${name}.txt`), `${told.toSorted().join('\n')}\n`)
   }
   types.close()
 }

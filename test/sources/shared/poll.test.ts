@@ -29,7 +29,7 @@ function follow(
   return { clock, ended, looks, given, done }
 }
 
-const answers =
+const responses =
   (clock: ManualClock): Look =>
   async () =>
     complete('s', clock.now(), [])
@@ -44,7 +44,7 @@ const fails =
   })
 
 test('a poll queries at once and then at every interval', async (t) => {
-  const { clock, looks, given } = follow(t, answers)
+  const { clock, looks, given } = follow(t, responses)
   await clock.advance(10_000)
   assert.deepEqual(looks, [0, 5_000, 10_000])
   assert.equal(given.length, 3)
@@ -52,7 +52,7 @@ test('a poll queries at once and then at every interval', async (t) => {
 
 test('each wait is 0.8 to 1.0 of the interval', async (t) => {
   const chances = [0, 0.5, 1]
-  const { clock, looks } = follow(t, answers, { random: () => chances.shift() ?? 1 })
+  const { clock, looks } = follow(t, responses, { random: () => chances.shift() ?? 1 })
   await clock.advance(13_500)
   assert.deepEqual(looks, [0, 4_000, 8_500, 13_500])
 })
@@ -72,7 +72,7 @@ test('the interval counts from start to start, and a slow lookup is still follow
 
 test('the waits of a failing source double up to 30 s, and start again after it answers', async (t) => {
   let isDown = true
-  const { clock, looks } = follow(t, (at) => (isDown ? fails()(at) : answers(at)))
+  const { clock, looks } = follow(t, (at) => (isDown ? fails()(at) : responses(at)))
   await clock.advance(95_000)
   assert.deepEqual(looks, [0, 5_000, 15_000, 35_000, 65_000, 95_000])
   isDown = false
@@ -116,7 +116,7 @@ test('a source that asks for less than the interval is not queried more often', 
 })
 
 test('an interval of 0 never polls', async (t) => {
-  const { clock, looks, ended, done } = follow(t, answers, { intervalMs: 0 })
+  const { clock, looks, ended, done } = follow(t, responses, { intervalMs: 0 })
   await clock.advance(86_400_000)
   assert.deepEqual(looks, [])
   ended.abort()
@@ -124,7 +124,7 @@ test('an interval of 0 never polls', async (t) => {
 })
 
 test('the signal ends a poll during its wait and leaves no timer', async (t) => {
-  const { clock, ended, done } = follow(t, answers)
+  const { clock, ended, done } = follow(t, responses)
   await clock.advance(1_000)
   assert.equal(clock.sleeping(), 1)
   ended.abort()

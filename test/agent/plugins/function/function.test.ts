@@ -317,7 +317,7 @@ const fixture =
     return { options, asked, ...(nodes !== undefined && { nodes }), ...(code !== undefined && { code }) }
   }
 // Closes each connection, because a kept-alive connection would look like one that the source left open.
-const answeringMembers = (...members: unknown[]) =>
+const respondingMembers = (...members: unknown[]) =>
   responding({ members: members as MembersDocument['members'] }, { Connection: 'close' })
 const [UP, OTHER] = [
   { node: B, status: 'up' },
@@ -340,12 +340,14 @@ sourceContract({
     name: 'far',
   },
   bad: { url: 'discovery.example.com', topology: 5, token: true, register: { ttl: '1ms' }, timeout: 'soon' },
-  lists: fixture(answeringMembers(OTHER, UP, OTHER), { nodes: [B, 'c@10.0.0.3'] }),
-  empty: fixture(answeringMembers()),
+  lists: fixture(respondingMembers(OTHER, UP, OTHER), { nodes: [B, 'c@10.0.0.3'] }),
+  empty: fixture(respondingMembers()),
   invalidEntries: {
-    'a member without a host': fixture(answeringMembers(UP, { node: 'c@', status: 'up' }), { nodes: [B] }),
-    'a member of another status': fixture(answeringMembers(UP, { node: 'c@10.0.0.3', status: 'gone' }), { nodes: [B] }),
-    'a member of a wrong type': fixture(answeringMembers(null, UP, 7, [[]]), { nodes: [B] }),
+    'a member without a host': fixture(respondingMembers(UP, { node: 'c@', status: 'up' }), { nodes: [B] }),
+    'a member of another status': fixture(respondingMembers(UP, { node: 'c@10.0.0.3', status: 'gone' }), {
+      nodes: [B],
+    }),
+    'a member of a wrong type': fixture(respondingMembers(null, UP, 7, [[]]), { nodes: [B] }),
   },
   failing: {
     ...Object.fromEntries(

@@ -51,7 +51,7 @@ export function apiTarget(): Target {
 
     async run(input) {
       let asked = 0
-      const answer = async () => {
+      const respond = async () => {
         const headers = { link: `<?page=${++asked}>; rel="${asked < 4 ? 'next' : 'prev'}"` }
         // The second half of the pages is the beginning of the input.
         return new Response(asked > 2 ? Buffer.from(input).subarray(0, input.length / 2) : Buffer.from(input), {
@@ -64,7 +64,7 @@ export function apiTarget(): Target {
         signal: new AbortController().signal,
         now: () => 0,
         log,
-        fetch: answer,
+        fetch: respond,
       }
       for (const options of choices) {
         asked = 0

@@ -97,8 +97,8 @@ export async function connectedTarget(): Promise<Target> {
 
   async function ping(): Promise<void> {
     const asked = tuple(atom('is_auth'), atom(friend.name))
-    const answer = await callServer(toNode, { node: node.name, name: 'net_kernel' }, asked, { timeoutMs: 15_000 })
-    assert.deepEqual(answer, atom('yes'))
+    const response = await callServer(toNode, { node: node.name, name: 'net_kernel' }, asked, { timeoutMs: 15_000 })
+    assert.deepEqual(response, atom('yes'))
   }
 
   const creation = Buffer.alloc(4)

@@ -38,8 +38,8 @@ const replies = [
  */
 export async function epmdTarget(): Promise<Target> {
   const served = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
-  let answer: Uint8Array = Buffer.alloc(0)
-  const hostile = await startFake((socket) => socket.end(answer))
+  let response: Uint8Array = Buffer.alloc(0)
+  const hostile = await startFake((socket) => socket.end(response))
   let count = 0
 
   function answerAll(parts: readonly Buffer[]): void {
@@ -70,7 +70,7 @@ export async function epmdTarget(): Promise<Target> {
   }
 
   async function queryHostile(bytes: Uint8Array): Promise<void> {
-    answer = bytes
+    response = bytes
     const options = { host: '127.0.0.1', port: hostile.port }
     // Both need a handler at once. Otherwise one could reject unhandled while the other is pending.
     await Promise.all(

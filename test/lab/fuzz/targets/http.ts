@@ -50,15 +50,15 @@ export function httpTarget(): Target {
   }: Asked): Promise<{ status: number; document: unknown } | undefined> {
     const request = requestOf({ method, path, headers, body })
     if (request === undefined) return undefined
-    const answer = await app.request(request)
-    const text = await answer.text()
-    assert.ok(answer.headers.get('x-request-id'))
-    assert.notEqual(answer.status, 500, `${text} ${JSON.stringify(failures.at(-1))}`)
-    if (answer.status === 304 || request.method === 'HEAD') return { status: answer.status, document: undefined }
-    const isText = answer.headers.get('content-type')?.startsWith('text/plain')
+    const response = await app.request(request)
+    const text = await response.text()
+    assert.ok(response.headers.get('x-request-id'))
+    assert.notEqual(response.status, 500, `${text} ${JSON.stringify(failures.at(-1))}`)
+    if (response.status === 304 || request.method === 'HEAD') return { status: response.status, document: undefined }
+    const isText = response.headers.get('content-type')?.startsWith('text/plain')
     const document: unknown = isText ? readLines(text) : JSON.parse(text)
-    if (answer.status !== 200) assert.match(String(Object(document).code), /^[a-z_]+$/)
-    return { status: answer.status, document }
+    if (response.status !== 200) assert.match(String(Object(document).code), /^[a-z_]+$/)
+    return { status: response.status, document }
   }
 
   return {
@@ -100,9 +100,9 @@ export function httpTarget(): Target {
       time += 1_000
       failures.length = 0
       const asked = read(input)
-      const answer = asked && (await ask(asked))
-      const state: unknown = Object(answer?.document).state
-      if (asked === undefined || answer?.status !== 200 || state === undefined) return
+      const response = asked && (await ask(asked))
+      const state: unknown = Object(response?.document).state
+      if (asked === undefined || response?.status !== 200 || state === undefined) return
       planned++
       const again = await ask({ ...asked, body: { ...Object(asked.body), state } })
       assert.equal(again?.status, 200, JSON.stringify(again))

@@ -10,7 +10,7 @@ import type { Target } from '../target.ts'
 const all = names(6)
 const NOW = 1_700_000_000_000
 const links = ['n2@h', 'n3@h', 'n4@h']
-const answers = [all, all.slice(0, 4), [], 'failed', { partial: ['n2@h', 'n9@h'] }] as const
+const responses = [all, all.slice(0, 4), [], 'failed', { partial: ['n2@h', 'n9@h'] }] as const
 
 /** States of a real mesh: formed, with absent, leaving, doubted, failed and guarded nodes. */
 function states(): State[] {
@@ -66,7 +66,7 @@ export function stateTarget(): Target {
       const state = value === undefined ? undefined : parseState(value)
       if (state === undefined) return
       accepted++
-      for (const [index, answer] of answers.entries()) {
+      for (const [index, answer] of responses.entries()) {
         const asked = {
           sources,
           intervalMs: index === 2 ? 0 : 5_000,

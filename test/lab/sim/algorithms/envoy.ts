@@ -15,13 +15,13 @@ export const envoy: Algorithm = {
   decide() {
     const known = new Set<NodeName>()
     return decidePerAnswer((observation, links, { self }) => {
-      const answered = new Set(namesOf(observation))
+      const responded = new Set(namesOf(observation))
       const isKept = observation.outcome === 'failed'
-      for (const node of answered) known.add(node)
+      for (const node of responded) known.add(node)
       const others = [...known].filter((node) => node !== self)
       const healthy = others.filter((node) => links.has(node)).length
       if (!isKept && healthy >= PANIC * others.length) {
-        for (const node of others) if (!answered.has(node) && !links.has(node)) known.delete(node)
+        for (const node of others) if (!responded.has(node) && !links.has(node)) known.delete(node)
       }
       return { connect: [...known], disconnect: [] }
     })

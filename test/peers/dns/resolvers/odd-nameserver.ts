@@ -23,7 +23,7 @@ async function serve(resolvers: number): Promise<void> {
     for (let resolver = 0; resolver < resolvers; resolver++) {
       const zones = each.first === undefined ? [each.zone] : [each.first, each.zone]
       for (const [place, zone] of zones.entries()) {
-        const answer = (bytes: Buffer, overTcp: boolean): Buffer | undefined => {
+        const respond = (bytes: Buffer, overTcp: boolean): Buffer | undefined => {
           const query = decode(bytes)
           const [question] = query.questions ?? []
           if (question === undefined) return undefined
@@ -32,7 +32,7 @@ async function serve(resolvers: number): Promise<void> {
           const reply = zone({ type: question.type, name: question.name.toLowerCase() }, way)
           return reply === 'silent' ? undefined : answerTo(query, reply, way)
         }
-        await listen(addressOf(index, resolver, place + 1), place === 0 ? each.tcp : undefined, answer)
+        await listen(addressOf(index, resolver, place + 1), place === 0 ? each.tcp : undefined, respond)
       }
     }
   }
@@ -63,11 +63,11 @@ function answerTo(query: DecodedPacket, reply: Packet | Buffer, { overTcp, withE
 async function listen(
   address: string,
   tcp: ResolverCase['tcp'],
-  answer: (bytes: Buffer, overTcp: boolean) => Buffer | undefined,
+  respond: (bytes: Buffer, overTcp: boolean) => Buffer | undefined,
 ): Promise<void> {
   const udp = createSocket('udp4')
   udp.on('message', (bytes, from) => {
-    const reply = answer(bytes, false)
+    const reply = respond(bytes, false)
     if (reply !== undefined) udp.send(reply, from.port, from.address)
   })
   udp.bind(53, address)
@@ -76,19 +76,19 @@ async function listen(
   const server = createServer((socket) => {
     // A resolver may reset its connection.
     socket.on('error', () => socket.destroy())
-    if (tcp !== 'silent') answerStream(socket, (bytes) => answer(bytes, true))
+    if (tcp !== 'silent') answerStream(socket, (bytes) => respond(bytes, true))
   })
   server.listen(53, address)
   await once(server, 'listening')
 }
 
-function answerStream(socket: Socket, answer: (bytes: Buffer) => Buffer | undefined): void {
+function answerStream(socket: Socket, respond: (bytes: Buffer) => Buffer | undefined): void {
   let received = Buffer.alloc(0)
   socket.on('data', (chunk) => {
     received = Buffer.concat([received, chunk])
     while (received.length >= 2 && received.length >= 2 + received.readUInt16BE(0)) {
       const end = 2 + received.readUInt16BE(0)
-      const reply = answer(received.subarray(2, end))
+      const reply = respond(received.subarray(2, end))
       received = received.subarray(end)
       if (reply === undefined) continue
       const length = Buffer.alloc(2)

@@ -34,7 +34,7 @@ export const RESOLVERS = ['glibc', 'Go', 'OTP', 'rollcall'] as const
 
 /** What each resolver finds for each case, as the cells of a table. */
 export async function lookUpAll(host: Host): Promise<Record<(typeof RESOLVERS)[number], string[]>> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-resolvers-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-resolvers-'))
   const [program = '', ...entering] = host.enter
   const linesOf = async (...args: string[]) => (await run(program, [...entering, ...args])).stdout.trimEnd().split('\n')
 
@@ -42,7 +42,7 @@ export async function lookUpAll(host: Host): Promise<Record<(typeof RESOLVERS)[n
   async function confsFor(resolver: (typeof RESOLVERS)[number]): Promise<string[]> {
     return await Promise.all(
       cases.map(async (each, index) => {
-        const file = join(folder, `${resolver}-${index}.conf`)
+        const file = join(directory, `${resolver}-${index}.conf`)
         const servers = nameserversOf(each, index, RESOLVERS.indexOf(resolver))
         await writeFile(file, [each.conf, ...servers.map((address) => `nameserver ${address}`), ''].join('\n'))
         return file
@@ -76,8 +76,8 @@ export async function lookUpAll(host: Host): Promise<Record<(typeof RESOLVERS)[n
   }
 
   try {
-    const goProgram = join(folder, 'lookup')
-    await run('go', ['build', '-o', goProgram, GO], { cwd: folder, env: { ...process.env, CGO_ENABLED: '0' } })
+    const goProgram = join(directory, 'lookup')
+    await run('go', ['build', '-o', goProgram, GO], { cwd: directory, env: { ...process.env, CGO_ENABLED: '0' } })
     const [glibc, Go, OTP, rollcall] = await Promise.all([
       byProgram('glibc', (family) => ['getent', `ahostsv${family}`]),
       byProgram('Go', (family) => [goProgram, `ip${family}`]),
@@ -86,7 +86,7 @@ export async function lookUpAll(host: Host): Promise<Record<(typeof RESOLVERS)[n
     ])
     return { glibc, Go, OTP, rollcall }
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }
 

@@ -74,13 +74,13 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       const { tls } = makeCertificates(folder.path)
       const url = await serveWeb(t, { registry: { store: 'memory' } })
       const [key, cert] = await Promise.all([readFile(tls.key), readFile(tls.cert)])
-      const proxy = createServer({ key, cert }, (asked, answer) => {
+      const proxy = createServer({ key, cert }, (asked, reply) => {
         const { method = '', headers, url: path = '' } = asked
         const sent = request(`${url}${path}`, { method, headers }, (received) => {
-          answer.writeHead(received.statusCode ?? 500, received.headers)
-          received.pipe(answer)
+          reply.writeHead(received.statusCode ?? 500, received.headers)
+          received.pipe(reply)
         })
-        sent.on('error', () => answer.destroy())
+        sent.on('error', () => reply.destroy())
         asked.pipe(sent)
       }).listen(0, '127.0.0.1')
       await once(proxy, 'listening')
@@ -156,9 +156,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       'another part of the nodes each time': (turn) => ALL.filter((_, index) => index !== turn % 3),
       'a record that is no node': () => ['0.0.0.0', ...ALL],
     }
-    for (const [fault, answer] of Object.entries(faults)) {
+    for (const [fault, reply] of Object.entries(faults)) {
       for (let turn = 0; turn < 15; turn++) {
-        upstream.say(QUERY, answer(turn))
+        upstream.say(QUERY, reply(turn))
         await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 1)
       }
       assert.equal(await lossesOf(peers), 0, fault)
@@ -265,7 +265,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
 
   it('acts only on a complete response from a rollcall function', async (t) => {
     const order = 'formed yes\nleave\nrecheck 50\nstate {}'
-    const answers: ((response: ServerResponse) => void)[] = [
+    const responses: ((response: ServerResponse) => void)[] = [
       (response) => response.end(order),
       (response) => response.end('formed yes\nleave\n'),
       (response) => response.writeHead(200, { 'Content-Length': 1_000 }).write(`${order}\n`, () => response.destroy()),
@@ -275,26 +275,26 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       (response) => response.end(`${'connect a@h new\n'.repeat(10_000)}${order}\n`),
     ]
     let asked = 0
-    let answer = answers[0]
+    let reply = responses[0]
     const { url } = await serveLoopback(t, (request, response) => {
       request.resume()
       asked++
       response.setHeader('Content-Type', 'text/plain')
-      answer?.(response)
+      reply?.(response)
     })
     const peers = await startNodes(t, [FIRST, SECOND])
     const [first, second] = peers
     assert.ok(first && second)
     await first.evaluate(`net_kernel:connect_node('${second.node}')`)
     await startClient(first, `url => "${url}", topology => web`)
-    for (answer of answers) {
+    for (reply of responses) {
       const before = asked
       await first.evaluate('rollcall_agent ! plan')
       await until('the client to ask', () => asked > before)
       await until('the client to report it', async () => /plan =>/.test(await first.evaluate('rollcall:status()')))
     }
     await meshOf(peers)
-    answer = (response) => response.end(`${order}\n`)
+    reply = (response) => response.end(`${order}\n`)
     await first.evaluate('rollcall_agent ! plan')
     await until('the node to leave', async () => (await first.evaluate('nodes()')) === '[]')
   })

@@ -48,14 +48,14 @@ for (const otp of releases) {
     async function servePlans(t: TestContext) {
       const plans = new Map<string, string>()
       const waiting = new Set<(asked: Asked) => void>()
-      async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+      async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
         const asked = (await json(request)) as Asked
         for (const tell of waiting) tell(asked)
         const order = plans.get(asked.self)
         response.setHeader('Content-Type', 'text/plain')
         if (order !== 'silence') response.end(`formed yes\n${order ?? ''}recheck 100\nstate {}\n`)
       }
-      const { url } = await serveLoopback(t, (request, response) => void answer(request, response))
+      const { url } = await serveLoopback(t, (request, response) => void respond(request, response))
       return {
         plans,
         client: `url => "${url}", topology => web`,

@@ -201,8 +201,8 @@ describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () 
     const urls = mesh.nodes.map(({ host }) => `http://${host.address}:${AGENT_PORT}/v1/plan`)
     let restless: string[] = []
     const isAtRest = async () => {
-      const answers = await getFrom(observer, urls, AGENT_TOKEN)
-      restless = Object.entries(answers).flatMap(([url, { body }]) => {
+      const responses = await getFrom(observer, urls, AGENT_TOKEN)
+      restless = Object.entries(responses).flatMap(([url, { body }]) => {
         const { connect, disconnect, hold, topologies } = JSON.parse(body) as Plan
         const sources = Object.values(topologies).flatMap((topology) => Object.values(topology.sources))
         const isSound = sources.every(({ outcome, doubted }) => outcome !== 'failed' && doubted !== true)

@@ -31,7 +31,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
   timeout: SOAK_MS + 600_000,
 }, () => {
   let epmd: Epmd
-  let folder: string
+  let directory: string
   const peers = new Map<string, Peer>()
   const members = new Map<string, MemberNode>()
   const agents = new Map<string, Agent>()
@@ -41,7 +41,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
 
   before(async () => {
     epmd = await startEpmd()
-    folder = await mkdtemp(join(tmpdir(), 'rollcall-mixed-'))
+    directory = await mkdtemp(join(tmpdir(), 'rollcall-mixed-'))
     await list(all)
     for (const [index, node] of erlang.entries()) await startNode(node, installed[index % installed.length])
     for (const name of javascript) members.set(name, await startMember({ name, cookie, epmd: { port: epmd.port } }))
@@ -52,7 +52,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     for (const member of members.values()) await member.stop()
     for (const peer of peers.values()) await peer.kill()
     await epmd.stop()
-    await rm(folder, { recursive: true })
+    await rm(directory, { recursive: true })
   })
 
   async function startNode(name: string, otp: string | undefined): Promise<void> {
@@ -61,8 +61,8 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
 
   /** Sets the nodes that the source lists, in one atomic step. */
   async function list(nodes: readonly string[]): Promise<void> {
-    await writeFile(join(folder, 'next'), nodes.join('\n'))
-    await rename(join(folder, 'next'), join(folder, 'nodes'))
+    await writeFile(join(directory, 'next'), nodes.join('\n'))
+    await rename(join(directory, 'next'), join(directory, 'nodes'))
   }
 
   async function startAgent(node: string): Promise<void> {
@@ -72,7 +72,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
       topologies: {
         web: {
           interval: '1s',
-          sources: [{ exec: { command: ['cat', join(folder, 'nodes')] } }],
+          sources: [{ exec: { command: ['cat', join(directory, 'nodes')] } }],
           policy: { grace: '3s', budget: 0.5 },
         },
       },

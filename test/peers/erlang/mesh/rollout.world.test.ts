@@ -95,8 +95,8 @@ async function deploy(t: TestContext, first: Version) {
   }
 
   async function readyPods(): Promise<Pod[]> {
-    const answers = await Promise.all(pods.map(async (pod) => ((await pod.probe()).ok ? [pod] : [])))
-    return answers.flat()
+    const responses = await Promise.all(pods.map(async (pod) => ((await pod.probe()).ok ? [pod] : [])))
+    return responses.flat()
   }
 
   /** Makes the controller's next step towards pods of this version. */

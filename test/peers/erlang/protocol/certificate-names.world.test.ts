@@ -15,13 +15,13 @@ for (const otp of releases) {
   const [wanted, other] = Number(otp) < 27 ? ['DNS', 'IP'] : ['IP', 'DNS']
   const options = { skip: missingReleases([otp], 'openssl'), timeout: 300_000 }
   test(`OTP ${otp} needs ${wanted}: for an address in a certificate, and the agent says so`, options, async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), 'rollcall-names-'))
+    const directory = mkdtempSync(join(tmpdir(), 'rollcall-names-'))
     const epmd = await startEpmd()
     t.after(async () => {
       await epmd.stop()
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     })
-    const own = makeCertificates(folder)
+    const own = makeCertificates(directory)
     const start = async (name: string, { flags }: { flags: string[] }) => {
       const node = await startErl({ name: `${name}@127.0.0.1`, cookie, epmdPort: epmd.port, flags, otp })
       t.after(() => node.kill())
@@ -29,9 +29,9 @@ for (const otp of releases) {
     }
     // A node whose certificate has the address in only one form.
     const startWith = (form: string) => {
-      const place = join(folder, form)
+      const place = join(directory, form)
       mkdirSync(place)
-      for (const file of ['ca.pem', 'ca.key']) copyFileSync(join(folder, file), join(place, file))
+      for (const file of ['ca.pem', 'ca.key']) copyFileSync(join(directory, file), join(place, file))
       return start(form.toLowerCase(), makeCertificates(place, `${form}:127.0.0.1`))
     }
     const [self, good, bad] = await Promise.all([start('own', own), startWith(wanted), startWith(other)])

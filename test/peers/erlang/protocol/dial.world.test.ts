@@ -293,12 +293,12 @@ suite('A dial over IPv6', { skip: missingPrograms('erl'), timeout: 600_000 }, ()
 function testTls(otp: string): void {
   let epmd: Epmd
   let node: Peer
-  let folder: string
+  let directory: string
   let options: DialOptions
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
-    const { flags, tls } = makeCertificates(folder)
+    directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-'))
+    const { flags, tls } = makeCertificates(directory)
     epmd = await startEpmd()
     node = await startErl({ name: 't@127.0.0.1', cookie, epmdPort: epmd.port, flags, otp })
     options = {
@@ -312,7 +312,7 @@ function testTls(otp: string): void {
   after(async () => {
     await node.kill()
     await epmd.stop()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   test('connects, calls, sends ticks and transfers 5 MB', async () => {
@@ -326,7 +326,7 @@ function testTls(otp: string): void {
   test('is refused with another CA, another host, no certificate of its own or the wrong cookie', async () => {
     const { tls } = options
     assert.ok(tls)
-    const other = { ...tls, ca: join(folder, 'other.pem') }
+    const other = { ...tls, ca: join(directory, 'other.pem') }
     await assert.rejects(dial(node.node, { ...options, tls: other }), { code: 'tls_failed', message: /certificate/ })
     const host = { ...options, epmd: { host: '127.0.0.1', port: epmd.port } }
     await assert.rejects(dial('t@localhost', host), { code: 'tls_failed', message: /localhost/ })

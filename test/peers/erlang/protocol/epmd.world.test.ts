@@ -62,27 +62,27 @@ suite('Our epmd and the real one', { skip: missingPrograms('erl'), timeout: 600_
    */
   async function behave(port: number, request: Uint8Array): Promise<string> {
     const { socket, whole } = await say(port, request)
-    let answer: Buffer | undefined
-    void whole.then((all) => (answer = all))
+    let response: Buffer | undefined
+    void whole.then((all) => (response = all))
     const heard: Buffer[] = []
     socket.on('data', (chunk: Buffer) => heard.push(chunk))
     // These later requests were all answered. So the first one was answered too by now, if it ever is, even on a busy machine.
     for (let count = 0; count < 25; count++) await ask(port, framed('n'))
-    const end = answer === undefined ? 'stays open' : 'closes'
+    const end = response === undefined ? 'stays open' : 'closes'
     socket.destroy()
     if (!socket.closed) await once(socket, 'close')
     // The real epmd may read a new request before the end of an older connection. After this answer it has released the name.
     await ask(port, framed('n'))
-    return `${JSON.stringify(readable(answer ?? Buffer.concat(heard), port))} ${end}`
+    return `${JSON.stringify(readable(response ?? Buffer.concat(heard), port))} ${end}`
   }
 
-  function readable(answer: Buffer, port: number): string {
-    const result = answer.toString('latin1', 0, 2)
-    if (result === 'v\0' && answer.readUInt32BE(2) > 3) return 'v, registered'
-    if (result === 'y\0' && [1, 2, 3].includes(answer.readUInt16BE(2))) return 'y, registered'
+  function readable(response: Buffer, port: number): string {
+    const result = response.toString('latin1', 0, 2)
+    if (result === 'v\0' && response.readUInt32BE(2) > 3) return 'v, registered'
+    if (result === 'y\0' && [1, 2, 3].includes(response.readUInt16BE(2))) return 'y, registered'
     const own = Buffer.alloc(4)
     own.writeUInt32BE(port)
-    const text = answer.toString('latin1')
+    const text = response.toString('latin1')
     return text.replace(own.toString('latin1'), 'PORT').replace(/fd = \d+/g, 'fd')
   }
 
@@ -143,9 +143,9 @@ suite('Our epmd and the real one', { skip: missingPrograms('erl'), timeout: 600_
     ['HTTP', Buffer.from('GET / HTTP/1.1\r\n\r\n'), /^"" closes/],
   ] as const) {
     test(`answer ${what} in the same way`, async () => {
-      const [answer, other] = await Promise.all([behave(real.port, request), behave(ours.port, request)])
-      assert.match(answer, expected)
-      assert.equal(other, answer)
+      const [response, other] = await Promise.all([behave(real.port, request), behave(ours.port, request)])
+      assert.match(response, expected)
+      assert.equal(other, response)
     })
   }
 })
@@ -295,7 +295,7 @@ suite('Our epmd in a network of its own', { skip: missingNamespaces(), timeout: 
   // RFC 5737 reserves this address for documentation, so no host has it.
   const stranger = '192.0.2.7'
 
-  async function answersTo(
+  async function responsesTo(
     options: { setUp?: string; addresses?: string[] } = {},
   ): Promise<{ answers: Record<string, string>; log: string[] }> {
     const { setUp = 'true', addresses = [] } = options
@@ -306,7 +306,7 @@ suite('Our epmd in a network of its own', { skip: missingNamespaces(), timeout: 
   }
 
   test('lets another machine look up names, but not register, dump or kill', async () => {
-    const { answers } = await answersTo()
+    const { answers } = await responsesTo()
     assert.match(answers['port'] ?? '', /^w\0/)
     assert.match(answers['names'] ?? '', /name a at port 4000\n$/)
     assert.deepEqual([answers['register'], answers['dump'], answers['kill']], ['', '', ''])
@@ -314,7 +314,7 @@ suite('Our epmd in a network of its own', { skip: missingNamespaces(), timeout: 
 
   for (const addresses of [[], [stranger]]) {
     test(`works without IPv6, with ${addresses.length} addresses`, async () => {
-      const { answers, log } = await answersTo({ setUp: 'sysctl -qw net.ipv6.conf.all.disable_ipv6=1', addresses })
+      const { answers, log } = await responsesTo({ setUp: 'sysctl -qw net.ipv6.conf.all.disable_ipv6=1', addresses })
       assert.match(answers['names'] ?? '', /name a at port 4000\n$/)
       assert.deepEqual(
         log.filter((line) => line.startsWith('warn')),

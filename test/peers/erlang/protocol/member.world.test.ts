@@ -264,14 +264,14 @@ function testElixir(otp: string): void {
 }
 
 function testTls(otp: string): void {
-  let folder: string
+  let directory: string
   let epmd: Epmd
   let erl: Peer
   let options: MemberOptions & Required<Pick<MemberOptions, 'tls'>>
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-member-tls-'))
-    const { flags, tls } = makeCertificates(folder)
+    directory = mkdtempSync(join(tmpdir(), 'rollcall-member-tls-'))
+    const { flags, tls } = makeCertificates(directory)
     epmd = await startEpmd()
     erl = await startErl({ name: 'erl@127.0.0.1', cookie, epmdPort: epmd.port, flags, otp })
     options = { name: 'js@127.0.0.1', cookie, epmd: { port: epmd.port }, tls, stepTimeoutMs: 60_000 }
@@ -279,7 +279,7 @@ function testTls(otp: string): void {
   after(async () => {
     await erl.kill()
     await epmd.stop()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   test('connect, whichever side dials, and transfer 5 MB both ways', async () => {
@@ -306,9 +306,9 @@ function testTls(otp: string): void {
     const { tls } = options
     assert.ok(tls)
     const strangers: Partial<MemberOptions>[] = [
-      { tls: { ...tls, ca: join(folder, 'other.pem') } },
+      { tls: { ...tls, ca: join(directory, 'other.pem') } },
       { tls: { ca: tls.ca } },
-      { tls: { ca: tls.ca, cert: join(folder, 'other.pem'), key: join(folder, 'other.key') } },
+      { tls: { ca: tls.ca, cert: join(directory, 'other.pem'), key: join(directory, 'other.key') } },
       { tls: undefined },
     ]
     try {
