@@ -90,9 +90,9 @@ test('without TLS, a dialled host gets into another node with the response of th
 })
 
 test('with TLS, a dialled host gets into no node: the dialler does not answer a host without a certificate', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-relay-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  const { tls } = makeCertificates(folder)
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-relay-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const { tls } = makeCertificates(directory)
   const [dialler, other] = [await member(t, 'a@127.0.0.1', tls), await member(t, 'b@127.0.0.2', tls)]
   const relay = await startRelay(EVIL, { host: '127.0.0.2', port: other.port })
   t.after(relay.close)
@@ -102,9 +102,9 @@ test('with TLS, a dialled host gets into no node: the dialler does not answer a 
 })
 
 test('with TLS, two nodes of one host that dial at the same time get a connection each', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-relay-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  const { tls } = makeCertificates(folder)
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-relay-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const { tls } = makeCertificates(directory)
   const dialled = await member(t, 'c@127.0.0.1', tls)
   const diallers = [await member(t, 'a@127.0.0.2', tls), await member(t, 'b@127.0.0.3', tls)]
   await Promise.all(diallers.map((node) => node.connect(dialled.name, dialTo(dialled.port))))

@@ -50,9 +50,9 @@ const hosts: Record<string, () => Promise<Served>> = {
 }
 
 async function directoryOf(t: TestContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-requests-'))
-  t.after(() => rm(folder, { recursive: true }))
-  return folder
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-requests-'))
+  t.after(() => rm(directory, { recursive: true }))
+  return directory
 }
 
 for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || name === 'Node')) {
@@ -62,15 +62,15 @@ for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || n
   }, async (t) => {
     const { url, lacks = [], close } = await start()
     t.after(close)
-    const folder = await directoryOf(t)
-    await writeFile(join(folder, 'schemathesis.toml'), SETTINGS)
+    const directory = await directoryOf(t)
+    await writeFile(join(directory, 'schemathesis.toml'), SETTINGS)
     const args = ['run', `${url}/openapi.json`, '--header', `Authorization: Bearer ${TOKEN}`, '--checks', 'all']
     // A caller may wait 30 s for a change, and a busy machine may be slow.
     const patience = ['--request-timeout=60', '--max-response-time=60', '--suppress-health-check=too_slow']
     const bounds = ['--max-examples', String(REQUESTS), '--seed', '1', '--no-shrink', ...patience]
     const parts = ['--phases', 'coverage,fuzzing', ...lacks.flatMap((path) => ['--exclude-path', path])]
     const { promise, resolve } = Promise.withResolvers<{ code: unknown; output: string }>()
-    execFile('schemathesis', [...args, ...bounds, ...parts], { cwd: folder }, (error, stdout, stderr) =>
+    execFile('schemathesis', [...args, ...bounds, ...parts], { cwd: directory }, (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, output: stdout + stderr }),
     )
     const { code, output } = await promise
@@ -107,21 +107,21 @@ print(*[member.node for member in answer.members] if isinstance(answer, Members)
 }
 const LISTED = 'app@10.0.0.1 app@10.0.0.2\n'
 
-async function serveFor(t: TestContext): Promise<{ folder: string; call: [url: string, token: string] }> {
-  const folder = await directoryOf(t)
-  for (const [name, text] of Object.entries(PROGRAMS)) await writeFile(join(folder, name), text)
+async function serveFor(t: TestContext): Promise<{ directory: string; call: [url: string, token: string] }> {
+  const directory = await directoryOf(t)
+  for (const [name, text] of Object.entries(PROGRAMS)) await writeFile(join(directory, name), text)
   const { url, close } = await (hosts['Node'] ?? assert.fail())()
   t.after(close)
-  return { folder, call: [url, TOKEN] }
+  return { directory, call: [url, TOKEN] }
 }
 
 test('a TypeScript client that openapi-typescript makes has types that compile, and works', {
   skip: missingPrograms('openapi-typescript'),
 }, async (t) => {
-  const { folder, call } = await serveFor(t)
-  const options = { cwd: folder, bin: join(ROOT, 'node_modules/.bin') }
-  await symlink(MODULES, join(folder, 'node_modules'))
-  await run(['openapi-typescript', DOCUMENT, '-o', 'api.ts'], { cwd: folder, bin: join(MODULES, '.bin') })
+  const { directory, call } = await serveFor(t)
+  const options = { cwd: directory, bin: join(ROOT, 'node_modules/.bin') }
+  await symlink(MODULES, join(directory, 'node_modules'))
+  await run(['openapi-typescript', DOCUMENT, '-o', 'api.ts'], { cwd: directory, bin: join(MODULES, '.bin') })
   const strict =
     '--noEmit --strict --exactOptionalPropertyTypes --target es2024 --lib es2024,dom --module nodenext'.split(' ')
   const types = ['--allowImportingTsExtensions', '--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node']
@@ -132,10 +132,10 @@ test('a TypeScript client that openapi-typescript makes has types that compile, 
 test('a Python client that openapi-python-client makes can be imported, and works', {
   skip: missingPrograms('openapi-python-client'),
 }, async (t) => {
-  const { folder, call } = await serveFor(t)
+  const { directory, call } = await serveFor(t)
   // Its libraries belong to the Python beside it.
-  const program = await run(['sh', '-c', 'command -v openapi-python-client'], { cwd: folder, bin: '' })
-  const options = { cwd: folder, bin: dirname(program) }
+  const program = await run(['sh', '-c', 'command -v openapi-python-client'], { cwd: directory, bin: '' })
+  const options = { cwd: directory, bin: dirname(program) }
   const printed = await run(
     ['openapi-python-client', 'generate', '--path', DOCUMENT, '--meta', 'none', '--output-path', 'client'],
     options,

@@ -22,13 +22,13 @@ describeContract({
   registry: {},
   waits: 'everywhere',
   async start(config) {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-node-'))
-    const { url, close } = await serve({ config: configOf(config), log: createMemoryLog(), port: 0, folder })
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-node-'))
+    const { url, close } = await serve({ config: configOf(config), log: createMemoryLog(), port: 0, folder: directory })
     return {
       fetch: (path, init) => fetch(url + path, init),
       async close() {
         await close()
-        await rm(folder, { recursive: true })
+        await rm(directory, { recursive: true })
       },
     }
   },

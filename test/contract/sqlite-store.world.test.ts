@@ -10,8 +10,8 @@ describeStore({
   name: 'SQLite',
   survives: true,
   async start() {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-sqlite-'))
-    const stores = createSqliteStores(folder)
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-sqlite-'))
+    const stores = createSqliteStores(directory)
     // One process uses the file, so all its instances have one store.
     const opened = new Map<string, ReturnType<OpenStore>>()
     const sqlite = (options: StoreOptions) => {
@@ -28,7 +28,7 @@ describeStore({
       },
       async close() {
         stores.close()
-        await rm(folder, { recursive: true })
+        await rm(directory, { recursive: true })
       },
     }
   },

@@ -151,25 +151,25 @@ describe('the documents', () => {
     const raw = { topologies: { web: { interval: '1s', sources: [{ registry: { store: 'memory', ttl: '3m' } }] } } }
     const config = parseConfig(raw, { file: 'README.md', env: {} })
     const log = { debug() {}, info() {}, warn() {}, error() {} }
-    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
-    t.after(() => rm(folder, { recursive: true }))
-    const { url, close } = await serve({ config, log, port: 0, folder })
+    const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
+    t.after(() => rm(directory, { recursive: true }))
+    const { url, close } = await serve({ config, log, port: 0, folder: directory })
     t.after(close)
     const client = createClient({ url, topology: 'web' })
     await client.register({ node: 'app@10.0.0.2', id: 'other' })
-    return { url, client, folder, page: await readFile(new URL('docs/guides/function.md', ROOT), 'utf8') }
+    return { url, client, directory, page: await readFile(new URL('docs/guides/function.md', ROOT), 'utf8') }
   }
 
   test('the example of the client runs, and leaves', async (t) => {
-    const { url, client, folder, page } = await serveRegistry(t)
+    const { url, client, directory, page } = await serveRegistry(t)
     const example = blocks(page, 'ts').find((text) => text.includes('createClient')) ?? ''
     await writeFile(
-      join(folder, 'client.ts'),
+      join(directory, 'client.ts'),
       example.replace("'rollcall/client'", "'../../../clients/typescript/index.ts'"),
     )
     process.env['ROLLCALL_URL'] = url
     t.after(() => delete process.env['ROLLCALL_URL'])
-    const { connect, members } = await import(pathToFileURL(join(folder, 'client.ts')).href)
+    const { connect, members } = await import(pathToFileURL(join(directory, 'client.ts')).href)
     assert.deepEqual(
       members.map(({ node }: { node: string }) => node),
       ['app@10.0.0.2', 'job@10.0.0.9'],
@@ -181,9 +181,9 @@ describe('the documents', () => {
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {
     const [example = ''] = blocks(await readFile(new URL('docs/guides/javascript.md', ROOT), 'utf8'), 'js')
-    const folder = await mkdtemp(join(import.meta.dirname, 'example-'))
-    t.after(() => rm(folder, { recursive: true }))
-    const file = join(folder, 'cart.ts')
+    const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
+    t.after(() => rm(directory, { recursive: true }))
+    const file = join(directory, 'cart.ts')
     await writeFile(file, example.replaceAll(/'rollcall\/(\w+)'/g, "'../../../$1/index.ts'"))
     const epmd = { port: await freePort(), addresses: ['127.0.0.1'] }
     const stock = await startMember({ name: 'stock@127.0.0.1', cookie: 'correct-horse', epmd })

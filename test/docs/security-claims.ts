@@ -150,7 +150,7 @@ export const GUARANTEES: Readonly<Record<string, Readonly<Record<string, readonl
     'control the agent': [
       [
         'test/agent/server/control-socket.test.ts',
-        'the socket is for its user only from its first instant, and so is a folder that is made for it',
+        'the socket is for its user only from its first instant, and so is a directory that is made for it',
       ],
     ],
     'read its state file or the SQLite store': [

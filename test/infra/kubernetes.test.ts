@@ -30,10 +30,10 @@ const sidecars = await openFolder('kubernetes')
 const controller = await openFolder('kubernetes/controller')
 
 async function openFolder(name: string) {
-  const folder = await readKustomization(name)
-  const raw: unknown = parse(await readFile(new URL('rollcall.yaml', folder.url), 'utf8'))
+  const manifests = await readKustomization(name)
+  const raw: unknown = parse(await readFile(new URL('rollcall.yaml', manifests.url), 'utf8'))
   const config = parseConfig(raw, { file: 'rollcall.yaml', env: ENV })
-  return { name, ...folder, config, pod: folder.workload.template.spec }
+  return { name, ...manifests, config, pod: manifests.workload.template.spec }
 }
 
 type Folder = typeof sidecars
@@ -88,18 +88,18 @@ async function requestsOf(t: TestContext, given: Record<string, unknown>): Promi
   return server.asked
 }
 
-for (const folder of [sidecars, controller]) {
-  const { name, kustomization, config, pod, workload, one } = folder
+for (const manifests of [sidecars, controller]) {
+  const { name, kustomization, config, pod, workload, one } = manifests
   describe(`the manifests in infra/${name}`, () => {
     test('are all in the kustomization', async () => {
       const named = [...kustomization.resources, ...kustomization.configMapGenerator.flatMap(({ files }) => files)]
-      const entries = await readdir(folder.url, { withFileTypes: true })
+      const entries = await readdir(manifests.url, { withFileTypes: true })
       const files = entries.filter((entry) => entry.isFile()).map((entry) => entry.name)
       assert.deepEqual(files.sort(), [...named, 'kustomization.yaml'].sort())
     })
 
     test('allow the requests of the source, and nothing else', async (t) => {
-      const asked = await requestsOf(t, sourceOptions(folder))
+      const asked = await requestsOf(t, sourceOptions(manifests))
       assert.deepEqual(allowed(one('Role')).sort(), [...new Set(needed(asked))].sort())
     })
 
@@ -113,10 +113,10 @@ for (const folder of [sidecars, controller]) {
     })
 
     test('probe rollcall at an address that the kubelet can reach', async (t) => {
-      const { livenessProbe, readinessProbe, ports } = container(folder)
+      const { livenessProbe, readinessProbe, ports } = container(manifests)
       const [, host = '', port] = /^(.+):(\d+)$/.exec(config.agent.listen ?? '') ?? []
       // An incomplete mesh must not block a controller's rollout.
-      const expected = folder === controller ? '/readyz/sources' : '/readyz'
+      const expected = manifests === controller ? '/readyz/sources' : '/readyz'
       assert.deepEqual([livenessProbe.httpGet.path, readinessProbe.httpGet.path], ['/healthz', expected])
       for (const { httpGet } of [livenessProbe, readinessProbe]) {
         assert.equal(ports.find((each) => each.name === httpGet.port)?.containerPort, Number(port))
@@ -142,7 +142,7 @@ for (const folder of [sidecars, controller]) {
 
     test("run the image's command, with the config in its working directory and the state on a writable volume", () => {
       const [generator] = kustomization.configMapGenerator
-      const { args, volumeMounts, securityContext } = container(folder)
+      const { args, volumeMounts, securityContext } = container(manifests)
       const mounted = (path: string) =>
         pod.volumes.find((volume) => volume.name === volumeMounts.find(({ mountPath }) => mountPath === path)?.name)
       const workdir = /^WORKDIR (\S+)$/m.exec(dockerfile.slice(dockerfile.lastIndexOf('\nFROM ')))?.[1] ?? ''

@@ -66,9 +66,9 @@ describe('the alert rules and the dashboard', () => {
         return { record: `panel_${index}`, expr: expr.replaceAll('$__rate_interval', '1m') }
       })
     assert.ok(rules.length >= all.length)
-    const folder = await temporaryDirectory({})
-    t.after(() => folder.remove())
-    await writeFile(join(folder.path, 'panels.yaml'), stringify({ groups: [{ name: 'panels', rules }] }))
-    await run('promtool', ['check', 'rules', join(folder.path, 'panels.yaml')])
+    const directory = await temporaryDirectory({})
+    t.after(() => directory.remove())
+    await writeFile(join(directory.path, 'panels.yaml'), stringify({ groups: [{ name: 'panels', rules }] }))
+    await run('promtool', ['check', 'rules', join(directory.path, 'panels.yaml')])
   })
 })

@@ -44,7 +44,7 @@ const BUNDLERS: Record<string, (root: string, platform: 'browser' | 'node') => P
 }
 
 /** Serves static files, a discovery function, and DNS over HTTP. */
-function siteOf(folder: string): RequestListener {
+function siteOf(directory: string): RequestListener {
   const worker = createWorker()
   const config = {
     topologies: { web: { sources: [{ static: { nodes: [NODE] } }] } },
@@ -59,7 +59,7 @@ function siteOf(folder: string): RequestListener {
       const packet = encode({ type: 'response', flags: RECURSION_AVAILABLE, questions, answers })
       return new Response(packet, { headers: { 'Content-Type': 'application/dns-message' } })
     }
-    const file = join(folder, pathname)
+    const file = join(directory, pathname)
     if (!existsSync(file))
       return await worker.fetch(request, { ROLLCALL_CONFIG: JSON.stringify(config) }, { waitUntil() {} })
     return new Response(await readFile(file), {
@@ -71,10 +71,10 @@ function siteOf(folder: string): RequestListener {
 }
 
 /** Bundles a program for each entry, without the optional packages, and runs it. `bin` is the directory of `node`. */
-export function checkBundles({ folder }: Pick<Installed, 'folder'>, bin: string): void {
+export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: string): void {
   for (const [entry, kB] of Object.entries({ 'rollcall/client': 14, rollcall: 14, 'rollcall/functions': 16 })) {
     it(`adds at most ${kB} kB, compressed, to a bundle with the client of ${entry}`, async (t) => {
-      const stdin = { contents: `export { createClient } from '${entry}'`, resolveDir: folder }
+      const stdin = { contents: `export { createClient } from '${entry}'`, resolveDir: directory }
       const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false })
       const { length } = gzipSync(outputFiles[0]?.contents ?? '')
       t.diagnostic(`${length} bytes`)
@@ -104,7 +104,7 @@ export function checkBundles({ folder }: Pick<Installed, 'folder'>, bin: string)
       for (const platform of program.needsNode ? (['node'] as const) : (['node', 'browser'] as const)) {
         for (const [bundler, bundle] of Object.entries(BUNDLERS)) {
           it(`${program.entry} ${does}: ${bundler}, ${platform}`, { timeout: 120_000 }, async (t) => {
-            const root = await mkdtemp(join(folder, 'bundled-'))
+            const root = await mkdtemp(join(directory, 'bundled-'))
             const { url } = await serveLoopback(t, siteOf(join(root, 'dist')))
             await writeFile(join(root, 'main.js'), textOf(program, url))
             const file = await bundle(root, platform)

@@ -8,13 +8,13 @@ import { hosts } from '../lab/runtimes/hosts.ts'
 import { type Installed, run } from './installed.ts'
 
 /** Runs the program of docs/reference/core.md on every runtime. `bin` is the directory of `node`. */
-export function checkCorePage({ folder, root }: Pick<Installed, 'folder' | 'root'>, bin: string): void {
+export function checkCorePage({ directory, root }: Pick<Installed, 'directory' | 'root'>, bin: string): void {
   for (const host of hosts()) {
     it(`has a page for the core, whose program prints what it says on ${host.name}`, {
       skip: host.missing,
     }, async () => {
       const page = await readFile(join(root, 'docs/reference/core.md'), 'utf8')
-      const cwd = await mkdtemp(join(folder, 'core-'))
+      const cwd = await mkdtemp(join(directory, 'core-'))
       const program = join(cwd, 'program.js')
       const collects = 'export const lines = []\nconst console = { log: (line) => lines.push(line) }'
       await writeFile(program, `${collects}\n${blocks(page, 'js')[0]}`)

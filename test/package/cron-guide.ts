@@ -37,20 +37,20 @@ export default {
 }`
 
 /** Writes a `node` into a directory, whose clock is ahead by `offsetMs`. */
-async function writeNode(directory: string, offsetMs: number): Promise<void> {
+async function writeNode(programs: string, offsetMs: number): Promise<void> {
   const preload = `data:text/javascript,const now = Date.now; Date.now = () => now() + ${offsetMs}`
-  await writeFile(join(directory, 'node'), `#!/bin/sh\nexec '${process.execPath}' --import '${preload}' "$@"\n`, {
+  await writeFile(join(programs, 'node'), `#!/bin/sh\nexec '${process.execPath}' --import '${preload}' "$@"\n`, {
     mode: 0o755,
   })
 }
 
 /** Follows the steps of "A cron job per node" in docs/guides/scheduled.md. */
-export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
-  const rollcall = join(folder, 'node_modules/.bin/rollcall')
+export function itFollowsCronGuide({ directory, root, missing }: Installed): void {
+  const rollcall = join(directory, 'node_modules/.bin/rollcall')
 
   /** Steps 1 and 2, with workerd in place of Cloudflare. */
   async function deployFunction(t: TestContext, page: string) {
-    const cwd = await mkdtemp(join(folder, 'project-'))
+    const cwd = await mkdtemp(join(directory, 'project-'))
     const [, token, sha256] = /^token +(\S+)\nsha256 +(\S+)/.exec(await run([rollcall, 'token'], { cwd, bin }))
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
     const commands = blocks(page, 'sh').find((text) => text.includes('init worker'))
@@ -79,7 +79,7 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
   }, async (t) => {
     const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
     const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
-    const programs = await mkdtemp(join(folder, 'programs-'))
+    const programs = await mkdtemp(join(directory, 'programs-'))
     const { url, token, stop } = await deployFunction(t, page)
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
@@ -90,7 +90,7 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
       const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))
       const peer = await startErl({ name, cookie: variables.RELEASE_COOKIE, epmdPort: epmd.port })
       t.after(() => peer.kill())
-      const home = await mkdtemp(join(folder, 'machine-'))
+      const home = await mkdtemp(join(directory, 'machine-'))
       await mkdir(join(home, 'etc/rollcall'), { recursive: true })
       await writeFile(join(home, 'etc/rollcall/rollcall.yaml'), blocks(page, 'yaml')[1].replace(EXAMPLE_URL, url))
       const PATH = variables.PATH.replace('/usr/local/bin', `${programs}:${dirname(rollcall)}`)
@@ -117,7 +117,7 @@ export function itFollowsCronGuide({ folder, root, missing }: Installed): void {
     const check = blocks(page, 'sh')
       .find((text) => text.startsWith('curl'))
       .replace(EXAMPLE_URL, url)
-    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, 'sh', '-c', check], { cwd: folder, bin })
+    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, 'sh', '-c', check], { cwd: directory, bin })
     assert.equal(listed.match(/^member /gm).length, 4)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)

@@ -36,7 +36,7 @@ const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 
 const nodes = promisedNodes()
 const [, current] = nodes
-const { folder, tarball, missing, remove } = await installPackage(current.bin)
+const { directory, tarball, missing, remove } = await installPackage(current.bin)
 after(remove)
 
 /** Checks the health and the authentication of a host, and returns the members of its topology. */
@@ -56,17 +56,17 @@ describe('the programs of the guides, beside the installed package', { skip: mis
 
   before(async () => {
     for (const [name, page] of Object.entries(PROGRAMS)) {
-      const text = await readFile(join(folder, `node_modules/rollcall/docs/guides/${page}.md`), 'utf8')
+      const text = await readFile(join(directory, `node_modules/rollcall/docs/guides/${page}.md`), 'utf8')
       const program = blocks(text, '\\w+').find((body) => /^(?:\/\/|#) (.*)/.exec(body)?.[1] === name)
       assert.ok(program !== undefined, `expected ${name} in docs/guides/${page}.md`)
-      await writeFile(join(folder, name), program)
+      await writeFile(join(directory, name), program)
     }
   })
 
   it('have the types that they need', async () => {
     const strict = '--noEmit --checkJs --strict --target es2024 --module nodenext --types node'.split(' ')
     const programs = Object.keys(PROGRAMS)
-    assert.equal(await run([TSC, ...strict, ...programs], { cwd: folder, bin: current.bin }), '')
+    assert.equal(await run([TSC, ...strict, ...programs], { cwd: directory, bin: current.bin }), '')
   })
 
   const runtimes = [
@@ -82,8 +82,12 @@ describe('the programs of the guides, beside the installed package', { skip: mis
   for (const { name, command, missing } of runtimes) {
     it(`serve on ${name}`, { skip: missing }, async () => {
       const [program = '', ...args] = command
-      const env = { PATH: process.env['PATH'], HOME: folder, PORT: '0', ROLLCALL_CONFIG }
-      const child = spawn(program, [...args, 'server.js'], { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
+      const env = { PATH: process.env['PATH'], HOME: directory, PORT: '0', ROLLCALL_CONFIG }
+      const child = spawn(program, [...args, 'server.js'], {
+        cwd: directory,
+        env,
+        stdio: ['ignore', 'pipe', 'inherit'],
+      })
       const exited = once(child, 'exit')
       try {
         const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), exited])
@@ -99,7 +103,7 @@ describe('the programs of the guides, beside the installed package', { skip: mis
   }
 
   it('serve on AWS Lambda', { skip: missingLambda() }, async (t) => {
-    const lambda = await startHandler(folder, { ROLLCALL_CONFIG })
+    const lambda = await startHandler(directory, { ROLLCALL_CONFIG })
     t.after(lambda.close)
     assert.deepEqual(await membersFrom(lambda), NODES)
     for (const path of ['/openapi.json', '/', '/status.css']) assert.equal((await lambda.fetch(path)).status, 200, path)
@@ -117,9 +121,9 @@ for (const node of users)
 
     /** Runs `rollcall init` in a new project, and `npm install` in the directory that it writes. */
     async function init(host: string, config: string): Promise<string> {
-      const cwd = await mkdtemp(join(folder, 'project-'))
+      const cwd = await mkdtemp(join(directory, 'project-'))
       await writeFile(join(cwd, 'rollcall.yaml'), config)
-      await run([join(folder, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
+      await run([join(directory, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
       const made = join(cwd, `rollcall-${host}`)
       await run(['npm', 'install', '--prefer-offline'], { cwd: made, bin })
       return made
@@ -203,7 +207,7 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
 
   /** Runs the lines that copy and install the tarball, with a directory as the root of the image. */
   async function checkInstallStep(dockerfile: string, context: string): Promise<void> {
-    const image = await mkdtemp(join(folder, 'image-'))
+    const image = await mkdtemp(join(directory, 'image-'))
     for (const name of ['tmp', 'programs']) await mkdir(join(image, name))
     for (const name of ['node', 'npm', 'sh', 'env', 'cp']) {
       const path = await run(['sh', '-c', `command -v ${name}`], { cwd: image, bin })
@@ -219,7 +223,7 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
 
   /** Runs `init kubernetes` in a new project, and returns the directory that it writes. */
   async function initKubernetes(installedIn: string): Promise<string> {
-    const cwd = await mkdtemp(join(folder, 'project-'))
+    const cwd = await mkdtemp(join(directory, 'project-'))
     await run([join(installedIn, 'node_modules/.bin/rollcall'), 'init', 'kubernetes'], { cwd, bin })
     return join(cwd, 'rollcall')
   }
@@ -227,11 +231,11 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
   it('from init, whose tarball is the same from npm and from the store of pnpm', {
     skip: missingPrograms('pnpm'),
   }, async () => {
-    const other = await mkdtemp(join(folder, 'pnpm-'))
+    const other = await mkdtemp(join(directory, 'pnpm-'))
     await writeFile(join(other, 'package.json'), '{ "private": true }')
     const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
     await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
-    const [fromNpm, fromPnpm] = [await initKubernetes(folder), await initKubernetes(other)]
+    const [fromNpm, fromPnpm] = [await initKubernetes(directory), await initKubernetes(other)]
     assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
     await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
   })
@@ -239,7 +243,7 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
   it('from the guides', async () => {
     const dockerfiles = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
     assert.ok(dockerfiles.length > 0)
-    const context = await mkdtemp(join(folder, 'context-'))
+    const context = await mkdtemp(join(directory, 'context-'))
     await cp(tarball, join(context, `rollcall-${manifest.version}.tgz`))
     for (const dockerfile of dockerfiles) await checkInstallStep(dockerfile, context)
   })

@@ -90,7 +90,7 @@ describe('the packed package', { skip: installed.missing }, () => {
           await (async () => start({}))().catch(({ message }) => console.log(message))
         }`
       const printed = await run(['node', '--input-type=module', '-e', script], {
-        cwd: installed.folder,
+        cwd: installed.directory,
         bin: oldest.bin,
       })
       assert.equal(printed.match(/^.*Node\.js 22\b/gm)?.length, 3, printed)

@@ -41,19 +41,19 @@ async function publish(ref: string): Promise<string> {
 
 /** A new project in which a user installs something. */
 async function project(): Promise<string> {
-  const folder = await mkdtemp(join(top, 'project-'))
-  await writeFile(join(folder, 'package.json'), '{ "private": true, "type": "module" }')
-  return folder
+  const directory = await mkdtemp(join(top, 'project-'))
+  await writeFile(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
+  return directory
 }
 
-async function checkProject(folder: string): Promise<void> {
-  const version = await run([join(folder, 'node_modules/.bin/rollcall'), '--version'], { cwd: folder, bin })
+async function checkProject(directory: string): Promise<void> {
+  const version = await run([join(directory, 'node_modules/.bin/rollcall'), '--version'], { cwd: directory, bin })
   assert.equal(version, `${manifest.version}\n`)
   await writeFile(
-    join(folder, 'own.js'),
+    join(directory, 'own.js'),
     "import { isNodeName } from 'rollcall/core'\nconsole.log(isNodeName('a@b'))\n",
   )
-  assert.equal(await run(['node', 'own.js'], { cwd: folder, bin }), 'true\n')
+  assert.equal(await run(['node', 'own.js'], { cwd: directory, bin }), 'true\n')
 }
 
 describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }, () => {
@@ -72,18 +72,18 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       it(`with npm install on Node ${node.version}, and the command connects three Erlang nodes`, {
         skip,
       }, async (t) => {
-        const folder = await project()
-        await run(['npm', 'install', '--prefer-offline', address], { cwd: folder, bin: node.bin })
-        await checkProject(folder)
-        const program = [join(node.bin, 'node'), join(folder, 'node_modules/.bin/rollcall')] as const
+        const directory = await project()
+        await run(['npm', 'install', '--prefer-offline', address], { cwd: directory, bin: node.bin })
+        await checkProject(directory)
+        const program = [join(node.bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] as const
         await connectThreeNodes(t, { program: () => program })
       })
     }
 
     itInFullRun('with yarn add', async () => {
-      const folder = await project()
-      await run([...yarn, 'add', address], { cwd: folder, bin })
-      await checkProject(folder)
+      const directory = await project()
+      await run([...yarn, 'add', address], { cwd: directory, bin })
+      await checkProject(directory)
     })
 
     itInFullRun('with npx', async () => {
@@ -92,10 +92,10 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     })
 
     itInFullRun('with npm pack', async () => {
-      const folder = await project()
-      await run(['npm', 'pack', address], { cwd: folder, bin })
-      await run(['npm', 'install', `./rollcall-${manifest.version}.tgz`], { cwd: folder, bin })
-      await checkProject(folder)
+      const directory = await project()
+      await run(['npm', 'pack', address], { cwd: directory, bin })
+      await run(['npm', 'install', `./rollcall-${manifest.version}.tgz`], { cwd: directory, bin })
+      await checkProject(directory)
     })
 
     it('but not with npm install --global, which says what to do instead and leaves no files behind', async () => {
@@ -121,9 +121,9 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       ['pnpm add', [...pnpm, 'add', built]],
     ] as const) {
       it(`with ${name}`, async () => {
-        const folder = await project()
-        await run(command, { cwd: folder, bin })
-        await checkProject(folder)
+        const directory = await project()
+        await run(command, { cwd: directory, bin })
+        await checkProject(directory)
       })
     }
 

@@ -16,9 +16,9 @@ import { describeOtherHosts } from './other-hosts.ts'
 
 const bin = dirname(process.execPath)
 const installed = await installPackage(bin)
-const { folder, root, missing, remove } = installed
+const { directory, root, missing, remove } = installed
 after(remove)
-const PATH = [join(folder, 'node_modules/.bin'), bin, process.env['PATH']].join(':')
+const PATH = [join(directory, 'node_modules/.bin'), bin, process.env['PATH']].join(':')
 const COOKIE = 'RELEASE_COOKIE=of-the-guides'
 
 const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
@@ -26,7 +26,7 @@ const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? ass
 
 /** Creates an Elixir project with the page's lines for rel/env.sh.eex, and builds its release into the directory `app`. */
 async function buildRelease(name: string, page: string): Promise<string> {
-  const cwd = await mkdtemp(join(folder, 'project-'))
+  const cwd = await mkdtemp(join(directory, 'project-'))
   const mix = (...args: string[]) => run(['env', 'MIX_ENV=prod', `MIX_HOME=${cwd}`, 'mix', ...args], { cwd, bin })
   await mix('new', '.', '--app', name)
   await mix('release.init')

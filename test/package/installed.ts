@@ -42,7 +42,7 @@ const execute = promisify(execFile)
 
 /** The package, packed by npm and installed into an empty directory. */
 export interface Installed {
-  readonly folder: string
+  readonly directory: string
   /** The directory of the installed package. */
   readonly root: string
   readonly tarball: string
@@ -91,15 +91,15 @@ export async function installPackage(bin: string): Promise<Installed> {
   const remove = () => rm(top, { recursive: true, force: true })
   try {
     const tarball = await pack(top)
-    const folder = join(top, 'consumer')
-    await mkdir(folder)
-    await writeFile(join(folder, 'package.json'), '{ "private": true, "type": "module" }')
+    const directory = join(top, 'consumer')
+    await mkdir(directory)
+    await writeFile(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
     const types = `@types/node@${manifest.devDependencies['@types/node']}`
-    const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], { cwd: folder, bin })
+    const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], { cwd: directory, bin })
     const missing = await installing.then(() => false as const, unreachable)
     return {
-      folder,
-      root: join(folder, 'node_modules/rollcall'),
+      directory,
+      root: join(directory, 'node_modules/rollcall'),
       tarball,
       size: (await stat(tarball)).size,
       missing,
@@ -112,8 +112,8 @@ export async function installPackage(bin: string): Promise<Installed> {
 }
 
 /** The command of the package, run by a given Node, as npm links it. */
-export function commandOf({ folder }: Installed, { bin }: PromisedNode): Command {
-  return { program: () => [join(bin, 'node'), join(folder, 'node_modules/.bin/rollcall')] }
+export function commandOf({ directory }: Installed, { bin }: PromisedNode): Command {
+  return { program: () => [join(bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] }
 }
 
 async function pack(top: string): Promise<string> {

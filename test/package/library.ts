@@ -27,13 +27,13 @@ const PROGRAMS = [
 ]
 
 /** Writes the programs that use the package into its directory. */
-export async function writeConsumer({ folder }: Installed): Promise<void> {
-  for (const [name, text] of Object.entries(CONSUMER)) await writeFile(join(folder, name), text)
+export async function writeConsumer({ directory }: Installed): Promise<void> {
+  for (const [name, text] of Object.entries(CONSUMER)) await writeFile(join(directory, name), text)
 }
 
 /** Checks the types of the programs and of every declaration that they use, with the strictest options. */
 export function checkTypes(
-  { folder }: Installed,
+  { directory }: Installed,
   { bin, resolution }: { bin: string; resolution: 'nodenext' | 'node16' | 'bundler' },
 ): void {
   const module = resolution === 'bundler' ? 'esnext' : resolution
@@ -42,25 +42,25 @@ export function checkTypes(
     it(`${what}: ${resolution}`, async () => {
       const modules = ['--module', module, '--moduleResolution', resolution]
       const args = [...whole, ...modules, '--lib', lib, '--types', types, ...files]
-      assert.equal(await run([TSC, ...args], { cwd: folder, bin }), '')
+      assert.equal(await run([TSC, ...args], { cwd: directory, bin }), '')
     })
   }
 }
 
 /** Runs the programs on a Node that strips types, and checks their results. */
-export function checkLibrary({ folder }: Installed, { version, bin }: PromisedNode): void {
+export function checkLibrary({ directory }: Installed, { version, bin }: PromisedNode): void {
   async function resultOf(program: string, ...args: string[]): Promise<unknown> {
     const script = `import('./${program}').then(({ result }) => console.log(JSON.stringify(result)))`
-    return JSON.parse(await run(['node', '-e', script, ...args], { cwd: folder, bin }))
+    return JSON.parse(await run(['node', '-e', script, ...args], { cwd: directory, bin }))
   }
 
   it('is accepted by npm, with every dependency', async () => {
-    await run(['npm', 'install', '--dry-run', '--offline', '--engine-strict'], { cwd: folder, bin })
+    await run(['npm', 'install', '--dry-run', '--offline', '--engine-strict'], { cwd: directory, bin })
   })
 
   it('has a command that npx finds', async () => {
     // Without --no, npx would download a missing package.
-    const printed = await run(['npx', '--no', '-c', 'node --version && rollcall --help'], { cwd: folder, bin })
+    const printed = await run(['npx', '--no', '-c', 'node --version && rollcall --help'], { cwd: directory, bin })
     const [runs, usage] = printed.split('\n')
     assert.equal(runs, `v${version}`)
     assert.match(usage ?? '', /^Usage: rollcall /)

@@ -29,16 +29,16 @@ function adapterFor(file: string, handler: string): string[] {
 }
 
 /** Runs the programs of docs/guides/function-hosts.md. */
-export function describeOtherHosts({ folder, root, missing }: Installed): void {
+export function describeOtherHosts({ directory, root, missing }: Installed): void {
   describe('docs/guides/function-hosts.md', { skip: missing || missingPrograms('postgres') }, () => {
     let [page, cwd] = ['', '']
     let postgres: Postgres
 
     before(async () => {
       page = await readFile(join(root, 'docs/guides/function-hosts.md'), 'utf8')
-      cwd = await mkdtemp(join(folder, 'hosts-'))
+      cwd = await mkdtemp(join(directory, 'hosts-'))
       // Node resolves rollcall's own imports from its real path, and other tests need the package without pg.
-      await run(['cp', '-r', join(folder, 'node_modules'), join(folder, 'package.json'), cwd], {
+      await run(['cp', '-r', join(directory, 'node_modules'), join(directory, 'package.json'), cwd], {
         cwd,
         bin: dirname(NODE),
       })
@@ -114,10 +114,15 @@ export function describeOtherHosts({ folder, root, missing }: Installed): void {
       const commands = blocks(page, 'sh').find((text) => text.includes('supabase functions deploy'))
       const local = commands.replace(/^npx supabase .*/m, '').replace('npx esbuild', join(MODULES, '.bin/esbuild'))
       await run(['sh', '-ec', local], { cwd, bin: dirname(NODE) })
-      const directory = 'supabase/functions/rollcall'
+      const functionPath = 'supabase/functions/rollcall'
       // Deno takes pg from node_modules, and downloads nothing.
-      const flags = ['--allow-all', '--node-modules-dir=manual', '--no-config', `--import-map=${directory}/deno.json`]
-      await check(t, 'supabase', [deno.program, 'run', ...flags, `${directory}/index.ts`], '/rollcall')
+      const flags = [
+        '--allow-all',
+        '--node-modules-dir=manual',
+        '--no-config',
+        `--import-map=${functionPath}/deno.json`,
+      ]
+      await check(t, 'supabase', [deno.program, 'run', ...flags, `${functionPath}/index.ts`], '/rollcall')
     })
   })
 }

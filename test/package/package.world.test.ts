@@ -20,7 +20,7 @@ const MAX_BYTES = { packed: 1_500_000, unpacked: 5_000_000 }
 const oldest = oldestNode()
 const [, node] = promisedNodes()
 const installed = await installPackage((oldest.missing ? node : oldest).bin)
-const { folder, root, size, missing, remove } = installed
+const { directory, root, size, missing, remove } = installed
 after(remove)
 
 /** The files of the installed package, relative to its directory. */
@@ -56,7 +56,7 @@ function moduleOf(file: string): string {
 /** The size in bytes of a program that imports `names` from `rollcall/core`, bundled and minified. */
 async function bytesOf(names: string): Promise<number> {
   const { outputFiles } = await build({
-    stdin: { contents: `export { ${names} } from 'rollcall/core'`, resolveDir: folder },
+    stdin: { contents: `export { ${names} } from 'rollcall/core'`, resolveDir: directory },
     bundle: true,
     minify: true,
     write: false,
@@ -131,7 +131,7 @@ describe('the packed package', { skip: missing }, () => {
     const { peerDependencies, peerDependenciesMeta } = manifest
     for (const name of Object.keys(peerDependencies)) {
       assert.deepEqual(Object.entries(peerDependenciesMeta).find(([each]) => each === name)?.[1], { optional: true })
-      await assert.rejects(stat(join(folder, 'node_modules', name)), { code: 'ENOENT' })
+      await assert.rejects(stat(join(directory, 'node_modules', name)), { code: 'ENOENT' })
     }
   })
 
@@ -161,9 +161,9 @@ describe('the packed package', { skip: missing }, () => {
 })
 
 describe('the lock files', () => {
-  for (const folder of ['', 'test/', 'test/peers/', 'test/lab/sim/', 'infra/aws/']) {
-    it(`${folder}package-lock.json has no registry URL, so that users can choose their own`, async () => {
-      const { packages } = JSON.parse(await readFile(join(ROOT, `${folder}package-lock.json`), 'utf8'))
+  for (const directory of ['', 'test/', 'test/peers/', 'test/lab/sim/', 'infra/aws/']) {
+    it(`${directory}package-lock.json has no registry URL, so that users can choose their own`, async () => {
+      const { packages } = JSON.parse(await readFile(join(ROOT, `${directory}package-lock.json`), 'utf8'))
       const addresses = Object.values<{ resolved?: string }>(packages).flatMap(({ resolved }) => resolved ?? [])
       assert.deepEqual(addresses, [])
     })

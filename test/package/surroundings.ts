@@ -28,8 +28,8 @@ export interface Surroundings {
 
 /** Starts the Erlang nodes, the DynamoDB emulator and PostgreSQL. */
 export async function startSurroundings(): Promise<Surroundings> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-surroundings-'))
-  const { tls, flags } = makeCertificates(folder)
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-surroundings-'))
+  const { tls, flags } = makeCertificates(directory)
   const epmd = await startEpmd()
   const start = (name: string, more: readonly string[] = []) =>
     startErl({ name: `${name}@127.0.0.1`, cookie: COOKIE, epmdPort: epmd.port, flags: more })
@@ -55,7 +55,7 @@ export async function startSurroundings(): Promise<Surroundings> {
       await Promise.all([moto, a, b, c, d, alone].map((program) => program.kill()))
       await postgres.remove()
       await epmd.stop()
-      await rm(folder, { recursive: true })
+      await rm(directory, { recursive: true })
     },
   }
 }

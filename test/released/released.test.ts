@@ -39,13 +39,13 @@ function linesOf(file: string): string[] {
 }
 
 for (const release of releases) {
-  const folder = join(import.meta.dirname, release)
+  const directory = join(import.meta.dirname, release)
   const filesIn = (part: string) => {
-    const names = existsSync(join(folder, part)) ? readdirSync(join(folder, part)) : []
-    return names.map((name) => [name, join(folder, part, name)] as const)
+    const names = existsSync(join(directory, part)) ? readdirSync(join(directory, part)) : []
+    return names.map((name) => [name, join(directory, part, name)] as const)
   }
   const ended = new Map(
-    linesOf(join(folder, 'ended.txt')).map((line) => {
+    linesOf(join(directory, 'ended.txt')).map((line) => {
       const [, what = '', reason] = /^(.*?) # (.+)$/.exec(line) ?? []
       return [what, reason ?? assert.fail(`${release}/ended.txt: expected "what # reason", got ${line}`)]
     }),
@@ -56,8 +56,8 @@ for (const release of releases) {
     [...new Set(lines)].filter((line) => !patterns.some((pattern) => matches(pattern, line)))
 
   describe(`what ${release} accepted`, () => {
-    const shapes = linesOf(join(folder, 'accepted/shapes.txt'))
-    const values = JSON.parse(readFileSync(join(folder, 'accepted/values.json'), 'utf8')) as Accepted
+    const shapes = linesOf(join(directory, 'accepted/shapes.txt'))
+    const values = JSON.parse(readFileSync(join(directory, 'accepted/values.json'), 'utf8')) as Accepted
 
     test('objects and calls need no new member or argument', () => {
       assert.deepEqual(notEnded(shapes.flatMap(types.newlyRequired).map((path) => `required ${path}`)), [])
@@ -99,10 +99,10 @@ for (const release of releases) {
   })
 
   describe(`what was stored with ${release}`, () => {
-    for (const [file, path] of readdirSync(folder)
+    for (const [file, path] of readdirSync(directory)
       .filter((part) => part.startsWith('data'))
       .flatMap(filesIn)) {
-      const name = relative(folder, path)
+      const name = relative(directory, path)
       const open = openStored[file]
       if (open !== undefined) {
         const skip = file === 'postgres.sql' && missingPrograms('postgres')

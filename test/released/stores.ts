@@ -16,12 +16,12 @@ import { startPostgres } from '../peers/postgres/postgres.ts'
 export const openStored: Readonly<Record<string, (file: string, t: TestContext) => Promise<Instance>>> = {
   /** A file of `store: sqlite`, copied, because SQLite writes into it. */
   async 'sqlite.db'(file, t) {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-released-'))
-    await copyFile(file, join(folder, 'rollcall.db'))
-    const stores = createSqliteStores(folder)
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-released-'))
+    await copyFile(file, join(directory, 'rollcall.db'))
+    const stores = createSqliteStores(directory)
     t.after(async () => {
       stores.close()
-      await rm(folder, { recursive: true })
+      await rm(directory, { recursive: true })
     })
     return createInstance({ store: 'sqlite' }, { sqlite: stores.open }, 'web')
   },

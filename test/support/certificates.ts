@@ -7,17 +7,17 @@ import { join } from 'node:path'
  * paths for a dial, and the flags for an `erl` that verifies its peers in both directions. `names` are the hosts in the certificate: OTP 25
  * needs the first of the default ones, and OTP 27 and later the second.
  */
-export function makeCertificates(folder: string, names = 'DNS:127.0.0.1,IP:127.0.0.1') {
-  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' })
+export function makeCertificates(directory: string, names = 'DNS:127.0.0.1,IP:127.0.0.1') {
+  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' })
   const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
-  for (const ca of ['ca', 'other'].filter((name) => !existsSync(join(folder, `${name}.pem`)))) {
+  for (const ca of ['ca', 'other'].filter((name) => !existsSync(join(directory, `${name}.pem`)))) {
     openssl('req', '-x509', ...newKey, '-keyout', `${ca}.key`, '-out', `${ca}.pem`, '-subj', `/CN=${ca}`, '-days', '2')
   }
   openssl('req', ...newKey, '-keyout', 'node.key', '-out', 'node.csr', '-subj', '/CN=node')
-  writeFileSync(join(folder, 'san'), `subjectAltName=${names}\nbasicConstraints=CA:FALSE\n`)
+  writeFileSync(join(directory, 'san'), `subjectAltName=${names}\nbasicConstraints=CA:FALSE\n`)
   const signed = ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-CAcreateserial', '-extfile', 'san', '-days', '2']
   openssl('x509', '-req', '-in', 'node.csr', ...signed, '-out', 'node.pem')
-  const file = (name: string) => join(folder, name)
+  const file = (name: string) => join(directory, name)
   const tls = { ca: file('ca.pem'), cert: file('node.pem'), key: file('node.key') }
   const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((path) => JSON.stringify(path))
   const pairs = `{cacertfile, ${ca}}, {certfile, ${cert}}, {keyfile, ${key}}, {verify, verify_peer}`

@@ -166,19 +166,19 @@ describe('its hosts file', () => {
     t: TestContext,
     files: { directory?: string; HOME?: string; ROOTDIR?: string; ERL_ROOTDIR?: string },
   ) {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
-    t.after(() => rm(folder, { recursive: true }))
+    const root = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
+    t.after(() => rm(root, { recursive: true }))
     const { port } = await startEpmd(t, ['app'])
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3', '127.0.0.4']
     for (const host of hosts.slice(1)) await startEpmd(t, ['app'], { host, port })
     for (const [place, content] of Object.entries(files)) {
-      await mkdir(join(folder, place))
-      await writeFile(join(folder, place, '.hosts.erlang'), content)
+      await mkdir(join(root, place))
+      await writeFile(join(root, place, '.hosts.erlang'), content)
     }
-    const env = Object.fromEntries(['HOME', 'ROOTDIR', 'ERL_ROOTDIR'].map((name) => [name, join(folder, name)]))
-    const seams = { env, directory: join(folder, 'directory') }
+    const env = Object.fromEntries(['HOME', 'ROOTDIR', 'ERL_ROOTDIR'].map((name) => [name, join(root, name)]))
+    const seams = { env, directory: join(root, 'directory') }
     return {
-      folder,
+      root,
       port,
       seams,
       look: (options = {}) => look({ port, hostsFile: '.hosts.erlang', ...options }, seams),
@@ -203,17 +203,17 @@ describe('its hosts file', () => {
   })
 
   it('may be anywhere, and adds its hosts to others', async (t) => {
-    const { folder, ...world_ } = await setUp(t, { HOME: '% two\n\'127.0.0.2\'.\n"127.0.0.3".\n' })
-    const hostsFile = join(folder, 'HOME', '.hosts.erlang')
+    const { root, ...world_ } = await setUp(t, { HOME: '% two\n\'127.0.0.2\'.\n"127.0.0.3".\n' })
+    const hostsFile = join(root, 'HOME', '.hosts.erlang')
     assert.deepEqual(nodesOf(await world_.look({ hostsFile })), ['app@127.0.0.2', 'app@127.0.0.3'])
     const both = await world_.look({ hostsFile, hosts: ['127.0.0.1', '127.0.0.2'] })
     assert.deepEqual(nodesOf(both), ['app@127.0.0.1', 'app@127.0.0.2', 'app@127.0.0.3'])
   })
 
   it('is read again at each lookup', async (t) => {
-    const { folder, ...world_ } = await setUp(t, { HOME: "'127.0.0.2'." })
+    const { root, ...world_ } = await setUp(t, { HOME: "'127.0.0.2'." })
     assert.deepEqual(nodesOf(await world_.look()), ['app@127.0.0.2'])
-    await writeFile(join(folder, 'HOME', '.hosts.erlang'), "'127.0.0.3'.")
+    await writeFile(join(root, 'HOME', '.hosts.erlang'), "'127.0.0.3'.")
     assert.deepEqual(nodesOf(await world_.look()), ['app@127.0.0.3'])
   })
 
@@ -227,8 +227,8 @@ describe('its hosts file', () => {
   })
 
   it('that cannot be read is a failure, and the next place is not tried', async (t) => {
-    const { folder, ...world_ } = await setUp(t, { HOME: "'127.0.0.2'." })
-    await mkdir(join(folder, 'directory', '.hosts.erlang'), { recursive: true })
+    const { root, ...world_ } = await setUp(t, { HOME: "'127.0.0.2'." })
+    await mkdir(join(root, 'directory', '.hosts.erlang'), { recursive: true })
     const error = errorOf(await world_.look())
     assert.equal(error.code, 'hosts_file_missing')
     assert.match(error.message, /directory\/\.hosts\.erlang .*EISDIR/)

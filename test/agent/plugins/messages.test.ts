@@ -151,6 +151,7 @@ describe('a text from outside in a message', () => {
       factOf('Cannot reach udp://[::1]:53 for a.test. Check that it is up.'),
       'Cannot reach udp://[::1]:53 for a.test',
     )
+    assert.equal(factOf('Invalid name "a. b" in the list. Check it.'), 'Invalid name "a. b" in the list')
     assert.equal(factOf('no sentence of ours: at all'), 'no sentence of ours: at all')
   })
 

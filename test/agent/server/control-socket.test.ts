@@ -65,7 +65,7 @@ test('a command that the agent cannot carry out is an error with its code', asyn
   await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /leave.*503.*The node is down/ })
 })
 
-test('the socket is for its user only from its first instant, and so is a folder that is made for it', async (t) => {
+test('the socket is for its user only from its first instant, and so is a directory that is made for it', async (t) => {
   const directory = join(directoryOf(t), 'made')
   const path = join(directory, 'control.sock')
   const before = process.umask(0)

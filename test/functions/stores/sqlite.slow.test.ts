@@ -8,19 +8,19 @@ const CONFIG = 'topologies: { web: { sources: [{ registry: { ttl: 10m } }] } }'
 const CLIENTS = 20
 const REGISTRATIONS = 400
 
-let folder: Awaited<ReturnType<typeof temporaryDirectory>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 
 before(async () => {
-  folder = await temporaryDirectory({
+  directory = await temporaryDirectory({
     'rollcall.yaml': CONFIG,
     'named.yaml': CONFIG.replace('ttl', 'store: sqlite, ttl'),
   })
 })
-after(async () => await folder?.remove())
+after(async () => await directory?.remove())
 
 /** Starts `rollcall serve` in the directory. */
 async function start(): Promise<Running & { url: string }> {
-  const running = startCli(['serve', '--port', '0'], { cwd: folder.path })
+  const running = startCli(['serve', '--port', '0'], { cwd: directory.path })
   const [, url = ''] = await running.says(/curl (http:\S+\/v1\/topologies\/web\/members)$/m)
   return { ...running, url }
 }
@@ -54,9 +54,9 @@ it('the function loses no acknowledged registration when it is killed while many
   )
   assert.equal(outcome, 'partial', 'it may not know every node yet')
 
-  const file = `${folder.path}/rollcall.db`
+  const file = `${directory.path}/rollcall.db`
   const locked = `${file} is locked by process ${second.child.pid}.`
-  const third = await startCli(['serve', '--port', '0', '--config', 'named.yaml'], { cwd: folder.path }).ended
+  const third = await startCli(['serve', '--port', '0', '--config', 'named.yaml'], { cwd: directory.path }).ended
   assert.equal(third.code, 1)
   assert.ok(third.stderr.includes(locked), third.stderr)
   // A config that names no store is served nevertheless, with a registry of its own.
@@ -73,6 +73,6 @@ it('the function loses no acknowledged registration when it is killed while many
   assert.ok(warned.includes(locked), warned)
   second.child.kill('SIGTERM')
   assert.equal((await second.ended).code, 0)
-  assert.deepEqual((await readdir(folder.path)).toSorted(), ['named.yaml', 'rollcall.db', 'rollcall.yaml'])
+  assert.deepEqual((await readdir(directory.path)).toSorted(), ['named.yaml', 'rollcall.db', 'rollcall.yaml'])
   assert.equal((await stat(file)).mode & 0o777, 0o600)
 })

@@ -10,17 +10,17 @@ import { createInstance } from '../../contract/store-instance.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
 async function directoryOf(t: TestContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-file-'))
-  t.after(() => rm(folder, { recursive: true }))
-  return folder
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-file-'))
+  t.after(() => rm(directory, { recursive: true }))
+  return directory
 }
 
 /** Serves topologies that have a registry with these options, and gives a client for each. */
-async function start(t: TestContext, folder: string, registries: Record<string, object>) {
+async function start(t: TestContext, directory: string, registries: Record<string, object>) {
   const log = createMemoryLog()
   const topologies = Object.entries(registries).map(([name, registry]) => [name, { sources: [{ registry }] }])
   const config = { topologies: topologiesOf(Object.fromEntries(topologies)), log: { level: 'info' as const } }
-  const { url, close } = await serve({ config, log, port: 0, folder })
+  const { url, close } = await serve({ config, log, port: 0, folder: directory })
   t.after(close)
   const clients = Object.keys(registries).map((topology) => createClient({ url, topology }))
   const warnings = () => log.lines.filter(({ level }) => level === 'warn')
@@ -32,19 +32,19 @@ async function nodesOf(client: ReturnType<typeof createClient>): Promise<string[
 }
 
 test('topologies share a file, and each keeps its own nodes, even if only the case of their names differs', async (t) => {
-  const folder = await directoryOf(t)
+  const directory = await directoryOf(t)
   const names = { web: {}, Web: {}, '^web': {}, 'a "b"; --': {} }
-  const { clients, close } = await start(t, folder, names)
+  const { clients, close } = await start(t, directory, names)
   for (const [index, client] of clients.entries()) await client.register({ node: `n${index}@h`, id: '1' })
   await close()
-  const again = await start(t, folder, names)
+  const again = await start(t, directory, names)
   assert.deepEqual(await Promise.all(again.clients.map(nodesOf)), [['n0@h'], ['n1@h'], ['n2@h'], ['n3@h']])
 })
 
 test('a corrupt file is moved aside with a warning, and the new registry does not claim to know every node', async (t) => {
-  const folder = await directoryOf(t)
-  const file = join(folder, 'rollcall.db')
-  const first = await start(t, folder, { web: {} })
+  const directory = await directoryOf(t)
+  const file = join(directory, 'rollcall.db')
+  const first = await start(t, directory, { web: {} })
   const meta = { pad: 'x'.repeat(1_000) }
   for (let index = 0; index < 20; index++) await first.clients[0]?.register({ node: `n${index}@h`, id: '1', meta })
   await first.close()
@@ -56,7 +56,7 @@ test('a corrupt file is moved aside with a warning, and the new registry does no
   }
   for (const [damage, bytes] of Object.entries(damages)) {
     await writeFile(file, bytes)
-    const { clients, close, warnings } = await start(t, folder, { web: {} })
+    const { clients, close, warnings } = await start(t, directory, { web: {} })
     const listing = await clients[0]?.members()
     assert.deepEqual([listing?.outcome, listing?.members.length], ['partial', 0], damage)
     assert.deepEqual(
@@ -69,12 +69,12 @@ test('a corrupt file is moved aside with a warning, and the new registry does no
 })
 
 test('without a file that can be written, the registry uses memory with one warning, unless the config names the store', async (t) => {
-  const folder = await directoryOf(t)
-  const other = join(folder, 'rollcall.db')
+  const directory = await directoryOf(t)
+  const other = join(directory, 'rollcall.db')
   await writeFile(other, 'a file of another program\n'.repeat(100))
   for (const [place, got] of [
-    [join(folder, 'missing'), /\(ENOENT\)/],
-    [folder, /\(file is not a database\)/],
+    [join(directory, 'missing'), /\(ENOENT\)/],
+    [directory, /\(file is not a database\)/],
   ] as const) {
     const { clients, warnings } = await start(t, place, { web: {}, data: {} })
     await clients[0]?.register({ node: 'a@h', id: '1' })

@@ -16,7 +16,7 @@ export interface AgentsHost {
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 const log = { level: 'warn' }
@@ -25,8 +25,8 @@ const log = { level: 'warn' }
 export const onNode: AgentsHost = {
   name: 'Node',
   store: 'memory',
-  async serve(topologies, { root, folder }) {
-    const config = join(folder, 'agents.json')
+  async serve(topologies, { root, directory }) {
+    const config = join(directory, 'agents.json')
     await writeFile(config, JSON.stringify({ topologies, log }))
     return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
   },
@@ -46,11 +46,11 @@ export const onWorkerd: AgentsHost = {
 
 async function startWorker(
   worker: { entry?: string; bindings?: readonly string[] },
-  { root, folder }: Place,
+  { root, directory }: Place,
 ): Promise<Serving> {
   // Each Worker has its own objects.
-  const own = join(folder, worker.entry === undefined ? 'rollcall' : 'bare')
+  const own = join(directory, worker.entry === undefined ? 'rollcall' : 'bare')
   await mkdir(own, { recursive: true })
-  const workerd = await startWorkerd([{ ...worker, name: 'agents', hasObjects: true }], { root, folder: own })
+  const workerd = await startWorkerd([{ ...worker, name: 'agents', hasObjects: true }], { root, directory: own })
   return { ...workerd, url: workerd.urls.get('agents') ?? '' }
 }

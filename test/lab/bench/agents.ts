@@ -21,7 +21,7 @@ const ROUNDS = 10
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /** The function that the agents ask, and their number. */

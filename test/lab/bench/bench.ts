@@ -47,7 +47,7 @@ interface Place {
   /** The checkout. */
   readonly root: string
   /** A directory for temporary files. */
-  readonly folder: string
+  readonly directory: string
 }
 
 async function main(): Promise<number> {
@@ -60,7 +60,7 @@ async function main(): Promise<number> {
     process.stdout.write(USAGE)
     return 0
   }
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-bench-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-bench-'))
   const root = join(import.meta.dirname, '../../..')
   const figures: (Figure | Skipped)[] = []
   const failed: string[] = []
@@ -68,7 +68,7 @@ async function main(): Promise<number> {
     for (const name of given.chosen) {
       process.stderr.write(`measuring ${name} …\n`)
       // If one benchmark fails, the others still run. The exit code reports the failure.
-      const measured = await parts[name]?.({ root, folder }).catch((error: unknown) => {
+      const measured = await parts[name]?.({ root, directory }).catch((error: unknown) => {
         failed.push(name)
         process.stderr.write(`${inspect(error)}\n`)
         return [{ name, skipped: 'failed, see stderr' }]
@@ -76,7 +76,7 @@ async function main(): Promise<number> {
       figures.push(...(measured ?? []))
     }
   } finally {
-    await rm(folder, { recursive: true })
+    await rm(directory, { recursive: true })
   }
   process.stdout.write(given.json ? `${JSON.stringify(documentOf(figures), undefined, 2)}\n` : tableOf(figures))
   return failed.length === 0 ? 0 : 1

@@ -17,7 +17,7 @@ const CALL_CPU = MEMORY_MB / 1_769
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /** The size of the Worker, and its requests per second on workerd. */
@@ -40,8 +40,8 @@ interface ColdStart {
  * The handler in a new process, bundled as in infra/aws, compared with a bare Hono handler with the same warm-up: the CPU time of its
  * `import()`, and of its first response. Lambda limits the CPU time, so a call takes as much longer as the function has less of a CPU.
  */
-export async function coldFigures({ root, folder }: Place): Promise<Figure[]> {
-  const [subject, floor] = [join(folder, 'lambda'), join(folder, 'bare-lambda')]
+export async function coldFigures({ root, directory }: Place): Promise<Figure[]> {
+  const [subject, floor] = [join(directory, 'lambda'), join(directory, 'bare-lambda')]
   await bundle(subject, 'functions/lambda.ts')
   await bundle(floor, 'test/lab/bench/bare-lambda.ts')
   const subjects: ColdStart[] = []
@@ -89,8 +89,8 @@ if (statusCode !== 200) process.exit(1)
 console.log('cold start ' + imported + ' ' + answered)
 `
 
-async function coldStart(folder: string, root: string): Promise<ColdStart> {
-  const args = ['--input-type=module', '-e', COLD_START, join(folder, 'index.mjs'), configOf(['a@h']), PATH]
+async function coldStart(directory: string, root: string): Promise<ColdStart> {
+  const args = ['--input-type=module', '-e', COLD_START, join(directory, 'index.mjs'), configOf(['a@h']), PATH]
   const child = startNode(args, { root })
   try {
     const [imported, responded] = (await lineOf(child, /cold start \d+ \d+/)).split(' ').slice(2).map(Number)

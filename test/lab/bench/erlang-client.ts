@@ -21,9 +21,9 @@ const silent = { debug() {}, info() {}, warn() {}, error() {} }
 export async function clientFigures(): Promise<(Figure | Skipped)[]> {
   const missing = missingPrograms('erl')
   if (missing !== false) return [{ name: NAME, skipped: missing }]
-  const { flags, folder, remove } = await compileClient(defaultRelease)
+  const { flags, directory, remove } = await compileClient(defaultRelease)
   try {
-    const release = await makeRelease(folder)
+    const release = await makeRelease(directory)
     return [
       await startFigure('a release', { flags: release, bare: release }),
       await startFigure('erl, which loads modules on demand', { flags, bare: [] }),
@@ -56,7 +56,7 @@ async function startFigure(
 }
 
 /** Makes the boot script of a release with the client in this directory. With its flags, a node loads all modules at boot, as in production. */
-async function makeRelease(folder: string): Promise<readonly string[]> {
+async function makeRelease(directory: string): Promise<readonly string[]> {
   const make = `
     Modules = [list_to_atom(filename:basename(File, ".beam")) || File <- filelib:wildcard("*.beam")],
     Keys = [{description, ""}, {vsn, "1"}, {modules, Modules}, {registered, []}, {applications, [kernel, stdlib, inets, ssl]}],
@@ -66,11 +66,11 @@ async function makeRelease(folder: string): Promise<readonly string[]> {
     Release = {release, {"bench", "1"}, {erts, erlang:system_info(version)}, [Version(Name) || Name <- Names]},
     ok = file:write_file("bench.rel", io_lib:format("~p.", [Release])),
     {ok, _, _} = systools:make_script("bench", [local, silent, no_warn_sasl]), halt().`
-  await promisify(execFile)('erl', ['-noshell', '-pa', folder, '-eval', make], {
-    cwd: folder,
+  await promisify(execFile)('erl', ['-noshell', '-pa', directory, '-eval', make], {
+    cwd: directory,
     env: environmentOf(defaultRelease),
   })
-  return ['-mode', 'embedded', '-boot', `${folder}/bench`]
+  return ['-mode', 'embedded', '-boot', `${directory}/bench`]
 }
 
 /** Runs `work` beside a new function with an empty registry. */

@@ -4,10 +4,10 @@ import { until } from '../../support/until.ts'
 import { type Serving, startProgram } from './child.ts'
 
 /** Starts an etcd of one member with its default settings, and waits until it has elected itself. */
-export async function startEtcd({ root, folder }: { root: string; folder: string }): Promise<Serving> {
+export async function startEtcd({ root, directory }: { root: string; directory: string }): Promise<Serving> {
   const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
   const flags = {
-    'data-dir': join(folder, 'etcd'),
+    'data-dir': join(directory, 'etcd'),
     'listen-client-urls': url,
     'advertise-client-urls': url,
     'listen-peer-urls': peerUrl,

@@ -18,7 +18,7 @@ const INTERVAL_MS = 5_000
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /**
@@ -71,8 +71,8 @@ export function nodeAt(index: number): string {
 }
 
 /** Starts `rollcall serve` with the topology `web` of one source, and no other setting. It writes its log to a file. */
-export async function serveDefaults(source: object, { root, folder }: Place): Promise<Serving> {
-  const own = await mkdtemp(join(folder, 'served-'))
+export async function serveDefaults(source: object, { root, directory }: Place): Promise<Serving> {
+  const own = await mkdtemp(join(directory, 'served-'))
   const config = join(own, 'rollcall.json')
   await writeFile(config, JSON.stringify({ topologies: { web: { sources: [source] } } }))
   return await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root, log: join(own, 'log') })

@@ -23,7 +23,7 @@ const REST_MS = 500
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 interface Setting {
@@ -59,7 +59,7 @@ export async function joinFigures(place: Place): Promise<(Figure | Skipped)[]> {
   }
 }
 
-async function measure(release: BuiltRelease, { root, folder, size, ttlS }: Place & Setting): Promise<Round[]> {
+async function measure(release: BuiltRelease, { root, directory, size, ttlS }: Place & Setting): Promise<Round[]> {
   const addresses = Array.from({ length: size }, (_, index) => `127.0.1.${index + 1}`)
   const named = await startNamed({ zones: { 'bench.test': addresses.map((address) => `app ${ttlS} A ${address}`) } })
   const resolver = await startDnsdist({ backend: named, caches: true })
@@ -68,7 +68,7 @@ async function measure(release: BuiltRelease, { root, folder, size, ttlS }: Plac
     distribution: { beam: { mode: 'controller', cookie: COOKIE, port, boot: BOOT } },
     topologies: { web: { sources: [{ dns: { query: `${QUERY}.`, basename: 'app', server: resolver.server } }] } },
   }
-  await writeFile(join(folder, 'joins.json'), JSON.stringify(config))
+  await writeFile(join(directory, 'joins.json'), JSON.stringify(config))
 
   function start(address: string, env: Record<string, string> = {}): RunningRelease {
     const ERL_FLAGS = `-erl_epmd_port ${port} -kernel inet_dist_use_interface {${address.replaceAll('.', ',')}}`
@@ -77,7 +77,7 @@ async function measure(release: BuiltRelease, { root, folder, size, ttlS }: Plac
 
   const members = addresses.map((address) => start(address))
   await Promise.all(members.map((member) => timeOf(member, 'distribution')))
-  const controller = startNode(['dist/agent/cli.js', 'agent', '--config', join(folder, 'joins.json')], { root })
+  const controller = startNode(['dist/agent/cli.js', 'agent', '--config', join(directory, 'joins.json')], { root })
 
   /** When the last of the other members saw a node come up or go down. */
   async function seenByAll({ node }: RunningRelease, event: 'nodeup' | 'nodedown', after: number): Promise<number> {

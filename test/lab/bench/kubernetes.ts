@@ -29,7 +29,7 @@ const SLICES = '/apis/discovery.k8s.io/v1/namespaces'
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /**
@@ -39,12 +39,12 @@ interface Place {
 export async function kubernetesFigures(place: Place): Promise<(Figure | Skipped)[]> {
   const missing = missingPrograms('kube-apiserver', 'openssl')
   if (missing !== false) return [{ name: 'Kubernetes', skipped: missing }]
-  const plane = await createControlPlane(place.folder)
+  const plane = await createControlPlane(place.directory)
   try {
     await plane.start()
     const figures: Figure[] = []
     for (const size of [PER_SLICE, MOST]) {
-      const namespace = await createNamespace(plane, `bench-${size}`, place.folder)
+      const namespace = await createNamespace(plane, `bench-${size}`, place.directory)
       for (let first = 0; first < size; first += PER_SLICE) {
         await plane.call('POST', `${SLICES}/${namespace.name}/endpointslices`, sliceOf(first, first))
       }
@@ -145,10 +145,10 @@ async function watchBare({ url, ca }: ControlPlane, { name, inCluster }: Namespa
 async function memoryFigure(
   plane: ControlPlane,
   { name, inCluster }: Namespace,
-  { root, folder }: Place,
+  { root, directory }: Place,
 ): Promise<Figure> {
   await promisify(execFile)('npm', ['run', 'build', '--silent'], { cwd: root })
-  const nodes = join(folder, 'nodes')
+  const nodes = join(directory, 'nodes')
   await writeFile(nodes, Array.from({ length: MOST }, (_, host) => `app@${addressOf(host)}\n`).join(''))
   const [tokenFile, caFile] = ['token', 'ca.crt'].map((file) => join(inCluster.serviceAccount, file))
   const kubernetes = { service: 'app', namespace: name, server: plane.url, tokenFile, caFile }
@@ -157,7 +157,7 @@ async function memoryFigure(
     distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['cat', nodes] } },
     topologies: { web: { sources: [{ kubernetes }] } },
   }
-  const file = join(folder, 'endpoints.json')
+  const file = join(directory, 'endpoints.json')
   await writeFile(file, JSON.stringify(config))
   const programs = [
     ['dist/agent/cli.js', 'agent', '--config', file],

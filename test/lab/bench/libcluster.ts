@@ -18,13 +18,13 @@ const ROUNDS = 5
 export async function libclusterFigure(
   formOurs: (flags: readonly string[]) => Promise<void>,
 ): Promise<Figure | Skipped> {
-  const folder = process.env.LIBCLUSTER
-  if (folder === undefined) return { name: NAME, skipped: 'needs LIBCLUSTER=…/_build/prod/lib' }
+  const directory = process.env.LIBCLUSTER
+  if (directory === undefined) return { name: NAME, skipped: 'needs LIBCLUSTER=…/_build/prod/lib' }
   const missing = missingPrograms('erl', 'elixir')
   if (missing !== false) return { name: NAME, skipped: missing }
   const script = 'for app <- [:elixir, :logger], do: IO.puts(Application.app_dir(app, "ebin"))'
   const { stdout } = await promisify(execFile)('elixir', ['-e', script], { env: environmentOf(defaultRelease) })
-  const compiled = (await readdir(folder)).map((name) => join(folder, name, 'ebin'))
+  const compiled = (await readdir(directory)).map((name) => join(directory, name, 'ebin'))
   const paths = [...stdout.trim().split('\n'), ...compiled].flatMap((path) => ['-pa', path])
   // Elixir makes the input binary, and a peer reads lists.
   const elixir = [...paths, '-eval', '{ok, _} = application:ensure_all_started(logger), io:setopts([list]).']

@@ -11,12 +11,18 @@ const ROUNDS = 3
 const SETTLE_MS = 5_000
 
 /** The memory (VmRSS) of the built agent while idle, compared with an idle Node. Linux only: it reads /proc. */
-export async function memoryFigures({ root, folder }: { root: string; folder: string }): Promise<(Figure | Skipped)[]> {
+export async function memoryFigures({
+  root,
+  directory,
+}: {
+  root: string
+  directory: string
+}): Promise<(Figure | Skipped)[]> {
   const nothing = { connect: ['true'], disconnect: ['true'], list: ['true'] }
   const topologies = { web: { sources: [{ static: { nodes: ['bench@127.0.0.1'] } }] } }
   const plain = { node: 'bench@127.0.0.1', distribution: { exec: nothing }, topologies }
   async function agentOf(name: string, config: object): Promise<string[]> {
-    const file = join(folder, name)
+    const file = join(directory, name)
     await writeFile(file, JSON.stringify(config))
     return ['dist/agent/cli.js', 'agent', '--config', file]
   }

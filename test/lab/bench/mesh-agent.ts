@@ -33,7 +33,7 @@ export default {
 /** Starts the built command. It has the epmd of the nodes, and no node yet. */
 export async function startMeshAgent(
   epmdPort: number,
-  { root, folder }: { root: string; folder: string },
+  { root, directory }: { root: string; directory: string },
 ): Promise<MeshAgent> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -45,9 +45,9 @@ export async function startMeshAgent(
     topologies: { web: { sources: [{ './nodes.mjs': { port } }] } },
     agent: { listen },
   }
-  await writeFile(join(folder, 'nodes.mjs'), SOURCE)
-  await writeFile(join(folder, 'mesh.json'), JSON.stringify(config))
-  const child = startNode(['dist/agent/cli.js', 'agent', '--config', join(folder, 'mesh.json')], { root })
+  await writeFile(join(directory, 'nodes.mjs'), SOURCE)
+  await writeFile(join(directory, 'mesh.json'), JSON.stringify(config))
+  const child = startNode(['dist/agent/cli.js', 'agent', '--config', join(directory, 'mesh.json')], { root })
   const [socket] = (await Promise.race([once(server, 'connection'), lineOf(child, /^$/)])) as [Socket]
   socket.on('error', () => undefined)
   return {

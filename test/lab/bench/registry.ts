@@ -26,7 +26,7 @@ const WARMUP_WRITES = 20_000
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /**
@@ -87,12 +87,12 @@ function newRegistration(): string {
 }
 
 /** Two functions that share a PostgreSQL database. The floor is one function that has it alone. */
-async function sharedFigure({ root, folder }: Place): Promise<Figure | Skipped> {
+async function sharedFigure({ root, directory }: Place): Promise<Figure | Skipped> {
   const name = `${NAME} at two functions with one PostgreSQL database`
   const missing = missingPrograms('postgres')
   if (missing !== false) return { name, skipped: missing }
   const database = await startPostgres()
-  const config = join(folder, 'shared.json')
+  const config = join(directory, 'shared.json')
   const measured: number[] = []
   try {
     for (const count of [1, 2]) {
@@ -124,8 +124,8 @@ async function sharedFigure({ root, folder }: Place): Promise<Figure | Skipped> 
   }
 }
 
-async function nodeFigure({ root, folder }: Place): Promise<Figure> {
-  const config = join(folder, 'registry.json')
+async function nodeFigure({ root, directory }: Place): Promise<Figure> {
+  const config = join(directory, 'registry.json')
   await writeFile(config, configOf({ store: 'memory' }))
   const served = await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
   const started = [served]

@@ -16,15 +16,15 @@ const MESHES = 5
 
 interface Place {
   readonly root: string
-  readonly folder: string
+  readonly directory: string
 }
 
 /** The cost of an installed agent: until its first plan, until it is connected to all nodes, while idle, and to leave. */
 export async function startFigures(place: Place): Promise<(Figure | Skipped)[]> {
-  const { root, folder } = place
+  const { root, directory } = place
   await promisify(execFile)('npm', ['run', 'build', '--silent'], { cwd: root })
   const [port] = await freePorts(1)
-  const config = join(folder, 'start.yaml')
+  const config = join(directory, 'start.yaml')
   // There is no other node, so that only the agent is measured.
   await writeFile(
     config,
@@ -85,10 +85,10 @@ function startAgent(config: string, { root, says }: { root: string; says: string
   })
 }
 
-async function binaryFigures({ root, folder }: Place, floor: () => unknown): Promise<(Figure | Skipped)[]> {
+async function binaryFigures({ root, directory }: Place, floor: () => unknown): Promise<(Figure | Skipped)[]> {
   const name = 'the single executable: --version'
   if (process.platform !== 'linux') return [{ name, skipped: 'is made on Linux only' }]
-  const file = join(folder, 'rollcall')
+  const file = join(directory, 'rollcall')
   await run(process.execPath, ['scripts/binary.ts', file], root)
   const { size } = await stat(file)
   const times = await compareMs(() => run(file, ['--version'], root), floor, RUNS)
@@ -96,8 +96,8 @@ async function binaryFigures({ root, folder }: Place, floor: () => unknown): Pro
 }
 
 /** The CPU time of the process that a preStop hook starts. In a pod it gets only a small share of a core. */
-async function leaveFigure(config: string, { root, folder }: Place): Promise<Figure> {
-  const meter = join(folder, 'meter.cjs')
+async function leaveFigure(config: string, { root, directory }: Place): Promise<Figure> {
+  const meter = join(directory, 'meter.cjs')
   await writeFile(
     meter,
     `process.on('exit', () => require('node:fs').writeSync(2, JSON.stringify(process.cpuUsage())))`,
@@ -147,11 +147,11 @@ async function meshFigure(place: Place): Promise<Figure | Skipped> {
   return { name, subject: formatMs(subjectMs), floor: formatMs(floorMs), value: subjectMs / floorMs, unit: 'x', aim }
 }
 
-async function formMesh({ root, folder }: Place): Promise<void> {
+async function formMesh({ root, directory }: Place): Promise<void> {
   await withNodes([], async ({ names, epmd, peers }) => {
     const agents: ChildProcess[] = []
     for (const node of names) {
-      const config = join(folder, `${node}.json`)
+      const config = join(directory, `${node}.json`)
       const distribution = { beam: { cookie: 'bench', epmd: { port: epmd.port } } }
       await writeFile(
         config,

@@ -32,14 +32,14 @@ const REQUIRE = "import { createRequire } from 'node:module'; const require = cr
  */
 export async function startWorkerd(
   workers: readonly Worker[],
-  { root, folder }: { root: string; folder: string },
+  { root, directory }: { root: string; directory: string },
 ): Promise<Workerd> {
-  const kept = join(folder, 'kept')
+  const kept = join(directory, 'kept')
   await mkdir(kept, { recursive: true })
   const bundled = { ...WORKER_BUNDLE, write: true, banner: { js: REQUIRE } }
   for (const { name, entry } of workers) {
     const entryPoints = entry === undefined ? WORKER_BUNDLE.entryPoints : [entry]
-    await build({ ...bundled, entryPoints, outfile: join(folder, `${name}.mjs`) })
+    await build({ ...bundled, entryPoints, outfile: join(directory, `${name}.mjs`) })
   }
   const deployed = await readFile(join(root, 'wrangler.toml'), 'utf8')
   const [, date = ''] = /^compatibility_date = "(.+)"$/m.exec(deployed) ?? []
@@ -51,7 +51,7 @@ export async function startWorkerd(
   const sockets = workers.map(
     ({ name }) => `(name = "${name}", address = "127.0.0.1:0", http = (), service = "${name}")`,
   )
-  const file = join(folder, `${workers.map(({ name }) => name).join('-')}.capnp`)
+  const file = join(directory, `${workers.map(({ name }) => name).join('-')}.capnp`)
   await writeFile(
     file,
     `using Workerd = import "/workerd/workerd.capnp";

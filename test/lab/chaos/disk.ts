@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 /** A separate small disk: a tmpfs. */
 export interface Disk {
-  readonly folder: string
+  readonly directory: string
   fill(): Promise<void>
   free(): Promise<void>
   /** Removes the disk with all its files. */
@@ -17,22 +17,22 @@ const SIZE_BYTES = 2 * 1024 * 1024
 const PAGE_BYTES = 4_096
 
 /**
- * Mounts a disk at `folder`. Call it before the programs start that use it, because each has its own mounts. The disk is removed when this
+ * Mounts a disk at `directory`. Call it before the programs start that use it, because each has its own mounts. The disk is removed when this
  * process ends, at the latest.
  */
-export async function mountDisk(folder: string): Promise<Disk> {
-  await mkdir(folder)
-  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${SIZE_BYTES}`, 'rollcall-chaos', folder])
-  const filler = join(folder, 'filler')
+export async function mountDisk(directory: string): Promise<Disk> {
+  await mkdir(directory)
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${SIZE_BYTES}`, 'rollcall-chaos', directory])
+  const filler = join(directory, 'filler')
   function remove(): void {
     process.off('exit', remove)
     // Lazily, because the mounts of a killed process disappear a moment later.
-    execFileSync('umount', ['--lazy', folder])
-    rmSync(folder, { recursive: true })
+    execFileSync('umount', ['--lazy', directory])
+    rmSync(directory, { recursive: true })
   }
   process.once('exit', remove)
   return {
-    folder,
+    directory,
     async fill() {
       const file = await open(filler, 'w')
       try {

@@ -38,9 +38,9 @@ export async function createHostedMesh(counts: { erlang: number; members: number
   // Each started process adds a listener that ends it with this one.
   process.setMaxListeners(0)
   const network = createNetwork(count + 2)
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-chaos-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-chaos-'))
   const ends: (() => Promise<unknown>)[] = []
-  const removeFolder = () => rmSync(folder, { recursive: true, force: true })
+  const removeFolder = () => rmSync(directory, { recursive: true, force: true })
   let disk: Disk | undefined
   async function end(): Promise<void> {
     await Promise.all(ends.map((stop) => stop()))
@@ -51,10 +51,10 @@ export async function createHostedMesh(counts: { erlang: number; members: number
   }
 
   try {
-    disk = await mountDisk(join(folder, 'disk'))
+    disk = await mountDisk(join(directory, 'disk'))
     // Registered after the disk in this directory, which must be removed first.
     process.once('exit', removeFolder)
-    const states = disk.folder
+    const states = disk.directory
     const hosts = network.hosts.slice(0, count)
     const [dnsHost, functionHost] = network.hosts.slice(count)
     if (dnsHost === undefined || functionHost === undefined) throw new Error('expected two more hosts')
@@ -63,7 +63,7 @@ export async function createHostedMesh(counts: { erlang: number; members: number
     ends.push(() => named.stop())
     const dns = { dns: { query: `${BASENAME}.${ZONE}.`, types: ['A'], server: named.server, timeout: '2s' } }
     const token = randomBytes(32).toString('base64url')
-    const served = await serve({ host: functionHost, folder, dns, token })
+    const served = await serve({ host: functionHost, directory, dns, token })
     ends.push(() => served.kill())
     const url = `http://${functionHost.address}:${FUNCTION_PORT}`
     const viaFunction = { function: { url, token, timeout: '2s' } }
@@ -72,7 +72,7 @@ export async function createHostedMesh(counts: { erlang: number; members: number
         const sources = sourcesOf(index, { dns, viaFunction })
         const state = join(states, host.address)
         const start = index < counts.erlang ? startErlang : startMember
-        const node = await start({ host, folder, sources, state })
+        const node = await start({ host, directory, sources, state })
         ends.push(() => node.end())
         return node
       }),
@@ -86,13 +86,13 @@ export async function createHostedMesh(counts: { erlang: number; members: number
 
 interface ServeOptions {
   readonly host: Host
-  readonly folder: string
+  readonly directory: string
   readonly dns: { readonly dns: object }
   readonly token: string
 }
 
-async function serve({ host, folder, dns, token }: ServeOptions): Promise<HostedMesh['function']> {
-  const file = join(folder, 'function.json')
+async function serve({ host, directory, dns, token }: ServeOptions): Promise<HostedMesh['function']> {
+  const file = join(directory, 'function.json')
   const sha256 = createHash('sha256').update(token).digest('hex')
   const config = {
     topologies: {

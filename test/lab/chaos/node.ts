@@ -60,7 +60,7 @@ export interface ChaosNode {
 
 export interface NodeOptions {
   readonly host: Host
-  readonly folder: string
+  readonly directory: string
   readonly sources: readonly object[]
   /** The path of the agent's state file. */
   readonly state: string
@@ -95,9 +95,9 @@ export async function isRegistered({ enter }: Host): Promise<boolean> {
 /** Writes the config of the node's agent. Returns its path. */
 export async function writeConfig(
   mode: 'sidecar' | 'member',
-  { host, folder, sources, state }: NodeOptions,
+  { host, directory, sources, state }: NodeOptions,
 ): Promise<string> {
-  const file = join(folder, `${host.address}.json`)
+  const file = join(directory, `${host.address}.json`)
   const config = {
     node: nodeOn(host),
     distribution: { beam: { mode, cookie: COOKIE } },

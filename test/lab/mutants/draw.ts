@@ -21,7 +21,7 @@ export interface DrawOptions {
   /** Only functions that have changed since this commit. */
   readonly since?: string | undefined
   /** Only files whose path begins like this. */
-  readonly folder?: string
+  readonly directory?: string
   /** Only faults whose line contains this text. */
   readonly match?: string | undefined
 }
@@ -29,10 +29,10 @@ export interface DrawOptions {
 const FILES = '{core,cli,agent,clients,sources,functions,beam,runtime}/**/*.ts'
 
 /** Draws faults from the code as it is now. The same code and seed give the same faults. */
-export function draw(root: string, { count, seed, since, match = '', folder = '' }: DrawOptions): Drawn[] {
+export function draw(root: string, { count, seed, since, match = '', directory = '' }: DrawOptions): Drawn[] {
   const changed = since === undefined ? undefined : changedFiles(root, since)
   const found = globSync(FILES, { cwd: root }).flatMap((file) => {
-    if (!file.startsWith(folder) || changed?.has(file) === false) return []
+    if (!file.startsWith(directory) || changed?.has(file) === false) return []
     const text = readFileSync(join(root, file), 'utf8')
     const before = since === undefined ? new Set<string>() : functionsIn(file, textAt(root, since, file))
     const faults = faultsOf(file, text).filter(({ around }) => !before.has(around))

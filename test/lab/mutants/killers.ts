@@ -32,19 +32,19 @@ export const SIMULATOR: readonly Killer[] = [
 ].map((file) => ({ file, cpuSeconds: 600 }))
 
 /**
- * Runs the tests of one file in the copy at `folder` until the first failure. The limit counts CPU time, so an endless loop is one on a busy
+ * Runs the tests of one file in the copy at `directory` until the first failure. The limit counts CPU time, so an endless loop is one on a busy
  * machine too, and only that.
  */
 export async function runKiller(
   { file, cpuSeconds }: Killer,
-  { folder, signal, env = process.env }: { folder: string; signal: AbortSignal; env?: NodeJS.ProcessEnv },
+  { directory, signal, env = process.env }: { directory: string; signal: AbortSignal; env?: NodeJS.ProcessEnv },
 ): Promise<Outcome> {
   // With --test --test-isolation=none, a file would pass that throws after its first test.
   const flags = ['--import=./test/lab/mutants/fail-fast.ts', '--test-force-exit']
   const tests = [process.execPath, ...flags, '--test-reporter=./test/lab/mutants/first-failure.ts', file]
   const command = file === COMPILER.file ? ['node_modules/.bin/tsc'] : tests
   const child = spawn('sh', ['-c', 'ulimit -t "$0" && exec "$@"', String(cpuSeconds), ...command], {
-    cwd: folder,
+    cwd: directory,
     env,
     // The last one is for the names of the tests that begin.
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],

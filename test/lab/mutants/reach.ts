@@ -45,19 +45,19 @@ const CACHE = join(ROOT, 'node_modules/.cache/rollcall-reach-by-process')
  */
 export async function measureReach(
   part: keyof typeof PARTS,
-  { folder, signal, log }: { folder: string; signal: AbortSignal; log: (line: string) => void },
+  { directory, signal, log }: { directory: string; signal: AbortSignal; log: (line: string) => void },
 ): Promise<Reach[]> {
   await mkdir(CACHE, { recursive: true })
   const reaches: Reach[] = []
-  const tests = globSync(PARTS[part], { cwd: folder }).toSorted()
+  const tests = globSync(PARTS[part], { cwd: directory }).toSorted()
   for (const test of tests) {
     const cached = join(CACHE, `${test.replaceAll('/', '-')}.json`)
     const before = await readFile(cached, 'utf8').then(
       (text) => JSON.parse(text) as Reach,
       () => undefined,
     )
-    const isFresh = before !== undefined && (await isUnchanged(before, folder))
-    const reach = isFresh ? before : await runWithCoverage(test, folder, signal)
+    const isFresh = before !== undefined && (await isUnchanged(before, directory))
+    const reach = isFresh ? before : await runWithCoverage(test, directory, signal)
     if (!isFresh) {
       log(`${test}: ${reach.cpuSeconds.toFixed(1)} s`)
       await writeFile(cached, JSON.stringify(reach))
@@ -77,9 +77,9 @@ export function reaches({ files }: Reach, file: string, position: number): boole
   })
 }
 
-async function isUnchanged({ files }: Reach, folder: string): Promise<boolean> {
+async function isUnchanged({ files }: Reach, directory: string): Promise<boolean> {
   const pairs = await Promise.all(
-    Object.entries(files).map(async ([file, { hash }]) => [hash, await hashOf(join(folder, file))]),
+    Object.entries(files).map(async ([file, { hash }]) => [hash, await hashOf(join(directory, file))]),
   )
   return pairs.every(([before, now]) => before === now)
 }
@@ -89,11 +89,11 @@ async function hashOf(path: string): Promise<string> {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
-async function runWithCoverage(test: string, folder: string, signal: AbortSignal): Promise<Reach> {
+async function runWithCoverage(test: string, directory: string, signal: AbortSignal): Promise<Reach> {
   const coverage = await mkdtemp(join(tmpdir(), 'rollcall-coverage-'))
   try {
     const env = { ...process.env, NODE_V8_COVERAGE: coverage, NODE_COMPILE_CACHE: '' }
-    const outcome = await runKiller({ file: test, cpuSeconds: 600 }, { folder, signal, env })
+    const outcome = await runKiller({ file: test, cpuSeconds: 600 }, { directory, signal, env })
     if (outcome.kind !== 'passed') {
       throw new Error(`expected tests that pass without a fault, got ${outcome.file}: ${outcome.test}`)
     }
@@ -101,8 +101,8 @@ async function runWithCoverage(test: string, folder: string, signal: AbortSignal
     for (const name of await readdir(coverage)) {
       const { result } = JSON.parse(await readFile(join(coverage, name), 'utf8')) as V8Coverage
       for (const { url, functions } of result) {
-        const file = url.startsWith('file:') ? fileURLToPath(url).slice(folder.length + 1) : ''
-        if (!url.startsWith(`file://${folder}/`) || file.startsWith('node_modules/')) continue
+        const file = url.startsWith('file:') ? fileURLToPath(url).slice(directory.length + 1) : ''
+        if (!url.startsWith(`file://${directory}/`) || file.startsWith('node_modules/')) continue
         const found = functions.flatMap((called) => called.ranges)
         const ranges = found.map(
           ({ startOffset, endOffset, count }): Range => [startOffset, endOffset, count > 0 ? 1 : 0],
@@ -115,7 +115,7 @@ async function runWithCoverage(test: string, folder: string, signal: AbortSignal
     const files = await Promise.all(
       [...processes].map(async ([file, known]) => [
         file,
-        { hash: await hashOf(join(folder, file)), processes: [...known.values()] },
+        { hash: await hashOf(join(directory, file)), processes: [...known.values()] },
       ]),
     )
     return { test, cpuSeconds: outcome.cpuSeconds, files: Object.fromEntries(files) }

@@ -60,7 +60,7 @@ function readArguments() {
 
 /** The drawn faults, each with the tests that run the changed code, the quickest first. */
 async function drawnTasks(drawn: readonly Drawn[], part: keyof typeof PARTS, signal: AbortSignal) {
-  const reach = await withCopy((folder) => measureReach(part, { folder, signal, log: say }))
+  const reach = await withCopy((directory) => measureReach(part, { directory, signal, log: say }))
   reach.sort((a, b) => a.cpuSeconds - b.cpuSeconds)
   return drawn.map((fault) => {
     const able = reach.filter((test) => fault.uses.some((use) => reaches(test, fault.file, use)))
@@ -143,8 +143,8 @@ async function main(): Promise<void> {
     }
     if (part !== 'bounds') {
       const known = new Set(accepted.map(({ wrong }) => wrong))
-      const folder = part === 'core' ? 'core/' : ''
-      const drawn = draw(ROOT, { count, seed, since, match, folder }).filter(({ wrong }) => !known.has(wrong))
+      const directory = part === 'core' ? 'core/' : ''
+      const drawn = draw(ROOT, { count, seed, since, match, directory }).filter(({ wrong }) => !known.has(wrong))
       const results = await judgeDrawn(drawn, { jobs, signal, until: performance.now() + minutes * 60_000 })
       verdicts.push(report('drawn', results, { of: drawn.length, share: FOUND_SHARE }))
     }

@@ -28,14 +28,14 @@ export interface Result<T extends Task> {
 }
 
 /** Calls `use` with a copy of the checkout, so that edits in the checkout change nothing, and removes the copy. */
-export async function withCopy<T>(use: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-mutants-'))
+export async function withCopy<T>(use: (directory: string) => Promise<T>): Promise<T> {
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-mutants-'))
   try {
-    await cp(ROOT, folder, { recursive: true, filter: (source) => !LEFT_OUT.has(basename(source)) })
-    for (const name of ['node_modules', 'test/node_modules']) await symlink(join(ROOT, name), join(folder, name))
-    return await use(folder)
+    await cp(ROOT, directory, { recursive: true, filter: (source) => !LEFT_OUT.has(basename(source)) })
+    for (const name of ['node_modules', 'test/node_modules']) await symlink(join(ROOT, name), join(directory, name))
+    return await use(directory)
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }
 
@@ -49,23 +49,23 @@ export async function judgeAll<T extends Task>(
   const results: Result<T>[] = []
   // A test that found a fault in a file is the first to look for the next one there.
   const finds = new Map<string, number>()
-  async function outcomeOf({ file, killers }: T, folder: string): Promise<Verdict> {
+  async function outcomeOf({ file, killers }: T, directory: string): Promise<Verdict> {
     const findsOf = (killer: Killer) => finds.get(`${file} ${killer.file}`) ?? 0
     for (const killer of killers.toSorted((a, b) => findsOf(b) - findsOf(a))) {
-      const outcome = await runKiller(killer, { folder, signal })
+      const outcome = await runKiller(killer, { directory, signal })
       if (outcome.kind === 'passed') continue
       finds.set(`${file} ${killer.file}`, findsOf(killer) + 1)
       return outcome
     }
     return { kind: 'survived' }
   }
-  async function work(folder: string): Promise<void> {
+  async function work(directory: string): Promise<void> {
     for (let task = waiting.shift(); task !== undefined && performance.now() < until; task = waiting.shift()) {
-      const path = join(folder, task.file)
+      const path = join(directory, task.file)
       const sound = await readFile(path, 'utf8')
       const begun = performance.now()
       await writeFile(path, task.faulty)
-      const outcome = await outcomeOf(task, folder)
+      const outcome = await outcomeOf(task, directory)
       await writeFile(path, sound)
       const result = { task, outcome, seconds: (performance.now() - begun) / 1_000 }
       results.push(result)

@@ -34,8 +34,8 @@ export interface Host {
   readonly name: string
   readonly program: string
   readonly form: Form
-  /** The arguments to run `file`. The runtime may write to `folder`. */
-  readonly run: (file: string, folder: string) => readonly string[]
+  /** The arguments to run `file`. The runtime may write to `directory`. */
+  readonly run: (file: string, directory: string) => readonly string[]
   /** Whether to skip it: `false`, or a line that says what to install. */
   readonly missing: string | false
 }
@@ -53,7 +53,7 @@ export function hosts(): readonly Host[] {
       name: 'Chromium',
       program: 'chromium',
       form: 'page',
-      run: (file, folder) => [...CHROMIUM, `--user-data-dir=${folder}/chromium`, `file://${file}`],
+      run: (file, directory) => [...CHROMIUM, `--user-data-dir=${directory}/chromium`, `file://${file}`],
       missing: missingPrograms('chromium'),
     },
   ]

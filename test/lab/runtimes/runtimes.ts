@@ -36,15 +36,15 @@ async function main(): Promise<number> {
   const files = globSync(FILES, { cwd: ROOT }).map((file) => join(ROOT, file))
   const all = hosts()
   const present = all.filter(({ missing }) => missing === false)
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-runtimes-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-runtimes-'))
   try {
     const bundles = new Map<Form, string>()
     for (const form of new Set(present.map((host) => host.form))) {
-      bundles.set(form, await bundle(form, files.toSorted(), folder))
+      bundles.set(form, await bundle(form, files.toSorted(), directory))
     }
     const results = await allResults([
       () => runOnNodeTest(files),
-      ...present.map((host) => () => runOn(host, bundles.get(host.form) ?? '', folder)),
+      ...present.map((host) => () => runOn(host, bundles.get(host.form) ?? '', directory)),
     ])
     // The first result is that of node:test.
     const expected = results[0]?.outcomes.map(({ name }) => name) ?? []
@@ -54,7 +54,7 @@ async function main(): Promise<number> {
     for (const fault of faults) console.log(`\n${fault}`)
     return faults.length === 0 ? 0 : 1
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }
 
@@ -75,16 +75,22 @@ async function runOnNodeTest(files: readonly string[]): Promise<Result> {
   return { name: 'node:test', version: process.versions.node, outcomes, ms: performance.now() - start }
 }
 
-async function runOn({ name, program, run }: Host, file: string, folder: string): Promise<Result> {
+async function runOn({ name, program, run }: Host, file: string, directory: string): Promise<Result> {
   // A separate home directory, so that caches and settings do not affect other runs.
-  const env = { PATH: process.env['PATH'], HOME: folder, DENO_NO_UPDATE_CHECK: '1', NO_COLOR: '1' }
-  const options = { env, cwd: folder, timeout: LIMIT_MS, killSignal: 'SIGKILL', maxBuffer: MAX_OUTPUT_BYTES } as const
+  const env = { PATH: process.env['PATH'], HOME: directory, DENO_NO_UPDATE_CHECK: '1', NO_COLOR: '1' }
+  const options = {
+    env,
+    cwd: directory,
+    timeout: LIMIT_MS,
+    killSignal: 'SIGKILL',
+    maxBuffer: MAX_OUTPUT_BYTES,
+  } as const
   let version = '?'
   let start = performance.now()
   try {
     version = /\d+[\d.-]*\d/.exec((await execute(program, ['--version'], options)).stdout)?.[0] ?? version
     start = performance.now()
-    const { stdout, stderr } = await execute(program, run(file, folder), options)
+    const { stdout, stderr } = await execute(program, run(file, directory), options)
     const ms = performance.now() - start
     const [, encoded] = new RegExp(`${MARK}([^\\s<]+)`).exec(stdout) ?? []
     if (encoded !== undefined) return { name, version, outcomes: JSON.parse(decodeURIComponent(encoded)), ms }

@@ -10,7 +10,7 @@ import { freePort } from '../../support/free-ports.ts'
 
 export interface ScheduledSettings {
   /** The directory with the bundle, `worker.js`. */
-  readonly folder: string
+  readonly directory: string
   readonly date: string
   readonly flags: readonly string[]
   readonly vars: Readonly<Record<string, string>>
@@ -37,7 +37,7 @@ const CRON = `export default { fetch: async (_, { WORKER }) => new Response((awa
 /** Starts workerd for one test. */
 export async function startScheduledWorker(t: TestContext, settings: ScheduledSettings): Promise<ScheduledWorker> {
   const port = await freePort()
-  const file = join(settings.folder, `${port}.capnp`)
+  const file = join(settings.directory, `${port}.capnp`)
   await writeFile(file, configOf(settings, port))
   const child = spawn(WORKERD, ['serve', '--experimental', '--verbose', '--control-fd=1', file])
   const exited = once(child, 'exit')

@@ -34,7 +34,7 @@ after(() => installed?.remove())
 describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the package, in workerd', {
   skip: noErlang || installed?.missing,
 }, () => {
-  const project = join(installed?.folder ?? '', 'project')
+  const project = join(installed?.directory ?? '', 'project')
   let settings: ReturnType<typeof readSettings>
 
   before(async () => {
@@ -78,7 +78,7 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const config = JSON.parse(settings.vars.ROLLCALL_CONFIG.replaceAll('@10.0.0.', '@127.0.0.'))
     if (source !== undefined) config.topologies.web.sources = [source]
     const worker = await startScheduledWorker(t, {
-      folder: join(project, 'out'),
+      directory: join(project, 'out'),
       date: settings.compatibility_date,
       flags: settings.compatibility_flags,
       vars: { ROLLCALL_CONFIG: JSON.stringify(config), RELEASE_COOKIE: COOKIE },

@@ -62,9 +62,9 @@ export const RUNNING = [1, 2, 3, 4]
 /** Starts the DNS servers and their caches, then each node with its agent. */
 export async function startCachedMesh(options: CachedMeshOptions): Promise<CachedMesh> {
   const { net, ttlMs, intervalMs, policy = {}, shared = false, seed } = options
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-cached-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-cached-'))
   const port = await freePort()
-  const ending: (() => Promise<void>)[] = [() => rm(folder, { recursive: true, force: true })]
+  const ending: (() => Promise<void>)[] = [() => rm(directory, { recursive: true, force: true })]
   const [origins, servers]: [Samples[], string[]] = [[], []]
   const [peers, agents] = [new Map<number, Peer>(), new Map<number, Agent>()]
   // A suspicion lasts for ten TTLs, and a removal takes four.
@@ -101,9 +101,9 @@ export async function startCachedMesh(options: CachedMeshOptions): Promise<Cache
       agent: { listen },
       log: { level: 'debug' },
     }
-    const file = join(folder, `${last}.json`)
+    const file = join(directory, `${last}.json`)
     await writeFile(file, JSON.stringify(config))
-    const run = startCli(['agent', '--config', file], { cwd: folder })
+    const run = startCli(['agent', '--config', file], { cwd: directory })
     let log = ''
     run.child.stderr?.on('data', (chunk: string) => (log += chunk))
     agents.set(last, {

@@ -46,15 +46,15 @@ const LOOPBACK = { address: '127.0.0.1', enter: [] }
 
 /** Starts named and waits until it has loaded its zones. If it ends before that, the error contains its log. */
 export async function startNamed({ zones, config = '', host = LOOPBACK, port: wanted }: NamedOptions): Promise<Named> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-named-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-named-'))
   const { address, enter } = host
   const port = wanted ?? (await freePort())
-  const configFile = join(folder, 'named.conf')
+  const configFile = join(directory, 'named.conf')
   const broken = new Set<string>()
   for (const [origin, records] of Object.entries(zones)) {
-    await writeFile(join(folder, origin), zoneText(origin, records))
+    await writeFile(join(directory, origin), zoneText(origin, records))
   }
-  await writeFile(configFile, configText({ folder, address, port, origins: Object.keys(zones), broken, config }))
+  await writeFile(configFile, configText({ directory, address, port, origins: Object.keys(zones), broken, config }))
 
   const child = start('named', ['-g', '-c', configFile, '-n', '1'], enter)
   const log = collect(child)
@@ -64,12 +64,12 @@ export async function startNamed({ zones, config = '', host = LOOPBACK, port: wa
     if (log().includes('not loaded due to errors')) throw new Error(`expected sound zones, got: ${log()}`)
   } catch (error) {
     await end(child)
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
     throw error
   }
 
   async function reload(): Promise<void> {
-    await writeFile(configFile, configText({ folder, address, port, origins: Object.keys(zones), broken, config }))
+    await writeFile(configFile, configText({ directory, address, port, origins: Object.keys(zones), broken, config }))
     const done = logged(child, / all zones loaded$/m)
     child.kill('SIGHUP')
     await done
@@ -105,7 +105,7 @@ export async function startNamed({ zones, config = '', host = LOOPBACK, port: wa
     async stop() {
       child.kill('SIGCONT')
       await end(child)
-      await rm(folder, { recursive: true, force: true })
+      await rm(directory, { recursive: true, force: true })
     },
   }
 }
@@ -127,9 +127,9 @@ export async function startDnsdist({
   backend: { address: string; port: number }
   caches?: boolean
 }): Promise<Dnsdist> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-dnsdist-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-dnsdist-'))
   const [port, httpPort] = [await freePort(), await freePort()]
-  const file = join(folder, 'dnsdist.conf')
+  const file = join(directory, 'dnsdist.conf')
   await writeFile(
     file,
     // Without the empty suffix, dnsdist asks the servers of its maker about its own version.
@@ -144,7 +144,7 @@ ${caches ? 'getPool(""):setCache(newPacketCache(100))' : ''}
   const child = start('dnsdist', ['--supervised', '--disable-syslog', '-C', file])
   const stop = async () => {
     await end(child)
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
   try {
     await logged(child, /Marking downstream|dnsdist .* comes with/)
@@ -168,7 +168,7 @@ function zoneText(origin: string, records: readonly string[]): string {
 }
 
 interface ConfigText {
-  folder: string
+  directory: string
   address: string
   port: number
   origins: readonly string[]
@@ -176,15 +176,15 @@ interface ConfigText {
   config: string
 }
 
-function configText({ folder, address, port, origins, broken, config }: ConfigText): string {
+function configText({ directory, address, port, origins, broken, config }: ConfigText): string {
   const zone = (origin: string) =>
     broken.has(origin)
       ? `zone "${origin}" { type secondary; primaries port 1 { 127.0.0.1; }; };`
-      : `zone "${origin}" { type primary; file "${join(folder, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
+      : `zone "${origin}" { type primary; file "${join(directory, origin)}"; allow-update { 127.0.0.0/8; ${address}; }; };`
   const [own, other] = isIPv6(address) ? ['listen-on-v6', 'listen-on'] : ['listen-on', 'listen-on-v6']
   return `options {
-  directory "${folder}"; pid-file "${folder}/named.pid"; session-keyfile "${folder}/session.key";
-  managed-keys-directory "${folder}"; ${own} port ${port} { ${address}; }; ${other} { none; };
+  directory "${directory}"; pid-file "${directory}/named.pid"; session-keyfile "${directory}/session.key";
+  managed-keys-directory "${directory}"; ${own} port ${port} { ${address}; }; ${other} { none; };
   recursion no; dnssec-validation no; notify no; empty-zones-enable no; max-udp-size 1232;
   max-records-per-type 0;
 };

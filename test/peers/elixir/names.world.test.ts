@@ -65,21 +65,21 @@ interface Machine {
   readonly search?: string
 }
 
-async function writeAll(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+async function writeAll(directory: string, files: Readonly<Record<string, string>>): Promise<void> {
   for (const [path, text] of Object.entries(files)) {
-    await mkdir(dirname(join(folder, path)), { recursive: true })
-    await writeFile(join(folder, path), text)
+    await mkdir(dirname(join(directory, path)), { recursive: true })
+    await writeFile(join(directory, path), text)
   }
 }
 
 /** Runs `init` in a project and builds its release. Creates three hosts with an epmd each, and one for DNS and the controller. */
 async function openSite(t: TestContext, project: Readonly<Record<string, string>>, family: 4 | 6 = 4) {
   const temporary = await temporaryDirectory()
-  const folder = temporary.path
-  await writeAll(folder, { 'mix.exs': 'def project, do: [app: :app]', ...project })
+  const directory = temporary.path
+  await writeAll(directory, { 'mix.exs': 'def project, do: [app: :app]', ...project })
   const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-  const { files } = await generateInitFiles(undefined, { directory: folder, env: {}, pack })
-  await writeAll(folder, files)
+  const { files } = await generateInitFiles(undefined, { directory, env: {}, pack })
+  await writeAll(directory, files)
   const config = Object.keys(files).find((path) => path.endsWith('rollcall.yaml')) ?? assert.fail()
 
   const release = await buildRelease(APP, [], project['rel/env.sh.eex'])
@@ -93,14 +93,14 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
   let log = ''
 
   async function enter({ host, hostname, search = 'invalid' }: Machine): Promise<string[]> {
-    const resolvConf = join(folder, `resolv.${hostname}`)
+    const resolvConf = join(directory, `resolv.${hostname}`)
     await writeFile(resolvConf, `search ${search}\nnameserver ${own.address}\n`)
     const named = ['unshare', '--uts', 'sh', '-c', 'echo "$0" > /proc/sys/kernel/hostname && exec "$@"', hostname]
     return [...withResolvConf(host.enter, resolvConf), ...named]
   }
 
   return {
-    folder,
+    directory,
     own,
     hosts,
 
@@ -118,7 +118,7 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
     /** `within` is a wrapper command that runs the controller. */
     async startController(hostname: string, env: Record<string, string>, within: readonly string[] = []) {
       const [first, ...rest] = [...(await enter({ host: own, hostname })), ...within, process.execPath, CLI]
-      const { child } = startCli(['agent', '--config', config], { cwd: folder, env, program: [first, ...rest] })
+      const { child } = startCli(['agent', '--config', config], { cwd: directory, env, program: [first, ...rest] })
       for (const output of [child.stdout, child.stderr]) output?.on('data', (chunk) => (log += chunk))
     },
 
@@ -202,7 +202,7 @@ describe('the files that init generates connect unmodified releases', {
     )
 
     // The volumes of the controller's pod. The mounts disappear when the program exits.
-    const run = join(site.folder, 'run')
+    const run = join(site.directory, 'run')
     await writeAll(run, { 'secrets/erlang/cookie': COOKIE })
     await cp(space.inCluster.serviceAccount, join(run, 'secrets/kubernetes.io/serviceaccount'), { recursive: true })
     const mount = 'mount --bind "$0" /run && mount -t tmpfs none /var/lib && mkdir /var/lib/rollcall && exec "$@"'

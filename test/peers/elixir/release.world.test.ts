@@ -26,19 +26,19 @@ test('each Elixir release is listed exactly once, even while an rpc command runs
   timeout: 900_000,
 }, async (t) => {
   const epmd = await startEpmd()
-  const folder = await temporaryDirectory({ 'mix.exs': MIX })
+  const directory = await temporaryDirectory({ 'mix.exs': MIX })
   const children: ChildProcess[] = []
   t.after(async () => {
     await Promise.all(children.map(end))
     await epmd.stop()
-    await folder.remove()
+    await directory.remove()
   })
 
   /** Builds a release and starts it, with a sidecar that has the same environment. */
   async function start(otp: string) {
-    const path = join(folder.path, otp)
-    const env = { ...environmentOf(otp), MIX_ENV: 'prod', MIX_HOME: folder.path, MIX_BUILD_PATH: `${path}-build` }
-    await promisify(execFile)('mix', ['release', '--path', path], { cwd: folder.path, env })
+    const path = join(directory.path, otp)
+    const env = { ...environmentOf(otp), MIX_ENV: 'prod', MIX_HOME: directory.path, MIX_BUILD_PATH: `${path}-build` }
+    await promisify(execFile)('mix', ['release', '--path', path], { cwd: directory.path, env })
     const release = {
       RELEASE_NODE: `otp${otp}@127.0.0.1`,
       RELEASE_COOKIE: 'release',
@@ -62,7 +62,7 @@ test('each Elixir release is listed exactly once, even while an rpc command runs
       agent: { listen },
     }
     await writeFile(`${path}.json`, JSON.stringify(config))
-    const agent = startCli(['agent', '--config', `${path}.json`], { cwd: folder.path, env: release })
+    const agent = startCli(['agent', '--config', `${path}.json`], { cwd: directory.path, env: release })
     await agent.says(/"url":"http:/)
     return { run, plan: async () => (await (await fetch(`http://${listen}/v1/plan`)).json()) as Plan }
   }

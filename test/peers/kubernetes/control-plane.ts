@@ -50,11 +50,11 @@ rules:
  * kube-controller-manager to run.
  */
 export async function createControlPlane(
-  folder: string,
+  directory: string,
   { controllers = [] }: { controllers?: readonly string[] } = {},
 ): Promise<ControlPlane> {
-  const file = (name: string) => join(folder, name)
-  const { tls } = makeCertificates(folder)
+  const file = (name: string) => join(directory, name)
+  const { tls } = makeCertificates(directory)
   execFileSync('openssl', ['ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', file('account.key')])
   writeFileSync(file('tokens.csv'), `${ADMIN},admin,admin,"system:masters"\n`)
   writeFileSync(file('audit.yaml'), AUDIT_POLICY)
@@ -117,7 +117,7 @@ export async function createControlPlane(
   function run(program: keyof typeof programs): void {
     if (running.has(program)) return
     const flags = Object.entries(programs[program]).map(([name, value]) => `--${name}=${value}`)
-    const child = spawn(program, flags, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(program, flags, { cwd: directory, stdio: ['ignore', 'pipe', 'pipe'] })
     const killWithUs = () => child.kill('SIGKILL')
     process.once('exit', killWithUs)
     running.set(program, child)

@@ -109,13 +109,13 @@ async function recordsOf(plane: ControlPlane, namespace: string, hint: () => str
 export async function deployControllers(
   t: TestContext,
   plane: ControlPlane,
-  { namespace, folder, cookie }: { namespace: string; folder: string; cookie: string },
+  { namespace, directory, cookie }: { namespace: string; directory: string; cookie: string },
 ): Promise<ControllerLab> {
   const core = `/api/v1/namespaces/${namespace}`
   const statefulSet = `/apis/apps/v1/namespaces/${namespace}/statefulsets/rollcall`
   const secret = `${core}/secrets/app-cookie`
-  const space = await createNamespace(plane, namespace, folder)
-  const project = join(folder, `${namespace}-project`)
+  const space = await createNamespace(plane, namespace, directory)
+  const project = join(directory, `${namespace}-project`)
   const { given, config, bootLines } = await init(project)
   const createConfigMap = (name: string, text: string) =>
     plane.call('POST', `${core}/configmaps`, { metadata: { name }, data: { 'rollcall.yaml': text } })
@@ -127,7 +127,7 @@ export async function deployControllers(
   const [worker = assert.fail(), ...free] = network.hosts
   const hosts = new Map(CONTROLLERS.map((name) => [name, free.shift() ?? assert.fail()]))
   for (const host of hosts.values()) await lendPort(t, host, Number(new URL(plane.url).port))
-  const kubelet = startKubelet(plane, { namespace, folder, worker, hosts })
+  const kubelet = startKubelet(plane, { namespace, directory, worker, hosts })
   t.after(() => kubelet.stop().finally(() => network.remove()))
   const zones = { 'cluster.local': await recordsOf(plane, namespace, kubelet.logs) }
   const named = await startNamed({ zones, host: worker, port: 53 })

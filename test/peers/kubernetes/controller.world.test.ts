@@ -18,19 +18,19 @@ const HOUR_MS = 3_600_000
 const skip = missingPrograms('kube-apiserver', 'openssl')
 const skipWithErlang = skip || missingPrograms('erl', 'epmd', 'named') || missingNamespaces()
 
-let folder: Awaited<ReturnType<typeof temporaryDirectory>>
+let directory: Awaited<ReturnType<typeof temporaryDirectory>>
 let plane: ControlPlane
 
 before(async () => {
   if (skip) return
-  folder = await temporaryDirectory()
-  plane = await createControlPlane(folder.path, { controllers: ['statefulset-controller'] })
+  directory = await temporaryDirectory()
+  plane = await createControlPlane(directory.path, { controllers: ['statefulset-controller'] })
   await plane.start()
   await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
 })
 after(async () => {
   await plane?.kill()
-  await folder?.remove()
+  await directory?.remove()
 })
 
 for (const name of ['kubernetes', 'kubernetes/controller']) {
@@ -51,7 +51,7 @@ test('with the files of init, each release of a rolling update joins at boot, an
   skip: skip || missingReleases([ELIXIR_OTP], 'elixir', 'named') || missingNamespaces(),
   timeout: 900_000,
 }, async (t) => {
-  const lab = await deployControllers(t, plane, { namespace: 'mesh', folder: folder.path, cookie: COOKIE })
+  const lab = await deployControllers(t, plane, { namespace: 'mesh', directory: directory.path, cookie: COOKIE })
   const { space } = lab
   const release = await buildRelease(SINGLETON_APP, lab.vmArgs)
   t.after(() => release.remove())
@@ -109,7 +109,7 @@ test('a cookie rotation keeps the old pods connected, and ends with one cluster 
   skip: skipWithErlang,
   timeout: 600_000,
 }, async (t) => {
-  const lab = await deployControllers(t, plane, { namespace: 'rotation', folder: folder.path, cookie: COOKIE })
+  const lab = await deployControllers(t, plane, { namespace: 'rotation', directory: directory.path, cookie: COOKIE })
   const { kubelet } = lab
   const old = await Promise.all([lab.startApp(), lab.startApp(), lab.startApp()])
   for (const pod of old) await lab.untilReady(pod)
@@ -158,7 +158,7 @@ test('the controllers work while they wait for the app, and a wrong selector sto
   skip: skipWithErlang,
   timeout: 600_000,
 }, async (t) => {
-  const lab = await deployControllers(t, plane, { namespace: 'selector', folder: folder.path, cookie: COOKIE })
+  const lab = await deployControllers(t, plane, { namespace: 'selector', directory: directory.path, cookie: COOKIE })
   const { kubelet } = lab
   for (const name of CONTROLLERS) {
     await lab.untilLookup(name)

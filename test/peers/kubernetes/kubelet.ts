@@ -44,7 +44,7 @@ export interface Kubelet {
 export interface KubeletOptions {
   readonly namespace: string
   /** For the volumes. */
-  readonly folder: string
+  readonly directory: string
   /** The host that sends the probes. */
   readonly worker: Host
   /** The pods to run, by name, each with its host. */
@@ -52,7 +52,7 @@ export interface KubeletOptions {
 }
 
 /** Runs the pods in `hosts` on the node `worker`, whenever the API server has them. */
-export function startKubelet(plane: ControlPlane, { namespace, folder, worker, hosts }: KubeletOptions): Kubelet {
+export function startKubelet(plane: ControlPlane, { namespace, directory, worker, hosts }: KubeletOptions): Kubelet {
   const core = `/api/v1/namespaces/${namespace}`
   const client = startHttpClient(worker)
   const containers = new Map<string, RunningContainer & { readiness: boolean[] }>()
@@ -76,7 +76,7 @@ export function startKubelet(plane: ControlPlane, { namespace, folder, worker, h
   async function start(pod: Pod, host: Host): Promise<void> {
     const { name, uid } = pod.metadata
     const { args, env, ports, readinessProbe, volumeMounts, workingDir } = pod.spec.containers[0] ?? assert.fail()
-    const directoryOf = (volume: string) => join(folder, uid, volume)
+    const directoryOf = (volume: string) => join(directory, uid, volume)
     async function syncVolumes(): Promise<void> {
       for (const volume of pod.spec.volumes) {
         await mkdir(directoryOf(volume.name), { recursive: true })

@@ -25,13 +25,13 @@ test('Erlang nodes in pods find each other through the API server, and lose only
   skip: missingPrograms('kube-apiserver', 'openssl', 'erl', 'epmd') || missingNamespaces(),
   timeout: 600_000,
 }, async (t) => {
-  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
-  t.after(() => folder.remove())
-  const plane = await createControlPlane(folder.path)
+  const directory = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
+  t.after(() => directory.remove())
+  const plane = await createControlPlane(directory.path)
   t.after(() => plane.kill())
   await plane.start()
   await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
-  const namespace = await createNamespace(plane, 'mesh', folder.path)
+  const namespace = await createNamespace(plane, 'mesh', directory.path)
   const network = createNetwork(3)
   t.after(() => network.remove())
   const agents: Running[] = []
@@ -45,7 +45,7 @@ test('Erlang nodes in pods find each other through the API server, and lose only
     await namespace.pod(`app-${index}`, { ips: [address] })
     const program = [...enter, 'sh', '-c', WITH_ACCOUNT, namespace.inCluster.serviceAccount, process.execPath, CLI]
     const env = { ...(namespace.inCluster.env as Record<string, string>), RELEASE_NODE: node.node }
-    const options = { cwd: folder.path, env, program: program as [string, ...string[]] }
+    const options = { cwd: directory.path, env, program: program as [string, ...string[]] }
     const agent = startCli(['agent'], options)
     agents.push(agent)
     async function stop(): Promise<void> {

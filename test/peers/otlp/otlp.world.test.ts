@@ -51,11 +51,11 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
   }
   const collector = createServer((request, response) => void respond(request, response)).listen(0, '127.0.0.1')
   await once(collector, 'listening')
-  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
+  const directory = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
   t.after(async () => {
     collector.close()
     collector.closeAllConnections()
-    await folder.remove()
+    await directory.remove()
   })
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
@@ -64,7 +64,7 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
     OTEL_METRIC_EXPORT_INTERVAL: '500',
     OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE: 'delta',
   }
-  const agent = startCli(['agent'], { cwd: folder.path, env })
+  const agent = startCli(['agent'], { cwd: directory.path, env })
   await agent.says(/web is formed/)
   isFormed = true
   await agent.says(/OTLP export failed/)
@@ -91,14 +91,14 @@ test('rollcall agent sends its metrics to an OpenTelemetry collector, and says w
 
 test('a failed export names the proxy that it went through, without its password', { timeout: 60_000 }, async (t) => {
   const proxy = await serveProxy(t, { handle: (_request, response) => void response.writeHead(403).end() })
-  const folder = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
-  t.after(() => folder.remove())
+  const directory = await temporaryDirectory({ 'rollcall.yaml': CONFIG })
+  t.after(() => directory.remove())
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: 'http://collector.test:4318',
     OTEL_METRIC_EXPORT_INTERVAL: '500',
     HTTP_PROXY: `http://me:correct-horse@${proxy.host}`,
   }
-  const [line] = await startCli(['agent'], { cwd: folder.path, env }).says(/OTLP export failed.*\n/)
+  const [line] = await startCli(['agent'], { cwd: directory.path, env }).says(/OTLP export failed.*\n/)
   assert.ok(line.includes(`through the proxy ${proxy.host} (HTTP_PROXY)`) && !line.includes('correct-horse'), line)
   assert.match(String(proxy.requests[0]), /^POST http:\/\/collector\.test:4318\/v1\/metrics/)
 })

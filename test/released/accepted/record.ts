@@ -9,11 +9,11 @@ import { type Accepted, acceptsName, acceptsOption, acceptsRegistration, loadApi
 
 const [release, checkout = join(import.meta.dirname, '../../..')] = process.argv.slice(2)
 if (release === undefined) throw new TypeError('Name the release, as in: node test/released/accepted/record.ts 1.2.3')
-const [root, folder] = [resolve(checkout), join(import.meta.dirname, '..', release)]
+const [root, directory] = [resolve(checkout), join(import.meta.dirname, '..', release)]
 const api = await loadApi(root)
 
 // A line has a path, and after it perhaps a mark, a value or a default. Any option may also be a list.
-const lines = readFileSync(join(folder, 'surface/config.txt'), 'utf8').match(/^\.[^\s?:]+/gm) ?? []
+const lines = readFileSync(join(directory, 'surface/config.txt'), 'utf8').match(/^\.[^\s?:]+/gm) ?? []
 const paths = [...new Set(lines.flatMap((path) => [path, `${path}[]`, `${path}.*`]))]
 // Variables matter for the values that could be taken for a template.
 const fromVariables = VALUES.filter((value) => typeof value === 'string' && /[$%<{@]/.test(value))
@@ -32,7 +32,7 @@ const accepted: Accepted = {
 }
 
 const types = readTypes(join(root, 'tsconfig.json'), entriesOf(root))
-mkdirSync(join(folder, 'accepted'), { recursive: true })
-writeFileSync(join(folder, 'accepted/shapes.txt'), `${types.shapes().join('\n')}\n`)
-writeFileSync(join(folder, 'accepted/values.json'), `${JSON.stringify(accepted)}\n`)
+mkdirSync(join(directory, 'accepted'), { recursive: true })
+writeFileSync(join(directory, 'accepted/shapes.txt'), `${types.shapes().join('\n')}\n`)
+writeFileSync(join(directory, 'accepted/values.json'), `${JSON.stringify(accepted)}\n`)
 types.close()

@@ -16,30 +16,30 @@ import { until } from '../../../support/until.ts'
 const cookie = 'the cookie of the guide'
 const GUIDE = readFileSync(new URL('../../../../docs/guides/tls.md', import.meta.url), 'utf8')
 
-/** The blocks of a language in the guide, for a node on 127.0.0.1 whose files are in `folder`. */
-function blocks(language: string, folder: string): string[] {
+/** The blocks of a language in the guide, for a node on 127.0.0.1 whose files are in `directory`. */
+function blocks(language: string, directory: string): string[] {
   const found = GUIDE.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))
-  return [...found].map(([, text = '']) => text.replaceAll('/etc/mesh', folder).replaceAll('10.0.0.7', '127.0.0.1'))
+  return [...found].map(([, text = '']) => text.replaceAll('/etc/mesh', directory).replaceAll('10.0.0.7', '127.0.0.1'))
 }
 
 for (const otp of releases) {
   const options = { skip: missingReleases([otp], 'openssl'), timeout: 300_000 }
   test(`docs/guides/tls.md works as written on OTP ${otp}, including the CA rotation`, options, async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), 'rollcall-guide-'))
+    const directory = mkdtempSync(join(tmpdir(), 'rollcall-guide-'))
     const epmd = await startEpmd()
     t.after(async () => {
       await epmd.stop()
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     })
-    const [makeCa, makeCertificate, trustBoth, renew, trustNew, ...others] = blocks('sh', folder)
+    const [makeCa, makeCertificate, trustBoth, renew, trustNew, ...others] = blocks('sh', directory)
     assert.deepEqual(others, [])
-    const run = (script = '') => execFileSync('sh', ['-euc', script], { cwd: folder, stdio: 'pipe' })
+    const run = (script = '') => execFileSync('sh', ['-euc', script], { cwd: directory, stdio: 'pipe' })
     run(makeCa)
     run(makeCertificate)
-    writeFileSync(join(folder, 'ssl.conf'), blocks('erlang', folder).join(''))
-    const flags = blocks('text', folder).join('').trim().split(' ')
+    writeFileSync(join(directory, 'ssl.conf'), blocks('erlang', directory).join(''))
+    const flags = blocks('text', directory).join('').trim().split(' ')
     const env = { RELEASE_COOKIE: cookie }
-    const { distribution } = parseConfig(parse(blocks('yaml', folder).join('')), { file: 'tls.md', env })
+    const { distribution } = parseConfig(parse(blocks('yaml', directory).join('')), { file: 'tls.md', env })
     const beam = { ...(distribution as { beam: BeamConfig }).beam, epmd: { port: epmd.port } }
     const { tls } = beam
     assert.ok(tls?.cert && tls.key)
@@ -72,13 +72,13 @@ for (const otp of releases) {
     await connectAnew()
     // These copies are for a JavaScript node that keeps its first certificate.
     for (const file of ['node.pem', 'node.key', 'trusted.pem'])
-      copyFileSync(join(folder, file), join(folder, `old-${file}`))
+      copyFileSync(join(directory, file), join(directory, `old-${file}`))
     run(trustBoth)
     await connectAnew()
-    copyFileSync(join(folder, 'trusted.pem'), join(folder, 'old-trusted.pem'))
+    copyFileSync(join(directory, 'trusted.pem'), join(directory, 'old-trusted.pem'))
     run(renew)
     await connectAnew()
-    const [ca, cert, key] = ['trusted.pem', 'node.pem', 'node.key'].map((file) => join(folder, `old-${file}`))
+    const [ca, cert, key] = ['trusted.pem', 'node.pem', 'node.key'].map((file) => join(directory, `old-${file}`))
     assert.ok(ca && cert && key)
     const late = await startMember({ name: 'late@127.0.0.1', cookie, epmd: beam.epmd, tls: { ca, cert, key } })
     t.after(() => late.stop())

@@ -26,8 +26,8 @@ test('three nodes that start together with a new function connect without a seco
   )
 
   async function coldStart(round: number): Promise<number> {
-    const folder = await temporaryDirectory({})
-    const { url, close } = await serve({ config, log: createMemoryLog(), port: 0, folder: folder.path })
+    const directory = await temporaryDirectory({})
+    const { url, close } = await serve({ config, log: createMemoryLog(), port: 0, folder: directory.path })
     const names = ['a', 'b', 'c'].map((name) => `${name}${round}@127.0.0.1`)
     const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'cold', epmdPort: epmd.port, flags })))
     try {
@@ -40,7 +40,7 @@ test('three nodes that start together with a new function connect without a seco
     } finally {
       await Promise.all(peers.map((peer) => peer.kill()))
       await close()
-      await folder.remove()
+      await directory.remove()
     }
   }
 

@@ -10,24 +10,24 @@ import { until } from '../../../support/until.ts'
 
 const SOURCES = fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url))
 
-/** The client for Erlang, compiled into `folder`. `flags` make its modules known to `erl`. */
+/** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */
 export interface CompiledClient {
   readonly flags: readonly string[]
-  readonly folder: string
+  readonly directory: string
   readonly remove: () => Promise<void>
 }
 
 /** Compiles the client with the compiler of an OTP release. */
 export async function compileClient(otp: string): Promise<CompiledClient> {
-  const folder = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
   const files = (await readdir(SOURCES)).filter((name) => name.endsWith('.erl')).map((name) => join(SOURCES, name))
-  await compile(otp, folder, ...files)
-  return { flags: ['-pa', folder], folder, remove: () => rm(folder, { recursive: true }) }
+  await compile(otp, directory, ...files)
+  return { flags: ['-pa', directory], directory, remove: () => rm(directory, { recursive: true }) }
 }
 
 /** Compiles files with the compiler of an OTP release. A warning is an error. */
-export async function compile(otp: string, folder: string, ...files: readonly string[]): Promise<void> {
-  await promisify(execFile)('erlc', ['-Werror', '+debug_info', '-o', folder, ...files], { env: environmentOf(otp) })
+export async function compile(otp: string, directory: string, ...files: readonly string[]): Promise<void> {
+  await promisify(execFile)('erlc', ['-Werror', '+debug_info', '-o', directory, ...files], { env: environmentOf(otp) })
 }
 
 /** Starts the client on a node, in a supervisor. `options` are the entries of an Erlang map. */

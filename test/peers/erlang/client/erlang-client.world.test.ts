@@ -13,7 +13,7 @@ for (const otp of releases) {
     const peers: Peer[] = []
     let epmd: Epmd
     let client: CompiledClient
-    let folder: Awaited<ReturnType<typeof temporaryDirectory>>
+    let directory: Awaited<ReturnType<typeof temporaryDirectory>>
     let port = 0
     let serving: ReturnType<typeof startCli>
 
@@ -21,20 +21,20 @@ for (const otp of releases) {
       epmd = await startEpmd()
       client = await compileClient(otp)
       const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
-      folder = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
+      directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
       port = await freePort()
       await startFunction()
     })
 
     after(async () => {
       await Promise.all(all.map((peer) => peer.kill()))
-      await folder?.remove()
+      await directory?.remove()
       await client?.remove()
       await epmd?.stop()
     })
 
     async function startFunction(): Promise<void> {
-      serving = startCli(['serve', '--port', String(port)], { cwd: folder.path })
+      serving = startCli(['serve', '--port', String(port)], { cwd: directory.path })
       await serving.says(/serving/)
     }
 

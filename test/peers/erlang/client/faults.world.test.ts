@@ -69,9 +69,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     it(`finds its cluster over https on OTP ${otp}, and asks no function whose certificate another CA has signed`, {
       skip: missingReleases([otp]),
     }, async (t) => {
-      const folder = await temporaryDirectory({})
-      t.after(() => folder.remove())
-      const { tls } = makeCertificates(folder.path)
+      const directory = await temporaryDirectory({})
+      t.after(() => directory.remove())
+      const { tls } = makeCertificates(directory.path)
       const url = await serveWeb(t, { registry: { store: 'memory' } })
       const [key, cert] = await Promise.all([readFile(tls.key), readFile(tls.cert)])
       const proxy = createServer({ key, cert }, (asked, reply) => {

@@ -102,8 +102,8 @@ for (const otp of releases) {
           register_node(_, _, _) -> {ok, 1}.
           listen_port_please(_, _) -> {ok, 0}.
           ${functions}`
-        await writeFile(join(client.folder, `${name}.erl`), source)
-        await compile(otp, client.folder, join(client.folder, `${name}.erl`))
+        await writeFile(join(client.directory, `${name}.erl`), source)
+        await compile(otp, client.directory, join(client.directory, `${name}.erl`))
         const { plans, client: options } = await servePlans(t)
         plans.set(FIRST, `connect ${SECOND} new\n`)
         const first = await start(t, FIRST, ['-epmd_module', name])

@@ -162,7 +162,7 @@ describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () 
     assert.deepEqual(await strike(t, { faults: [diskFull(mesh)], felt }), {})
     const roomAt = Date.now()
     const isWritten = async ({ host }: ChaosNode) =>
-      (await stat(join(mesh.disk.folder, host.address))).mtimeMs >= roomAt
+      (await stat(join(mesh.disk.directory, host.address))).mtimeMs >= roomAt
     await until('all states to be written', async () => !(await Promise.all(mesh.nodes.map(isWritten))).includes(false))
   })
 

@@ -80,26 +80,26 @@ suite('The epmd source beside a real epmd', { skip: missingPrograms('erl'), time
   })
 
   test('finds the same nodes by .hosts.erlang as net_adm, from the working directory and from the home directory', async (t) => {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
-    t.after(() => rm(folder, { recursive: true }))
-    await app.evaluate(`ok = file:set_cwd("${folder}")`)
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
+    t.after(() => rm(directory, { recursive: true }))
+    await app.evaluate(`ok = file:set_cwd("${directory}")`)
     const seen = `begin Hosts = net_adm:host_file(),
       lists:sort([lists:concat([Name, "@", Host]) || Host <- Hosts, {Name, _} <- element(2, net_adm:names(Host))]) end`
     const env = { ERL_EPMD_PORT: String(epmd.port), HOME: home }
-    const ours = async () => nodesOf(await look({ hostsFile: '.hosts.erlang' }, { env, directory: folder }))
+    const ours = async () => nodesOf(await look({ hostsFile: '.hosts.erlang' }, { env, directory }))
 
     await writeFile(join(home, '.hosts.erlang'), "%% at home\n'127.0.0.1'.\n")
     assert.deepEqual(await ours(), ['app@127.0.0.1', 'other@127.0.0.1'])
     assert.deepEqual(await ours(), listOf(await app.evaluate(seen)))
-    await writeFile(join(folder, '.hosts.erlang'), '"127.0.0.1". % two\n\'127.0.0.2\'.')
+    await writeFile(join(directory, '.hosts.erlang'), '"127.0.0.1". % two\n\'127.0.0.2\'.')
     assert.equal((await ours()).length, 4)
     assert.deepEqual(await ours(), listOf(await app.evaluate(seen)))
   })
 
   test('reads the same hosts files as OTP, and refuses the same', async (t) => {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
-    t.after(() => rm(folder, { recursive: true }))
-    await app.evaluate(`ok = file:set_cwd("${folder}")`)
+    const directory = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
+    t.after(() => rm(directory, { recursive: true }))
+    await app.evaluate(`ok = file:set_cwd("${directory}")`)
     const contents = [
       "'a.b'.\n'c'. \"d\".",
       '',
@@ -116,7 +116,7 @@ suite('The epmd source beside a real epmd', { skip: missingPrograms('erl'), time
       '.\n',
     ]
     for (const content of contents) {
-      await writeFile(join(folder, '.hosts.erlang'), content)
+      await writeFile(join(directory, '.hosts.erlang'), content)
       const theirs = await app.evaluate(
         'case net_adm:host_file() of {error, _} -> error; Hosts -> [lists:concat([Host]) || Host <- Hosts] end',
       )

@@ -28,11 +28,11 @@ test('pods that have only IPv6 find each other in DNS, form their mesh, and are 
   skip: missingNamespaces() || missingPrograms('erl', 'epmd', 'named'),
   timeout: 600_000,
 }, async (t) => {
-  const folder = await temporaryDirectory()
+  const directory = await temporaryDirectory()
   const network = createNetwork(3)
   t.after(async () => {
     network.remove()
-    await folder.remove()
+    await directory.remove()
   })
   const [outside = assert.fail(), ...pods] = network.hosts
   const places = pods.map(({ enter }, index) => ({ enter, address: `fd00:77::${index + 1}` }))
@@ -60,10 +60,10 @@ test('pods that have only IPv6 find each other in DNS, form their mesh, and are 
       },
       agent: { listen: `[::]:${LISTEN}` },
     }
-    const file = join(folder.path, `${address}.json`)
+    const file = join(directory.path, `${address}.json`)
     await writeFile(file, JSON.stringify(config))
     const program = [...enter, process.execPath, CLI] as unknown as readonly [string]
-    const agent = startCli(['agent', '--config', file], { cwd: folder.path, program })
+    const agent = startCli(['agent', '--config', file], { cwd: directory.path, program })
     t.after(() => agent.child.kill())
   }
 

@@ -32,13 +32,13 @@ interface Agent {
 
 describe('a mesh of real nodes over real DNS', { skip, timeout: 900_000 }, () => {
   let named: Named
-  let folder: string
+  let directory: string
   let port: number
   const peers = new Map<number, Peer>()
   const agents = new Map<number, Agent>()
 
   before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'rollcall-mesh-'))
+    directory = await mkdtemp(join(tmpdir(), 'rollcall-mesh-'))
     port = await freePort()
     named = await startNamed({ zones: { 'mesh.test': [11, 12, 13].map((last) => `app 0 A 127.0.0.${last}`) } })
     // An agent is only ready when its node is connected, so all nodes must run first.
@@ -50,7 +50,7 @@ describe('a mesh of real nodes over real DNS', { skip, timeout: 900_000 }, () =>
     for (const agent of agents.values()) await agent.terminate()
     for (const peer of peers.values()) await peer.kill()
     await named?.stop()
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   })
 
   async function addNode(last: number, start = startErl): Promise<void> {
@@ -69,7 +69,7 @@ describe('a mesh of real nodes over real DNS', { skip, timeout: 900_000 }, () =>
   async function startAgent(last: number, source?: string): Promise<Agent> {
     const listen = `127.0.0.1:${await freePort()}`
     const dns = `dns: { query: app.mesh.test., types: [A], server: "${named.server}", timeout: 2s }`
-    const file = join(folder, `${last}.yaml`)
+    const file = join(directory, `${last}.yaml`)
     await writeFile(
       file,
       `node: ${nodeAt(last)}
@@ -308,7 +308,7 @@ agent: { listen: "${listen}" }
       await agents.get(last)?.terminate()
       agents.delete(last)
     }
-    const leaving = spawn(process.execPath, [CLI, 'leave', '--config', join(folder, '14.yaml')], {
+    const leaving = spawn(process.execPath, [CLI, 'leave', '--config', join(directory, '14.yaml')], {
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     let said = ''

@@ -38,13 +38,13 @@ interface Host {
 }
 
 interface HostOptions {
-  folder: string
+  directory: string
   port: number
 }
 
 /** A function on Node, which stores the leases in its process. */
-function onNode({ folder, port }: HostOptions): Host {
-  const file = join(folder, 'function.yaml')
+function onNode({ directory, port }: HostOptions): Host {
+  const file = join(directory, 'function.yaml')
   let program: Program | undefined
   return {
     async start() {
@@ -67,12 +67,12 @@ function onNode({ folder, port }: HostOptions): Host {
 }
 
 /** A function in workerd, whose Durable Object stores the leases on disk. */
-function onWorkerd({ folder, port }: HostOptions): Host {
+function onWorkerd({ directory, port }: HostOptions): Host {
   let child: ChildProcess | undefined
   let output = ''
   const host: Host = {
     async start() {
-      const file = join(folder, 'wrangler.json')
+      const file = join(directory, 'wrangler.json')
       await writeFile(
         file,
         JSON.stringify({
@@ -85,7 +85,16 @@ function onWorkerd({ folder, port }: HostOptions): Host {
           vars: { ROLLCALL_CONFIG: JSON.stringify({ ...functionConfig('durable-object'), auth: 'none' }) },
         }),
       )
-      const flags = ['--port', `${port}`, '--ip', HOST, '--inspector-port', '0', '--persist-to', join(folder, 'kept')]
+      const flags = [
+        '--port',
+        `${port}`,
+        '--ip',
+        HOST,
+        '--inspector-port',
+        '0',
+        '--persist-to',
+        join(directory, 'kept'),
+      ]
       child = spawn(process.execPath, [WRANGLER, 'dev', '--config', file, ...flags], {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { ...process.env, CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' },
@@ -123,7 +132,7 @@ function describeMesh(
   { hostOf, survives }: { hostOf: (options: HostOptions) => Host; survives: boolean },
 ): void {
   describe(`a mesh that uses only the registry, on ${where}`, { timeout: 300_000 }, () => {
-    let folder: string
+    let directory: string
     let epmdPort: number
     let functionPort: number
     let nodePorts: number[]
@@ -132,9 +141,9 @@ function describeMesh(
     const programs: Program[] = []
 
     before(async () => {
-      folder = await mkdtemp(join(tmpdir(), 'rollcall-registry-'))
+      directory = await mkdtemp(join(tmpdir(), 'rollcall-registry-'))
       ;[epmdPort = 0, functionPort = 0, ...nodePorts] = await freePorts(2 + NAMES.length)
-      host = hostOf({ folder, port: functionPort })
+      host = hostOf({ directory, port: functionPort })
       await host.start()
       await Promise.all(NAMES.map(startNode))
     })
@@ -142,11 +151,11 @@ function describeMesh(
     after(async () => {
       await Promise.all(programs.map((program) => program.kill()))
       await host.stop()
-      await rm(folder, { recursive: true, force: true })
+      await rm(directory, { recursive: true, force: true })
     })
 
     function start(config: string, args: readonly string[], onLog: (entry: Record<string, unknown>) => void): Program {
-      const program = startProgram(['--config', join(folder, `${config}.yaml`), ...args], { onLog })
+      const program = startProgram(['--config', join(directory, `${config}.yaml`), ...args], { onLog })
       programs.push(program)
       return program
     }
@@ -154,7 +163,7 @@ function describeMesh(
     async function startNode(name: string): Promise<void> {
       const listen = `${HOST}:${nodePorts[NAMES.indexOf(name)]}`
       await writeFile(
-        join(folder, `${name}.yaml`),
+        join(directory, `${name}.yaml`),
         `node: ${nodeOf(name)}
 distribution: { beam: { mode: member, cookie: registry, epmd: { port: ${epmdPort} } } }
 topologies:

@@ -45,13 +45,13 @@ async function deploy(t: TestContext, first: Version) {
     topologies: { app: { policy?: object } }
   }
   const { policy } = topologies.app
-  const folder = await temporaryDirectory()
-  const [port, endpoints] = [await freePort(), join(folder.path, 'endpoints')]
+  const directory = await temporaryDirectory()
+  const [port, endpoints] = [await freePort(), join(directory.path, 'endpoints')]
   let pods: Pod[] = []
   let started = 0
   t.after(async () => {
     await Promise.all(pods.map(({ node }) => node.kill()))
-    await folder.remove() // and ends the agents
+    await directory.remove() // and ends the agents
   })
 
   /**
@@ -74,14 +74,14 @@ async function deploy(t: TestContext, first: Version) {
       },
       agent: { listen },
     }
-    const file = join(folder.path, `${name}.json`)
+    const file = join(directory.path, `${name}.json`)
     await writeFile(file, JSON.stringify(config))
     // All nodes have the basename app, but one epmd accepts each name only once. So they run without epmd, on the same port of different
     // addresses.
     const flags = ['-erl_epmd_port', String(port)]
     const node = await startErl({ name, ...version, epmdPort: await freePort(), flags })
     await list([...pods.map((pod) => pod.node.node), name])
-    const agent = startCli(['agent', '--config', file], { cwd: folder.path })
+    const agent = startCli(['agent', '--config', file], { cwd: directory.path })
     pods.push({ version, node, agent, probe: () => fetch(`http://${listen}${path}`) })
     await agent.says(/http server listening/)
   }
