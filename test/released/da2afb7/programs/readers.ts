@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { DialFailure } from 'rollcall/agent'
-import type { MemberNode } from 'rollcall/beam'
+import type { Handler, MemberNode } from 'rollcall/beam'
 import { parseConfig } from 'rollcall/core'
 import {
   createApp,
@@ -18,6 +18,10 @@ export const pathOf = (caller: RouteCaller): string => new URL(caller.request.ur
 export const nodesOf = (snapshot: MembersSnapshot): string[] => snapshot.members.map(({ node }) => node)
 export const datesOf = (cache: TopologyCache): (number | undefined)[] =>
   cache.sources.map((source) => source.answeredAt())
+export const firstListed = (cache: TopologyCache, node: string): number =>
+  Math.min(...cache.sources.map((source) => source.listedSince(node)))
+export const expireAll = (cache: TopologyCache): void => cache.sources.forEach((source) => source.expire())
+export const senderHost: Handler = { info: (_message, peer) => peer.split('@')[1] }
 export const lastedMs = ({ at, since }: DialFailure): number => at - since
 export const halfOf = ({ timeoutMs }: StoreOptions): number => timeoutMs / 2
 export function reopen(node: MemberNode): string | undefined {
