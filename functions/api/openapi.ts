@@ -253,7 +253,7 @@ const NAMED = { pattern: NODE_NAME.source, maxLength: 255 }
 const NODE = { name: 'node', in: 'path', required: true, schema: { type: 'string', ...NAMED } }
 const PREFER = header(
   'Prefer',
-  'With return=representation the response also includes the members document, in the same object.',
+  'With return=representation the response also includes the members document, in the same object, if the token has the read scope.',
 )
 const REVISION = {
   description:

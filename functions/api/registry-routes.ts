@@ -63,7 +63,8 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
     if (prefersText(c.req.header('accept'))) {
       return { status: 200, headers: { ...UNCACHED, ...PLAIN }, body: lineOf('ttl', String(ttlMs)) }
     }
-    if (!wantsRepresentation(c.req.header('prefer'))) {
+    // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
+    if (!wantsRepresentation(c.req.header('prefer')) || !caller.verbs.includes('read')) {
       return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
     }
     // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release use it for long polling.

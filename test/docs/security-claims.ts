@@ -32,6 +32,9 @@ export const GUARANTEES: Readonly<Record<string, Readonly<Record<string, readonl
     'change nodes outside `nodes`': [
       ['test/functions/registry/registry.slow.test.ts', 'is allowed only with a token for that node'],
     ],
+    'read the members without the `read` or `plan` scope': [
+      ['test/functions/http/auth.test.ts', 'learns nothing about other nodes, whatever headers it sends'],
+    ],
   },
   'Is dialled by a node or controller': {
     'enter the dialler itself by reflecting its challenge': [

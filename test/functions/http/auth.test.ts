@@ -4,8 +4,13 @@ import { describe, it } from 'node:test'
 import type { AuthEntry } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { parseFunctionConfig } from '../../../core/config/function-config.ts'
+import { createApp } from '../../../functions/api/app.ts'
 import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
 import { withRateLimit } from '../../../functions/http/rate-limit.ts'
+import { description, pageRoutes, readiness } from '../../../functions/routes/host-routes.ts'
+import { metrics } from '../../../functions/routes/metrics.ts'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
+import { complete, createMemoryLog, createScripted, topologiesOf } from '../../support/scripted.ts'
 
 const TOKEN = 'zB3fQ1nV0y8aVxJ5tqH6mYw2rKcE7uPdLsGiOhNbXk4'
 
@@ -168,5 +173,57 @@ describe('the rate limit', () => {
     now += 1_000
     assert.equal(await callsOf(gate, 'other'), 100)
     assert.equal(await gate('ours'), ours)
+  })
+})
+
+describe('a token with only the register scope', () => {
+  const MEMBERS = '/v1/topologies/web/members'
+
+  function createCaller(verbs: AuthEntry['verbs']) {
+    const app = createApp({
+      topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }, { registry: { store: 'memory' } }] } }),
+      auth: [entry({ verbs, nodes: 'job@*' })],
+      loaders: { static: async () => createScripted(complete('other@10.0.0.7')).source },
+      stores: { memory: openMemoryStore },
+      routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
+      log: createMemoryLog(),
+    })
+    return (method: string, path: string, headers: object, body?: object) =>
+      app.request(path, {
+        method,
+        headers: { authorization: `Bearer ${TOKEN}`, ...headers },
+        body: JSON.stringify(body),
+      })
+  }
+
+  it('learns nothing about other nodes, whatever headers it sends', async () => {
+    const call = createCaller(['register'])
+    const variants = [
+      {},
+      { prefer: 'return=representation' },
+      { prefer: 'wait=5, return="representation"; x=y', accept: 'text/plain' },
+      { prefer: 'return=representation', 'rollcall-token': TOKEN, 'x-http-method-override': 'GET' },
+    ]
+    for (const [index, headers] of variants.entries()) {
+      const own = `${MEMBERS}/job@10.0.0.${index + 1}`
+      const writes = [await call('PUT', own, headers, { id: 'a' }), await call('DELETE', `${own}?id=a`, headers)]
+      assert.deepEqual(
+        writes.map(({ status }) => status),
+        [200, 200],
+      )
+      const paths = ['/', '/readyz', '/metrics', '/v1/topologies', MEMBERS, `${MEMBERS}/other@10.0.0.7`]
+      const reads = await Promise.all(paths.map(async (path) => await call('GET', path, headers)))
+      const plan = await call('POST', '/v1/topologies/web/plan', headers, { self: 'job@10.0.0.9', connected: [] })
+      for (const response of [...writes, ...reads, plan]) {
+        assert.equal(response.headers.get('preference-applied'), null)
+        assert.doesNotMatch(await response.text(), /other@/)
+      }
+    }
+  })
+
+  it('gets the members with its registration once it may read them too', async () => {
+    const call = createCaller(['register', 'read'])
+    const response = await call('PUT', `${MEMBERS}/job@10.0.0.1`, { prefer: 'return=representation' }, { id: 'a' })
+    assert.match(await response.text(), /other@10\.0\.0\.7/)
   })
 })
