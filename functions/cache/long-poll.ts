@@ -1,5 +1,6 @@
 // Long polling (`GET members?wait=`): a request with the current ETag is held open until the members change or its time is up. A source that
 // fails and recovers changes the revision but not the members, and wakes no caller.
+import { MAX_TIMER_MS } from '../../runtime/clock.ts'
 import type { MembersSnapshot } from './snapshot.ts'
 import type { TopologyCache } from './topology-cache.ts'
 
@@ -31,7 +32,8 @@ export function createWaiters(cache: TopologyCache, ending: AbortSignal): Waiter
   function scheduleRefresh(): void {
     // With `interval: never` nothing is queried regularly. A node that registers or leaves still ends the waits.
     if (intervalMs === 0) return
-    const timer = setTimeout(() => void refresh(), cache.retryAfterMs())
+    // Without a source the next query is never due, and a timer that is too long would fire at once.
+    const timer = setTimeout(() => void refresh(), Math.min(cache.retryAfterMs(), MAX_TIMER_MS))
     next = timer
 
     async function refresh(): Promise<void> {

@@ -61,6 +61,30 @@ function setUp(t: TestContext, { policy = {}, interval = '5s' }: { policy?: obje
   return { app, scripted, ending, etag, wait, pass }
 }
 
+describe('a long poll whose next query is too far away for a timer', () => {
+  const topologies = {
+    'without sources': { sources: ['none'] },
+    'with an interval of 1000h': { interval: '1000h', sources: [{ registry: { store: 'memory' } }] },
+  }
+  for (const [name, web] of Object.entries(topologies)) {
+    it(`sets no timer that fires at once: a topology ${name}`, async (t) => {
+      const ending = new AbortController()
+      const options = { auth: 'none', loaders: {}, stores: { memory: openMemoryStore }, log: createMemoryLog() }
+      const app = createApp({ ...options, topologies: topologiesOf({ web }), longPoll: ending.signal })
+      const headers = { 'if-none-match': (await app.request(MEMBERS)).headers.get('etag') }
+      const { mock } = t.mock.method(globalThis, 'setTimeout')
+      const waiting = app.request(`${MEMBERS}?wait=25s`, { headers })
+      await settled()
+      ending.abort()
+      assert.equal((await waiting).status, 304)
+      assert.deepEqual(
+        mock.calls.map(({ arguments: [, ms] }) => ms),
+        [25_000, 2 ** 31 - 1],
+      )
+    })
+  }
+})
+
 /** Resolves when all pending work that needs no time is done. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 5; turn++) {
