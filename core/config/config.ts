@@ -31,7 +31,7 @@ import { gossipOptionsSchema } from '../sources/gossip.ts'
 import { epmdOptionsSchema } from '../sources/epmd.ts'
 import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
 import { postgresOptionsSchema } from '../sources/postgres.ts'
-import { customSourceSchema, isPlugin, isSourcePath } from '../sources/custom.ts'
+import { customSourceSchema, isPlugin } from '../sources/custom.ts'
 import { rancherOptionsSchema } from '../sources/rancher.ts'
 import { fileAt, positionOf } from './text/positions.ts'
 import { requireUsable, valueWarnings } from './value-checks.ts'
@@ -348,7 +348,7 @@ function isEntryOf({ id, kind }: SourceConfig, entry: Record<string, unknown>): 
 /** Describes an unknown source. If the name looks like a package, it also explains how to configure a plugin. */
 function unknownSource(word: string, name: string, known: readonly string[]): string {
   if (isPlugin(name)) return 'a plugin needs its own list entry, with a map of options in which name is a string'
-  if (isSourcePath(`./${name}`)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
+  if (/^[\w./-]+\.[cm]?[jt]s$/.test(name)) return `unknown source ${quoteName(name)}, did you mean ./${name}?`
   const unknown = unknownName(word, name, known)
   // No built-in source has one of these characters, and most package names do.
   if (nearest(name, known) !== undefined || !/^@|\w[/-]\w/.test(name)) return unknown

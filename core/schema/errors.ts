@@ -3,12 +3,13 @@
 //
 // A schema's own message is the first half of a comparison (`expected a list`), and {@link explainIssues} appends the value (`, got 5`). A rule
 // that does not compare values supplies its whole message with {@link ruleError}. Values are taken from the raw config, where each `${NAME}` is
-// still in place, and the values of secret options are never shown.
+// still in place, and the values of secret options are never shown. Neither is text that a typo may have made of one: YAML reads `{ cookie:abc }` as
+// a key without a value, and `{ cookie: a,bc }` as a short cookie and such a key.
 import type * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt, quoteName } from '../common/excerpt.ts'
 import { nearest } from './did-you-mean.ts'
-import { type ConfigPath, withoutNames } from './option-path.ts'
+import { type ConfigPath, isUserKey, withoutNames } from './option-path.ts'
 
 export type { ConfigPath }
 
@@ -25,6 +26,8 @@ const KINDS: Record<string, string> = {
 const COUNTED: Record<string, string> = { string: ' characters', array: ' entries' }
 // Messages never show the values of these keys: more people can read logs than the config. A program's arguments may contain a password.
 const SECRET = /cookie|token|secret|passw|pwd|authoriz|api.?key|headers|^exec$/i
+// The name of an option that may hold a secret, a separator, and the rest of the text.
+const JOINED = new RegExp(`((?:${SECRET.source}|url|key|command)[\\w-]{0,40}[^\\w./@-]).+`, 'is')
 // A database URL contains a password.
 const DATABASE = /^(postgres|registry)$/
 const ADDRESS = /url$|server$|endpoint/
@@ -38,9 +41,11 @@ export interface ConfigIssue {
   readonly expected?: string | undefined
 }
 
-/** The fields of an error about one option of a config. */
+/** The fields of an error about one option of a config. The paths are not enumerable: a key may contain a secret, and Lambda logs an error's fields. */
 export interface OptionErrorFields {
   readonly path: ConfigPath
+  /** The path that the message names. */
+  readonly shownPath: ConfigPath
   /** The message without the file and the path. */
   readonly sentence: string
   /** The schema's issue. Absent if a check outside the schema found the error. */
@@ -64,8 +69,11 @@ export function configError(
   path: ConfigPath,
   sentence: string,
   issue?: ConfigIssue,
+  shownPath = path,
 ): RollcallError & OptionErrorFields {
-  return Object.assign(new RollcallError('config', configMessage(file, path, sentence)), { path, sentence, issue })
+  const error = new RollcallError('config', configMessage(file, shownPath, sentence))
+  Object.defineProperties(error, { path: { value: path }, shownPath: { value: shownPath } })
+  return Object.assign(error, { sentence, issue }) as RollcallError & OptionErrorFields
 }
 
 /** Formats an error or a warning about the option at `path`. `where` is the file, with the line if it is known. */
@@ -78,19 +86,31 @@ export function sentenceAt(path: ConfigPath, sentence: string): string {
   return path.length === 0 ? sentence : `${formatPath(path)}: ${sentence}`
 }
 
-/** Returns `got …` for the value at `path`. `raw` still has its `${NAME}`, so that no secret is shown. */
-export function describeGot(raw: unknown, path: ConfigPath): string {
+/** Returns `got …` for the value at `path`. `raw` still has its `${NAME}`, so that no secret is shown. `needsMap` says that the option takes a map. */
+export function describeGot(raw: unknown, path: ConfigPath, needsMap = false): string {
   const value = valueAt(raw, path)
   const variable = variableOf(value)
   if (variable !== undefined) return `got another value from the environment variable ${variable}`
-  return isHidden(value, path) ? `got ${KINDS[typeof value]} that is not shown here` : `got ${excerpt(value)}`
+  // A string in place of a map is some of its entries without their colons, or the value of one.
+  if (isHidden(value, path) || (needsMap && typeof value === 'string')) {
+    return `got ${KINDS[typeof value]} that is not shown here`
+  }
+  if (typeof value === 'string') return `got ${excerpt(withoutJoinedSecret(value))}`
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return `got ${excerpt(value)}`
+  const keys = Object.entries(value).map(([key, entry]) => [
+    entry === null || isSecret(path) ? '...' : withoutJoinedSecret(key),
+  ])
+  return `got ${excerpt(Object.fromEntries(keys))}`
+}
+
+/** Cuts a key or a string after the name of a secret option, as in `cookie:abc` or `5s token abc`. */
+export function withoutJoinedSecret(text: string): string {
+  return text.replace(JOINED, '$1...')
 }
 
 /** Whether messages must hide this value of the option at `path`. */
 export function isHidden(value: unknown, path: ConfigPath): boolean {
   if (value === undefined || typeof value === 'object') return false
-  // In `cookie = abc`, YAML reads the key as a part of the value.
-  if (SECRET.test(/^[\w ]*=/.exec(value as string)?.[0] ?? '')) return true
   // A file that is a single string may be a cookie file.
   return (
     path.length === 0 || isSecret(path) || (ADDRESS.test(path.at(-1) as string) && CREDENTIALS.test(value as string))
@@ -124,16 +144,15 @@ export function isDatabaseUrl(path: ConfigPath): boolean {
 export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
   const inner = issues.flatMap(innermost)
   const chosen = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
-  const { path = [], message = '', code = 'custom', expected, params } = (chosen ?? {}) as AnyIssue
-  const issue = { code, expected }
-  if (chosen?.code === 'unrecognized_keys')
-    return configError(file, [...path, ...chosen.keys.slice(0, 1)], message, issue)
-  return configError(
-    file,
-    path,
-    params?.explain?.(valueAt(raw, path)) ?? `${message}, ${describeGot(raw, path)}`,
-    issue,
-  )
+  const { path: parent = [], message = '', code = 'custom', expected, params } = (chosen ?? {}) as AnyIssue
+  const isUnknown = chosen?.code === 'unrecognized_keys'
+  const path = isUnknown ? [...parent, ...chosen.keys.slice(0, 1)] : parent
+  const value = valueAt(raw, path)
+  const mayBeSecret = value === null && typeof path.at(-1) === 'string' && (isUnknown || isUserKey(path))
+  const [issue, shownPath] = [{ code, expected }, mayBeSecret ? path.slice(0, -1) : path]
+  if (isUnknown) return configError(file, path, message, issue, shownPath)
+  const got = describeGot(raw, path, expected === 'object' || expected === 'record')
+  return configError(file, path, params?.explain?.(value) ?? `${message}, ${got}`, issue, shownPath)
 }
 
 type AnyIssue = Partial<ConfigIssue & { path: ConfigPath; message: string; params: IssueParams }>
@@ -153,7 +172,7 @@ export function expectation(issue: z.core.$ZodRawIssue): string {
     case 'invalid_key':
       return `${issue.issues[0]?.message ?? 'expected something else'} in the key`
     case 'unrecognized_keys':
-      return unknownName('key', issue.keys[0] ?? '', knownKeys(issue.inst))
+      return unknownKey(issue.keys[0] ?? '', issue.input, knownKeys(issue.inst))
     default:
       return 'expected something else'
   }
@@ -166,10 +185,18 @@ function allowedBy(issue: z.core.$ZodRawIssue | z.core.$ZodIssue | undefined): s
   return issue?.code === 'invalid_type' ? [KINDS[issue.expected] ?? issue.expected] : []
 }
 
+/** Describes an unknown key of a map. Of one without a value it shows only the first word, and only if that resembles a known key. */
+function unknownKey(key: string, map: unknown, known: readonly string[]): string {
+  if (valueAt(map, [key]) !== null) return unknownName('key', key, known)
+  const [word = ''] = /^[\w-]*/.exec(key) ?? []
+  if (nearest(word, known) !== undefined) return unknownName('key', word === key ? key : `${word}...`, known, word)
+  return `unknown key without a value, not shown because it may be part of a secret; known: ${known.join(', ')}`
+}
+
 /** Returns `unknown key graze, did you mean grace?`, or the list of known names if none is similar. */
-export function unknownName(word: string, name: string, known: readonly string[]): string {
-  const near = nearest(name, known)
-  return `unknown ${word} ${quoteName(name)}${near === undefined ? `; known: ${known.join(', ')}` : `, did you mean ${near}?`}`
+export function unknownName(word: string, name: string, known: readonly string[], meant = name): string {
+  const near = nearest(meant, known)
+  return `unknown ${word} ${quoteName(withoutJoinedSecret(name))}${near === undefined ? `; known: ${known.join(', ')}` : `, did you mean ${near}?`}`
 }
 
 /** Returns the issues inside a union's value, if one branch accepted the type of the value. */
@@ -190,11 +217,12 @@ export function knownKeys(schema: unknown): string[] {
   return def?.out ? knownKeys(def.out) : Object.keys(def?.shape ?? {}).filter((key) => key !== '$schema')
 }
 
-function formatPath(path: ConfigPath): string {
+/** Writes a path as in JavaScript: `topologies.web.sources[0]`. */
+export function formatPath(path: ConfigPath): string {
   return path
     .map((key) => {
       if (typeof key === 'number') return `[${key}]`
-      const name = quoteName(String(key))
+      const name = quoteName(withoutJoinedSecret(String(key)))
       return name.startsWith('"') ? `[${name}]` : `.${name}`
     })
     .join('')

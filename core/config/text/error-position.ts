@@ -15,11 +15,11 @@ import { fileAt, positionOf } from './positions.ts'
  */
 export function locatedError(error: unknown, raw: unknown, { file, env }: ConfigOrigin): unknown {
   if (!isOptionError(error)) return error
-  const { path, sentence, issue } = error
+  const { path, shownPath, sentence, issue } = error
   const position = positionOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
   const cause = likelyCause(raw, error, env)
   const withHint = cause === undefined ? sentence : joinMessages([sentence, `There is ${cause}.`])
-  error.message = hideCredentials(configMessage(fileAt(file, position), path, withHint))
+  error.message = hideCredentials(configMessage(fileAt(file, position), shownPath, withHint))
   return error
 }
 

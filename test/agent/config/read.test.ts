@@ -99,7 +99,7 @@ describe('a config file', () => {
         'line 6, column 5: topologies.web.intervall: unknown key intervall, did you mean interval?',
       'log: {}\ntopologies:\n  web: {}': 'line 3, column 3: topologies.web.sources: expected a list, got nothing',
       [web('    policy: { misses:5 }')]:
-        'line 6, column 15: topologies.web.policy["misses:5"]: unknown key "misses:5", did you mean misses? There is no space after the colon.',
+        'line 6, column 15: topologies.web.policy: unknown key "misses...", did you mean misses? There is no space after the colon.',
     }
     for (const [text, expected] of Object.entries(cases)) assert.equal(await errorOf(text), expected)
   })
