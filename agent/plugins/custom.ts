@@ -4,11 +4,11 @@ import * as z from 'zod/mini'
 import type { SourceConfig } from '../../core/config/config.ts'
 import { configError, explainIssues, valueAt } from '../../core/schema/errors.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt, hideCredentials } from '../../core/common/excerpt.ts'
+import { excerpt } from '../../core/common/excerpt.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
 import { type Observation, up } from '../../core/model/member.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
-import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
+import { redact, secretsOf } from '../../core/schema/redact.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { requireObservation } from '../../sources/shared/poll.ts'
@@ -45,9 +45,9 @@ async function openSource(
         // The list may be as old as the start of the lookup.
         const at = context.now()
         try {
-          return checkResult(await plugin.look?.(options, context), { source: context.source, at, given })
+          return checkResult(await plugin.look?.(options, context), { source: context.source, at })
         } catch (error) {
-          throw explainPluginError(error, context, given)
+          throw explainPluginError(error, context)
         }
       },
     }),
@@ -55,11 +55,11 @@ async function openSource(
       async *watch(_given, context) {
         try {
           for await (const result of plugin.watch?.(options, context) ?? []) {
-            yield checkResult(result, { source: context.source, at: context.now(), given })
+            yield checkResult(result, { source: context.source, at: context.now() })
           }
         } catch (error) {
           // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
-          if (!context.signal.aborted) throw explainPluginError(error, context, given)
+          if (!context.signal.aborted) throw explainPluginError(error, context)
         }
       },
     }),
@@ -83,7 +83,7 @@ function parseOptions(
   try {
     return schema.parse(given)
   } catch (cause) {
-    throw configError(file, path, `the plugin rejected its options: ${redactedReason(cause, given)}`)
+    throw configError(file, path, `the plugin rejected its options: ${redact(reasonOf(cause), secretsOf(given))}`)
   }
 }
 
@@ -93,11 +93,8 @@ function isZod(schema: object): schema is z.ZodMiniType {
 }
 
 /** Checks the members of a result. An invalid entry is skipped, and makes the result `partial`. */
-function checkResult(
-  result: unknown,
-  { source, at, given }: { source: string; at: number; given: object },
-): Observation {
-  const observation = requireObservation(asObservation(result, source, at), source, given)
+function checkResult(result: unknown, { source, at }: { source: string; at: number }): Observation {
+  const observation = requireObservation(asObservation(result, source, at), source)
   const { members, warning } = readEntries(observation.members ?? [])
   if (observation.outcome === 'failed') {
     return observation.members === undefined ? observation : { ...observation, members }
@@ -131,15 +128,10 @@ function asMember(entry: unknown): unknown {
 }
 
 /** Creates a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
-function explainPluginError(error: unknown, { source, signal }: SourceContext, options: unknown): unknown {
+function explainPluginError(error: unknown, { source, signal }: SourceContext): unknown {
   if (error instanceof RollcallError || signal.aborted) return error
   const { code } = (error ?? {}) as { code?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
-  const message = `Plugin ${source} failed: ${redactedReason(error, options)}`
+  const message = `Plugin ${source} failed: ${reasonOf(error)}`
   return new AnyCodeError(known, message, { cause: error })
-}
-
-/** A plugin's error may quote its options, and the message goes into the log and the state file. */
-function redactedReason(error: unknown, options: unknown): string {
-  return withoutSecrets(hideCredentials(reasonOf(error)), secretsOf(options))
 }

@@ -1,5 +1,5 @@
-// Turns an entry of `sources` into something that the agent can query. `openSource` gives every source the same context, deadline and
-// validation, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
+// Turns an entry of `sources` into something that the agent can query. `openSource` gives every source the same context, deadline,
+// validation and redaction, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
 //
 // A new built-in implements `Source` (sources/source.ts) in this directory; rancher.ts is a short example. Register its code in `allSources` below,
 // and its options in `sourceSchemas` of core/config/config.ts.
@@ -10,6 +10,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { isPlugin } from '../../core/sources/custom.ts'
 import { portableSources } from '../../sources/portable.ts'
+import { withRedaction } from '../../sources/shared/redacted-source.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -81,7 +82,8 @@ const LOOKUP_TIMEOUT_MS = 30_000
 /** Loads a source and makes its context. Throws `config` if an agent cannot query this kind of source. */
 export async function openSource(config: SourceConfig, options: OpenSourceOptions): Promise<OpenSource> {
   const { topology, intervalMs, self, address, log, clock = systemClock, load = loadSource, listenMs } = options
-  let source = await load(config)
+  const loadRedacted = async () => withRedaction(await load(config), config.options)
+  let source = await loadRedacted()
   let replaced = new AbortController()
   let ttlMs = Infinity
   const { now } = clock
@@ -120,8 +122,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
   async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
     const { signal: restarted } = replaced
     const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, restarted]) })
-    for await (const observation of stream ?? [])
-      yield track(requireObservation(observation, config.id, config.options))
+    for await (const observation of stream ?? []) yield track(requireObservation(observation, config.id))
     if (restarted.aborted && !signal.aborted) yield* follow(signal)
   }
 
@@ -141,7 +142,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
       intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
     ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
     async restart() {
-      source = await load(config)
+      source = await loadRedacted()
       currentLookup = createCurrentLookup()
       replaced.abort()
       replaced = new AbortController()

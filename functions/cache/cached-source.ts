@@ -15,6 +15,7 @@ import {
 } from '../../core/model/member.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
+import { withRedaction } from '../../sources/shared/redacted-source.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
 /** Loads a source, by its kind. A host has a loader for each kind that it can query. */
@@ -119,7 +120,7 @@ export function createCachedSource(
   }
 
   async function lookUpWith(signal: AbortSignal): Promise<Observation> {
-    loaded ??= await load()
+    loaded ??= withRedaction(await load(), options)
     if (loaded.look === undefined) throw new TypeError(`source ${kind} cannot be queried on this host`)
     return await loaded.look(options, { ...context, source: id, signal })
   }

@@ -3,7 +3,7 @@
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt, firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
-import { withoutSecrets } from '../../core/schema/redact.ts'
+import { tokensIn, withoutSecrets } from '../../core/schema/redact.ts'
 import { readBody } from './body.ts'
 import type { Clock } from '../clock.ts'
 import { networkError, proxyOf, viaProxy } from './failure.ts'
@@ -136,12 +136,9 @@ async function exchange(
 }
 
 /** The strings in a request that messages must not quote. */
-function secretsIn({ headers = {}, secrets = [] }: HttpRequest): string[] {
-  const tokens = Object.entries(headers).flatMap(([name, value]) =>
-    /authorization|token/i.test(name) ? value.slice(value.lastIndexOf(' ') + 1) : [],
-  )
+function secretsIn({ headers, secrets = [] }: HttpRequest): string[] {
   // A shorter string is a word like `true`, not a secret.
-  return [...tokens, ...secrets.filter(({ length }) => length > 7)]
+  return [...tokensIn(headers), ...secrets.filter(({ length }) => length > 7)]
 }
 
 /** Parses a Retry-After header (RFC 9110, section 10.2.3), in seconds or as a date, into ms. Capped at a day, since timers have a limit. */

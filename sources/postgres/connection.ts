@@ -5,7 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Client, DatabaseError } from 'pg'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
-import { cleanError, secretsOf } from '../../core/schema/redact.ts'
+import { redact, secretsInUrl } from '../../core/schema/redact.ts'
 import { findUrlProblem, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
 import { readCa } from '../../runtime/http/ca.ts'
 import { networkError } from '../../runtime/http/failure.ts'
@@ -176,7 +176,7 @@ export function explain(cause: unknown, { host, url }: { host: string; url: stri
   if (cause instanceof RollcallError) return cause
   const { message = '', severity, code = '', syscall, path, transport } = cause as PostgresFailure
   // Logs print the cause too.
-  cleanError(cause, secretsOf(url))
+  redact(cause, secretsInUrl(url))
   const server = host === '' ? 'the PostgreSQL server' : `PostgreSQL at ${host}`
   if (severity !== undefined) {
     const [, found = "See the server's log."] = ADVICE.find(([start]) => code.startsWith(start)) ?? []

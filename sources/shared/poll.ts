@@ -1,9 +1,7 @@
-// Polling for sources without a watch. `createLookup` wraps `Source.look` in a deadline, validation and redaction, and `poll` repeats that with
-// jitter and backoff.
+// Polling for sources without a watch. `createLookup` wraps `Source.look` in a deadline and validation, and `poll` repeats that with jitter and backoff.
 import { describeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt, hideCredentials } from '../../core/common/excerpt.ts'
+import { excerpt } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
-import { secretsOf, withoutSecrets } from '../../core/schema/redact.ts'
 import { observe, type Source, type SourceContext } from '../source.ts'
 import { type Clock, jitter } from '../../runtime/clock.ts'
 import { failureWaitMs } from './rate-limit.ts'
@@ -38,7 +36,7 @@ export function createLookup(
     let abandoned = false
     async function run(child: AbortSignal): Promise<Observation> {
       try {
-        return requireObservation(await observe(source, options, { ...context, signal: child }), name, options)
+        return requireObservation(await observe(source, options, { ...context, signal: child }), name)
       } finally {
         pending = false
         if (abandoned) hung--
@@ -56,11 +54,8 @@ export function createLookup(
   }
 }
 
-/**
- * Checks what a source returned, because users write sources too, and removes the secrets of its options from the texts. Throws
- * `bad_observation` if it is not an observation.
- */
-export function requireObservation(given: unknown, source: string, options?: unknown): Observation {
+/** Checks what a source returned, because users write sources too. Throws `bad_observation` if it is not an observation. */
+export function requireObservation(given: unknown, source: string): Observation {
   const { outcome, at, members, error, reason = '', code: reasonCode = '' } = (given ?? {}) as Record<string, unknown>
   const { code, message } = (error ?? {}) as Record<string, unknown>
   const isFailure = outcome === 'failed' && typeof code === 'string' && typeof message === 'string'
@@ -71,23 +66,11 @@ export function requireObservation(given: unknown, source: string, options?: unk
       (outcome === 'complete' || outcome === 'partial') &&
       typeof reason === 'string' &&
       typeof reasonCode === 'string'
-  if (isValid && Number.isFinite(at)) return redact(given as Observation, secretsOf(options))
+  if (isValid && Number.isFinite(at)) return given as Observation
   const isMap = typeof given === 'object' && given !== null && !Array.isArray(given)
   const got = isMap ? `at: ${excerpt(at)}, outcome: ${excerpt(outcome)}` : excerpt(given)
   const advice = "Return { source, at, outcome: 'complete', members }. See docs/guides/plugins.md."
   throw new RollcallError('bad_observation', `Source ${source} returned an invalid observation (${got}). ${advice}`)
-}
-
-/** Hides secrets in a source's texts, because the texts reach the logs, the state file and /v1/plan. */
-function redact(given: Observation, secrets: readonly string[]): Observation {
-  const hide = (text: string) => withoutSecrets(hideCredentials(text), secrets)
-  if (given.outcome === 'failed') return { ...given, error: { ...given.error, message: hide(given.error.message) } }
-  const { reason, notices } = given
-  return {
-    ...given,
-    ...(reason !== undefined && { reason: hide(reason) }),
-    ...(notices && { notices: notices.map((notice) => ({ ...notice, message: hide(notice.message) })) }),
-  }
 }
 
 /** The polling interval, and the signal that ends polling. */
