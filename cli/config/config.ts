@@ -2,12 +2,11 @@
 // files of this directory build the JSON Schema for `rollcall schema`.
 import { stringify } from 'yaml'
 import { type Config, configSchema, isController, parseConfig } from '../../core/config/config.ts'
-import { type ConfigPath, configError, isSecret } from '../../core/schema/errors.ts'
+import { type ConfigPath, configError, withoutJoinedSecret } from '../../core/schema/errors.ts'
 import { hideCredentials } from '../../core/common/excerpt.ts'
-import type { ConfigWarning } from '../../core/config/warnings.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { nameOfServer } from '../../core/sources/dns.ts'
-import { isInPlugin, ownKeys, withoutNames } from '../../core/schema/option-path.ts'
+import { entriesOf, isInPlugin } from '../../core/schema/option-path.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from './schema-rules.ts'
@@ -16,6 +15,7 @@ import { findSelf } from '../../agent/config/node-name.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { functionSources, functionWarnings } from './function-warnings.ts'
+import { literalSecrets, literalSecretWarnings, READABLE } from './literal-secrets.ts'
 import { configJsonSchema } from './schema.ts'
 
 const HIDDEN = '(hidden)'
@@ -23,8 +23,6 @@ const FUNCTION_SOURCES = Object.keys(functionSources)
 
 // These parts of a config have defaults even if the file has no such part.
 const PARTS = ['policy', 'agent', 'log']
-// These compare the fields of a response, as in `up: { authorized: true }`. They have no credentials, whatever a field is called.
-const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
 
 type PlainMap = Record<string, unknown>
 
@@ -37,7 +35,8 @@ export async function config({ config: file, json }: CommonOptions): Promise<num
   if (json) {
     const functionConfig = configForFunction(raw, file)
     printJson(functionConfig)
-    printWarnings(functionWarnings(functionConfig, raw, file))
+    const invalid = functionWarnings(functionConfig, raw, file).map(({ message }) => message)
+    printWarnings([...invalid, ...literalSecretWarnings(functionConfig, file)])
     return 0
   }
   const origin = { file, env: withCookie(process.env) }
@@ -47,13 +46,13 @@ export async function config({ config: file, json }: CommonOptions): Promise<num
       .trimEnd()
       .split('\n'),
   )
-  printWarnings(parsed.warnings ?? [])
+  printWarnings(parsed.warnings?.map(({ message }) => message) ?? [])
   return 0
 }
 
-function printWarnings(warnings: readonly ConfigWarning[]): void {
+function printWarnings(warnings: readonly string[]): void {
   printLines(
-    warnings.map(({ message }) => `warning: ${message}`),
+    warnings.map((message) => `warning: ${message}`),
     process.stderr,
   )
 }
@@ -118,7 +117,13 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
     return typeof value === 'string' && /^https?:\/\/[^/]*:\d+\/.*@/.test(value) ? hideCredentials(value) : value
   }
   if (Array.isArray(value)) return value.map((entry, index) => hideSecrets(entry, [...path, index]))
-  return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, hideSecrets(entry, [...path, key])]))
+  return Object.fromEntries(
+    Object.entries(value).map(([key, entry]) => [
+      // A plugin accepts any key, also `token:abc` without its space.
+      entry === null && isInPlugin(path) ? withoutJoinedSecret(key) : key,
+      hideSecrets(entry, [...path, key]),
+    ]),
+  )
 }
 
 /**
@@ -153,22 +158,17 @@ export function configForFunction(raw: unknown, file: string): PlainMap {
     ...(cors !== undefined && { cors }),
     ...(log !== undefined && { log }),
   }
-  requireReferences(functionConfig, [], file)
+  requireVariables(functionConfig, file)
   return functionConfig
 }
 
-function requireReferences(value: unknown, path: ConfigPath, file: string): void {
-  if (typeof value === 'object' && value !== null) {
-    const entries = Array.isArray(value) ? [...value.entries()] : Object.entries(value)
-    for (const [key, entry] of entries) requireReferences(entry, [...path, key], file)
-    return
-  }
-  if (FILTERS.has(ownKeys(path).at(-1))) return
-  // Most headers are not confidential, so the name decides whether one is a secret.
-  const isSecretHere = withoutNames(path).at(-2) === 'headers' ? isSecret(path.slice(-1)) : isSecretOption(path)
-  // A default inside the reference would be a literal secret too. A header may have a scheme before it: Bearer ${TOKEN}.
-  if (!isSecretHere || /^([\w-]+[ =])?\$\{\w+(:-)?\}$/.test(String(value))) return
-  const sentence =
-    "this secret is written in plain text, and would be readable in the function's settings. Use a variable like ${NAME}."
-  throw configError(file, path, sentence)
+/** Throws `config` for a literal secret, also if a typo has made it part of a key. */
+function requireVariables(functionConfig: PlainMap, file: string): void {
+  const joined = [...entriesOf(functionConfig)].find(([path, value]) => value === null && hasJoinedSecret(path.at(-1)))
+  const path = literalSecrets(functionConfig).find(({ isCertain }) => isCertain)?.path ?? joined?.[0]
+  if (path !== undefined) throw configError(file, path, `this secret is written in plain text, and ${READABLE}`)
+}
+
+function hasJoinedSecret(key: PropertyKey | undefined): boolean {
+  return typeof key === 'string' && withoutJoinedSecret(key) !== key
 }

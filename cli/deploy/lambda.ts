@@ -8,6 +8,7 @@ import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
 import { parseYaml } from '../../agent/config/yaml.ts'
+import { literalSecretWarnings } from '../config/literal-secrets.ts'
 import { checkSources, type DeployedSource } from './lambda-limits.ts'
 import { requireMap, type RawConfig, validateFunction, functionPart, variablesOf } from './function-config.ts'
 
@@ -27,7 +28,7 @@ export interface Deployment {
   readonly longestAskMs: number
   /** Whether callers need no token (`auth: none`). */
   readonly isOpen: boolean
-  /** Parts of the config that cannot work on Lambda, while the rest can. */
+  /** Parts of the config that cannot work on Lambda, while the rest can, and secrets that would be readable in the template. */
   readonly warnings?: readonly string[]
 }
 
@@ -124,7 +125,7 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   }
   const parsedSources = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
-  const warnings = checkSources(sources, file)
+  const warnings = [...checkSources(sources, file), ...literalSecretWarnings(raw, file)]
   return {
     config,
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),

@@ -1,8 +1,11 @@
 // What `rollcall init worker` and `rollcall init lambda` share: a self-contained npm project that deploys rollcall from a tarball.
 import { createHash, randomBytes } from 'node:crypto'
+import { formatPath } from '../../core/schema/errors.ts'
+import { withSecretVariables } from '../config/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
+import { secretNotes } from './report.ts'
 
 /** The config that the directory is generated from. */
 export interface ProjectConfig {
@@ -42,6 +45,20 @@ export function configOrStarter({ raw, file }: ProjectConfig, registry: object):
       'Nodes register in the "web" topology with this token. Save it now: the config contains only its hash.',
       `  export ROLLCALL_TOKEN=${token}`,
     ],
+  }
+}
+
+/**
+ * Replaces the literal secrets in the part of a config that is deployed. `env` has their values, for checking the result. `notes` and `next` tell
+ * the user which variables to set.
+ */
+export function withoutLiteralSecrets(written: RawConfig, { file, env }: ProjectConfig) {
+  const { raw, variables } = withSecretVariables(written)
+  return {
+    raw,
+    env: { ...env, ...Object.fromEntries(variables.map(({ name, value }) => [name, value])) },
+    notes: secretNotes(variables.map(({ name, path }) => `${name}: ${formatPath(path)} in ${file}`)),
+    next: [...new Set(variables.map(({ name }) => `export ${name}=...`))],
   }
 }
 

@@ -1,7 +1,7 @@
 // `rollcall init lambda`: a CDK project with a copy of the stack in infra/aws.
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
-import type { RawConfig } from '../deploy/function-config.ts'
+import { functionPart, type RawConfig } from '../deploy/function-config.ts'
 import { CONFIG, type InitOutput } from './output.ts'
 import {
   configOrStarter,
@@ -9,6 +9,7 @@ import {
   type Installation,
   jsonText,
   packageDirectory,
+  withoutLiteralSecrets,
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
 
@@ -26,7 +27,9 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): I
   const { raw, notes } = configOrStarter(given, { store: 'dynamodb', table: OWN_TABLE })
   const { mode } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const isScheduled = mode === 'controller' && raw['auth'] === undefined
-  const { config, variables } = (isScheduled ? readScheduled : readDeployment)(stringify(raw), given)
+  const deployed = withoutLiteralSecrets(isScheduled ? { ...raw, agent: undefined } : functionPart(raw), given)
+  const read = isScheduled ? readScheduled : readDeployment
+  const { config, variables } = read(stringify(deployed.raw), { file: given.file, env: deployed.env })
   const { cdk, stack, stackPackages } = TEMPLATES
   const name = isScheduled ? 'rollcall-controller' : 'rollcall'
   const context = { ...cdk.context, config: CONFIG, name, ...(isScheduled && { subnets: [], securityGroups: [] }) }
@@ -40,10 +43,12 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): I
     },
     notes: [
       ...notes,
+      ...deployed.notes,
       `Change the config in ${DIRECTORY}/${CONFIG}. It is validated before each deployment.`,
       ...(isScheduled ? SCHEDULED_NOTES : []),
     ],
     next: [
+      ...deployed.next,
       ...variables.map(
         (each) => `aws ssm put-parameter --type SecureString --name /${name}/${each} --value "$${each}"`,
       ),

@@ -48,3 +48,8 @@ export function placeholderNotes({ options }: FoundSource, more: Readonly<Record
     open.map(([name, value]) => `${name}: ${String(value)}`),
   )
 }
+
+/** Lists the variables that stand for secrets. Each line names one, and where its value is. */
+export function secretNotes(lines: readonly string[]): string[] {
+  return section('Secrets are not copied. Set these variables to their values:', lines)
+}

@@ -1,5 +1,4 @@
 // `rollcall init worker`: a wrangler project that deploys the discovery function to Cloudflare Workers.
-import { configForFunction } from '../config/config.ts'
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
 import type { InitOutput } from './output.ts'
@@ -9,6 +8,7 @@ import {
   type Installation,
   jsonText,
   packageDirectory,
+  withoutLiteralSecrets,
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
 
@@ -42,15 +42,15 @@ try {
 }
 `
 
-/** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker, or contains a literal secret. */
+/** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker. */
 export function workerFiles(given: ProjectConfig, installation: Installation): InitOutput {
   const { raw, notes } = configOrStarter(given, { store: 'durable-object' })
-  const config = variableText(functionPart(raw))
+  const deployed = withoutLiteralSecrets(functionPart(raw), given)
+  const config = variableText(deployed.raw)
   const required = variablesOf(config)
   const bindings = [{ name: 'REGISTRY' }]
-  checkWorker({ vars: { ROLLCALL_CONFIG: config }, secrets: { required }, durable_objects: { bindings } }, given)
-  // Called only because it throws for a literal secret.
-  configForFunction(raw, given.file)
+  const worker = { vars: { ROLLCALL_CONFIG: config }, secrets: { required }, durable_objects: { bindings } }
+  checkWorker(worker, { file: given.file, env: deployed.env })
   const settings = TEMPLATES.wrangler
     .replace('functions/worker.ts', 'worker.js')
     .replace('functions/public', 'node_modules/rollcall/dist/functions/public')
@@ -71,8 +71,13 @@ watch_dir = "worker.js"
       'check.js': CHECK,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
     },
-    notes: [...notes, `Change the config in ${DIRECTORY}/wrangler.toml. It is validated before each deployment.`],
+    notes: [
+      ...notes,
+      ...deployed.notes,
+      `Change the config in ${DIRECTORY}/wrangler.toml. It is validated before each deployment.`,
+    ],
     next: [
+      ...deployed.next,
       'npx wrangler login',
       // A Worker that does not exist yet gets its secrets only from a file.
       ...required.map((name) => `printf "${name}='%s'\\n" "$${name}" >> .dev.vars`),

@@ -1,7 +1,7 @@
 // Checks of single values that a schema cannot make, because they compare the raw value with the interpolated one. Only text in the file can be
 // a template or a placeholder: a value from the environment is data, whatever it looks like.
 import { type ConfigPath, configError, isSecret, valueAt } from '../schema/errors.ts'
-import { isInPlugin, isUserKey, ownKeys } from '../schema/option-path.ts'
+import { entriesOf, isInPlugin, isUserKey, ownKeys } from '../schema/option-path.ts'
 import { isSecretOption } from '../schema/redact.ts'
 import type { ConfigWarning, Warn } from './warnings.ts'
 import { type ConfigOrigin, emptySecret, substitute } from './text/interpolation.ts'
@@ -88,13 +88,4 @@ function textWarnings(written: string, path: ConfigPath, values: ConfigValues, w
       `the value is used without its quotes, outer spaces or invisible characters. ${advice}`,
     ),
   ]
-}
-
-/** Yields each value in a config with its path, a map before its entries. */
-function* entriesOf(value: unknown, path: ConfigPath = []): Generator<[ConfigPath, unknown]> {
-  yield [path, value]
-  if (typeof value !== 'object' || value === null) return
-  for (const [key, entry] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
-    yield* entriesOf(entry, [...path, key])
-  }
 }

@@ -30,3 +30,12 @@ export function ownKeys(path: ConfigPath): ConfigPath {
   const map = isInPlugin(path) ? 4 : keys.findIndex((key) => USER_MAPS.test(key as string))
   return map < 0 ? keys : keys.slice(0, map + 1)
 }
+
+/** Yields each value in a config with its path, a map before its entries. */
+export function* entriesOf(value: unknown, path: ConfigPath = []): Generator<[ConfigPath, unknown]> {
+  yield [path, value]
+  if (typeof value !== 'object' || value === null) return
+  for (const [key, entry] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
+    yield* entriesOf(entry, [...path, key])
+  }
+}

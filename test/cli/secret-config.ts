@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import fc from 'fast-check'
 import { parseConfig } from '../../core/config/config.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { freePorts } from '../support/free-ports.ts'
@@ -13,6 +14,14 @@ const all = textOptions().filter((path) => isSecretOption(path))
 export const secretOptions = all.filter((path) => path[1] !== 'exec')
 /** The programs of `distribution.exec`. */
 export const programs = all.flatMap(([, part, name]) => (part === 'exec' ? [String(name)] : []))
+
+/** Texts of 16 to 40 characters, of ASCII or of everything, as they are or percent-encoded. */
+export const secret = fc
+  .oneof(
+    fc.string({ unit: 'grapheme-ascii', minLength: 16, maxLength: 40 }),
+    fc.string({ unit: 'grapheme', minLength: 16, maxLength: 40 }),
+  )
+  .chain((text) => fc.constantFrom(text, encodeURIComponent(text)))
 
 /** Requires that a string has no 8 characters of a secret in a row. */
 export function requireHidden(text: string, secrets: readonly string[], where: string): void {
@@ -48,18 +57,36 @@ function putSecret(raw: PlainMap, path: Path, { text, database }: { text: string
   return assert.fail(`expected a config that takes a secret at ${path.join('.')}`)
 }
 
-/** Creates the configs of an agent and of a function. Each secret option has a secret of its own, in a source of its own. */
-export async function fill(texts: readonly string[], url: string, database: Database) {
-  const [port = 0, epmdPort, gossipPort] = await freePorts(3)
+/** The options that a source needs besides the secret at `path`. */
+function requiredFor([, , , , kind = '', ...option]: Path, url: string, gossipPort?: number): PlainMap {
   const bases: Readonly<Record<string, PlainMap>> = {
-    consul: { url, service: 'web' },
+    consul: { url, service: 'web', basename: 'app' },
     exec: { command: ['cat'] },
     function: { url },
     gossip: { port: gossipPort, interface: '127.0.0.1' },
     http: { url, node: '{name}' },
-    postgres: {},
+    postgres: { heartbeat: '100ms' },
     registry: { store: 'postgres' },
   }
+  return { ...bases[kind], ...(option[0] === 'token' && option[1] && { token: { url } }) }
+}
+
+/** Creates the config of a controller with one secret. Its source asks the server at `url`. */
+export function configWithSecret(path: Path, secret: string, url = 'https://api.test'): PlainMap {
+  const [part, , , , kind = '', ...option] = path
+  const source = part === 'topologies' ? { [kind]: requiredFor(path, url) } : { static: { nodes: ['app@10.0.0.1'] } }
+  const beam = { mode: 'controller', cookie: 'short' }
+  const raw = { distribution: { beam }, topologies: { web: { sources: [source] } } }
+  const value = path.at(-1) === 'url' ? `postgres://app:${secret}@db.test/app` : secret
+  put(raw, part === 'topologies' ? [part, 'web', 'sources', 0, kind, ...option] : path, value)
+  // Some typos need an option after the secret.
+  put(source, [Object.keys(source)[0], 'name'], 'last')
+  return raw
+}
+
+/** Creates the configs of an agent and of a function. Each secret option has a secret of its own, in a source of its own. */
+export async function fill(texts: readonly string[], url: string, database: Database) {
+  const [port = 0, epmdPort, gossipPort] = await freePorts(3)
   const agent: PlainMap = {
     node: 'secrets@127.0.0.1',
     distribution: { beam: { mode: 'member', cookie: 'none', epmd: { port: epmdPort } } },
@@ -71,11 +98,7 @@ export async function fill(texts: readonly string[], url: string, database: Data
     const [part, , , , kind = '', ...option] = path
     const [text = ''] = texts.slice(index)
     if (part !== 'topologies') return putSecret(agent, path, { text, database })
-    const base = {
-      ...bases[kind],
-      name: `${kind}-${index}`,
-      ...(option[0] === 'token' && option[1] && { token: { url } }),
-    }
+    const base = { ...requiredFor(path, url, gossipPort), name: `${kind}-${index}` }
     const config = kind === 'registry' ? served : agent
     const { sources } = (config.topologies as { web: { sources: PlainMap[] } }).web
     sources.push({ [kind]: structuredClone(base) })

@@ -15,21 +15,13 @@ import { serve } from '../../functions/node.ts'
 import { soon } from '../support/until.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
 import { serveDatabase, serveEcho } from '../support/repeating-servers.ts'
-import { fill, programs, requireHidden, secretOptions } from './secret-config.ts'
+import { fill, programs, requireHidden, secret, secretOptions } from './secret-config.ts'
 import { textOptions } from './text-options.ts'
 
 // A run takes seconds, so a failure is not shrunk.
 const RUNS = { numRuns: 3, seed: 20_261_224, endOnFailure: true }
 const COMMANDS = [['look', '--for', '100ms'], ['look', '--json', '--for', '100ms'], ['plan'], ['doctor'], ['status']]
 const REPORTS = ['', 'healthz', 'readyz', 'metrics', 'v1/plan', 'v1/mesh', 'v1/status']
-
-/** Texts of 16 to 40 characters, of ASCII or of everything, as they are or percent-encoded. */
-const secret = fc
-  .oneof(
-    fc.string({ unit: 'grapheme-ascii', minLength: 16, maxLength: 40 }),
-    fc.string({ unit: 'grapheme', minLength: 16, maxLength: 40 }),
-  )
-  .chain((text) => fc.constantFrom(text, encodeURIComponent(text)))
 
 /** Everything that this process writes to stdout and stderr until the end of the test. */
 function listen(t: TestContext): () => string {

@@ -1,17 +1,50 @@
 import { once } from 'node:events'
-import type { RequestListener } from 'node:http'
+import type { RequestListener, ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
+import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { serveLoopback } from './loopback.ts'
 
-/** Starts a server that sends each request back, as some servers and proxies do in their errors. Gives its address. */
-export async function serveEcho(t: TestContext): Promise<string> {
-  const statuses = [500, 401, 302, 200, 400]
+/** The bodies in which a server may repeat a request. Each has the text where some source expects something else. */
+const BODIES: Readonly<Record<string, (text: string) => string>> = {
+  'plain text': (text) => text,
+  'a JSON string': (text) => JSON.stringify(text),
+  'an error document': (text) =>
+    JSON.stringify({ code: 'refused', detail: text, message: text, items: text, kind: text }),
+  'a map with the text as key': (text) => JSON.stringify({ [text]: 1 }),
+  'a list of strings': (text) => JSON.stringify([text]),
+  'a list of invalid entries': (text) => JSON.stringify([{ name: text, Node: { Address: text }, Service: {} }]),
+  'a list with one valid entry': (text) => JSON.stringify([{ name: 'app@10.0.0.1' }, { name: text }]),
+  'truncated JSON': (text) => JSON.stringify({ message: text }).slice(0, -2),
+}
+
+/** The ways in which a server can fail, each with the text of the request. */
+export const FAILURES: Readonly<Record<string, (text: string, response: ServerResponse) => void>> = {
+  ...Object.fromEntries(
+    [200, 401, 500].flatMap((status) =>
+      Object.entries(BODIES).map(([name, bodyOf]) => [
+        `HTTP ${status} with ${name}`,
+        (text, response) => response.writeHead(status, { 'Content-Type': 'application/json' }).end(bodyOf(text)),
+      ]),
+    ),
+  ),
+  'a redirect': (text, response) => response.writeHead(302, { Location: `/${encodeURIComponent(text)}` }).end(),
+  'a closed connection': (text, response) => response.writeHead(200).write(text, () => response.destroy()),
+  'another protocol': (text, { socket }) => socket?.end(`ERROR ${text}\r\n`),
+}
+
+/**
+ * Starts a server that repeats the secrets of each request, as some servers and proxies do in their errors. It fails in the given way, or else in
+ * each way in turn. Gives its address.
+ */
+export async function serveEcho(t: TestContext, failure?: string): Promise<string> {
+  const failures = failure === undefined ? Object.values(FAILURES) : [FAILURES[failure]]
   let count = 0
-  const echo: RequestListener = ({ headers, url }, response) => {
-    const text = JSON.stringify({ message: Object.values(headers).reverse().join(), headers, url })
-    const told = { Location: `/?${encodeURIComponent(text)}`, 'Content-Type': 'application/json' }
-    response.writeHead(statuses[count++ % statuses.length] ?? 500, told).end(text)
+  const echo: RequestListener = async (request, response) => {
+    const { authorization, 'x-key': key, 'x-consul-token': token } = request.headers
+    const parameters = new URLSearchParams(`${request.url?.split('?')[1] ?? ''}&${await text(request)}`)
+    const secrets = [authorization, key, token, parameters.get('key'), parameters.get('client_secret')]
+    failures[count++ % failures.length](`invalid key ${secrets.filter(Boolean).join(' ')}`, response)
   }
   return (await serveLoopback(t, echo)).url
 }

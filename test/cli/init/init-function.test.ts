@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
-import { checkWorker, type WorkerSettings } from '../../../cli/deploy/index.ts'
+import { checkWorker, readDeployment, readScheduled, type WorkerSettings } from '../../../cli/deploy/index.ts'
 import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
 import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
@@ -57,6 +57,23 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
       assert.doesNotMatch(Object.values(files).join(), /hunter2/)
     })
 
+    it('writes a variable for each literal secret, and says which ones to set', () => {
+      const headers = '{ X-Key: first-hunter2, Authorization: "Bearer ${OWN:-hunter2}", Accept: application/json }'
+      const token = '{ url: "https://h.test", headers: { X-Key: second-hunter2 }, query: { key: "${HTTP_KEY}" } }'
+      const http = `http: { url: "https://h.test", node: "{name}", headers: ${headers}, query: { key: 12345 }, token: ${token} }`
+      const { files, notes, next } = filesOf({ ...given(http), env: { HTTP_KEY: 'set' } })
+      const written = Object.values(files).join()
+      assert.doesNotMatch([written, ...notes, ...next].join(), /hunter2|12345/)
+      assert.match(written, /Bearer \$\{OWN\}/)
+      assert.match(written, /application\/json/)
+      const names = ['HTTP_X_KEY', 'OWN', 'HTTP_KEY_2', 'HTTP_X_KEY_2']
+      assert.deepEqual(
+        next.filter((line) => line.startsWith('export')),
+        names.map((name) => `export ${name}=...`),
+      )
+      assert.ok(notes.includes('  HTTP_X_KEY_2: topologies.web.sources[0].http.token.headers.X-Key in rollcall.yaml'))
+    })
+
     it('refuses a config with which the function could not run', () => {
       for (const [config, message] of [
         [given(STATIC, ''), /missing section auth.*rollcall token/],
@@ -70,6 +87,13 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
     })
   })
 }
+
+it('the Lambda stack still deploys a literal secret, and warns about it', () => {
+  const { raw } = given('http: { url: "https://h.test", node: "{name}", headers: { X-Api-Key: hunter2 } }')
+  const { warnings = [] } = readDeployment(JSON.stringify(raw), origin)
+  assert.match(warnings.join(), /headers\.X-Api-Key: .*plain text/)
+  assert.doesNotMatch(warnings.join(), /hunter2/)
+})
 
 describe('the directory for a Worker', () => {
   const check = (source: string, { vars, ...settings }: WorkerSettings = {}, env = {}) => {
@@ -88,13 +112,12 @@ describe('the directory for a Worker', () => {
     }
   })
 
-  it('names its secrets, and refuses a literal one', () => {
+  it('names its secrets', () => {
     const http = (token: string) =>
       given(`http: { url: "https://h.test", basename: a, host: "{ip}", headers: { authorization: "${token}" } }`)
     const { files, next } = workerFiles(http('Bearer ${KEY}'))
     assert.match(files['rollcall-worker/wrangler.toml'] ?? '', /^required = \["KEY"\]$/m)
     assert.ok(next.includes('npx wrangler deploy --secrets-file .dev.vars'))
-    assert.throws(() => workerFiles(http('hunter2')), { code: 'config', message: /headers.*authorization/ })
   })
 
   it('may have 5,120 bytes in its variable, and no more', () => {
@@ -132,9 +155,18 @@ describe('the directory for a controller on Lambda', () => {
     assert.match(next.join('\n'), /--name \/rollcall-controller\/RELEASE_COOKIE --value "\$RELEASE_COOKIE"/)
   })
 
-  it('is refused with a literal cookie, or with what the bundle lacks', () => {
+  it('gets a variable for a literal cookie, which the stack would refuse', () => {
+    for (const cookie of ['hunter2', '${RELEASE_COOKIE:-hunter2}']) {
+      const config = given(STATIC, CONTROLLER.replace('${RELEASE_COOKIE}', cookie))
+      const { files, next } = lambdaFiles(config)
+      assert.equal(parse(files['rollcall-lambda/rollcall.yaml']).distribution.beam.cookie, '${RELEASE_COOKIE}')
+      assert.ok(next.includes('export RELEASE_COOKIE=...'))
+      assert.throws(() => readScheduled(JSON.stringify(config.raw), origin), { message: /literal cookie/ })
+    }
+  })
+
+  it('is refused with what the bundle lacks', () => {
     for (const [config, message] of [
-      [given(STATIC, CONTROLLER.replace('COOKIE', 'COOKIE:-hunter2')), /literal cookie/],
       [given(STATIC, CONTROLLER.replace('mode', 'tls: { ca: ca.pem }, mode')), /tls cannot be deployed/],
       [given('exec: { command: [ls] }', CONTROLLER), /cannot query the exec source/],
       [given('./mine.ts: {}', CONTROLLER), /the plugin \.\/mine\.ts cannot be deployed/],

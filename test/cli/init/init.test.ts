@@ -54,6 +54,7 @@ async function init(
     DNS_CLUSTER_QUERY: 'shop.internal',
     DATABASE_URL: 'postgres://db/shop',
     SECRET: 's',
+    GOSSIP_SECRET: 's',
   }
   const config = () => parseConfig(parse(files[file] ?? ''), { file, env: set })
   return { files, output: [...notes, ...next].join('\n'), config }
@@ -102,7 +103,7 @@ describe('rollcall init finds the nodes as the project does', () => {
         gossip: {
           wire: 'libcluster',
           port: 45_893,
-          secret: "it's, {a}: #secret",
+          secret: '${GOSSIP_SECRET}',
           group: '10.0.0.255',
           broadcast: true,
         },
@@ -247,9 +248,32 @@ describe('rollcall init finds the nodes as the project does', () => {
     assert.match(first.output, /config\/runtime\.exs: it is not a regular file/)
   })
 
+  it('and writes a variable for a secret that the project has in plain text', async (t) => {
+    const projects = [
+      ['Gossip', 'secret: "hunter2"', 'GOSSIP_SECRET'],
+      ['Gossip', 'secret: System.get_env("SECRET", "hunter2")', 'SECRET'],
+      ['Gossip', 'secret: System.get_env("SECRET") || "hunter2"', 'SECRET'],
+      ['Consul', 'service_name: "web", access_token: "hunter2"', 'CONSUL_TOKEN'],
+      ['Consul', 'service_name: "web", base_url: "https://me:hunter2@consul"', 'CONSUL_URL'],
+    ]
+    for (const [strategy, options, variable] of projects) {
+      const { files, output } = await init(t, {
+        'config/prod.exs': libcluster(`Cluster.Strategy.${strategy}`, options),
+      })
+      assert.doesNotMatch(files['rollcall.yaml'] + output, /hunter2/)
+      assert.ok(files['rollcall.yaml'].includes(`"\${${variable}}"`), options)
+      assert.match(
+        output,
+        new RegExp(`${variable}: the \\w+ of Cluster.* in config/prod\\.exs:1[^]*export ${variable}=`),
+      )
+    }
+  })
+
   it('and keeps control characters of the project out of the config', async (t) => {
-    const first = await init(t, { 'config/a\nb.exs': libcluster('Cluster.Strategy.Gossip', 'secret: "a\n\u001b: b"') })
-    assert.deepEqual(sourceOf(first), { gossip: { wire: 'libcluster', secret: 'a\n\u001b: b' } })
+    const first = await init(t, {
+      'config/a\nb.exs': libcluster('Cluster.Strategy.Gossip', `if_addr: "it's, {a}\n\u001b: #b"`),
+    })
+    assert.deepEqual(sourceOf(first), { gossip: { wire: 'libcluster', bind: "it's, {a}\n\u001b: #b" } })
     assert.doesNotMatch(first.files['rollcall.yaml'] ?? '', /[^\n -~]/)
   })
 
