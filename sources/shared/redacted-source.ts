@@ -7,6 +7,12 @@ import { EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
 import type { LogLevel } from '../../runtime/log.ts'
 import type { Source, SourceContext } from '../source.ts'
 
+/** The context of a wrapped source. */
+export interface RedactingContext extends SourceContext {
+  /** Takes the headers of a request that is not sent with `fetch` of this context, to hide their tokens too. */
+  readonly noteTokens?: (headers: object) => void
+}
+
 /** Returns the source without the secrets of `options` in its texts, and without the last token that it sent, which may come from a file or an API. */
 export function withRedaction(source: Source<unknown>, options: unknown): Source<unknown> {
   const configured = secretsOf(options)
@@ -27,14 +33,9 @@ export function withRedaction(source: Source<unknown>, options: unknown): Source
     return texts.length === 0 ? observation : { ...observation, ...hide(Object.fromEntries(texts)) }
   }
 
-  function notingTokens(send: typeof fetch): typeof fetch {
-    const noting: typeof fetch = (target, init) => {
-      const tokens = tokensIn(init?.headers)
-      if (tokens.length > 0) sent = tokens
-      return send(target, init)
-    }
-    // A `fetch` of Node.js also tells which proxy it uses.
-    return Object.assign(noting, send)
+  function noteTokens(headers: object | undefined): void {
+    const tokens = tokensIn(headers)
+    if (tokens.length > 0) sent = tokens
   }
 
   function redactingLog(log: EventLog): EventLog {
@@ -43,13 +44,14 @@ export function withRedaction(source: Source<unknown>, options: unknown): Source
     return { ...levels, [EVENT_SINK]: (event, message) => log[EVENT_SINK]?.(hide(event), hide(message)) }
   }
 
-  function contextOf({ fetch, fetchTrusting, log, ...rest }: SourceContext): SourceContext {
-    return {
-      ...rest,
-      log: redactingLog(log),
-      fetch: notingTokens(fetch),
-      ...(fetchTrusting && { fetchTrusting: (caFile) => notingTokens(fetchTrusting(caFile)) }),
+  function contextOf(context: SourceContext): RedactingContext {
+    const { fetch: send, log } = context
+    const noting: typeof fetch = (target, init) => {
+      noteTokens(init?.headers)
+      return send(target, init)
     }
+    // Keep the properties of `fetch`: on Node.js it tells which proxy it uses.
+    return { ...context, log: redactingLog(log), fetch: Object.assign(noting, send), noteTokens }
   }
 
   // A user's source may be an instance of a class, so its methods are called on it.

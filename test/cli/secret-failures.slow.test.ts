@@ -54,9 +54,15 @@ async function outputOfFunction(sources: object[]): Promise<string> {
   const { lines, log } = createTextLog()
   const server = await serve({ config: parseConfig(raw, { file: 'rollcall.yaml', env: {} }), port: 0, log })
   const plan = { method: 'POST', body: JSON.stringify({ self: SELF, connected: [] }) }
-  const requests = [['/v1/topologies/web/members'], ['/v1/topologies/web/plan', plan], ['/'], ['/readyz'], ['/metrics']]
+  const requests = {
+    '/v1/topologies/web/members': {},
+    '/v1/topologies/web/plan': plan,
+    '/': {},
+    '/readyz': {},
+    '/metrics': {},
+  }
   for (const accept of ['application/json', 'text/plain']) {
-    for (const [path, init] of requests) {
+    for (const [path, init] of Object.entries(requests)) {
       lines.push(await (await fetch(server.url + path, { ...init, headers: { accept } })).text())
     }
   }

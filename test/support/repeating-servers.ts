@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { RequestListener, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
@@ -40,13 +40,13 @@ export const FAILURES: Readonly<Record<string, (text: string, response: ServerRe
 export async function serveEcho(t: TestContext, failure?: string): Promise<string> {
   const failures = failure === undefined ? Object.values(FAILURES) : [FAILURES[failure]]
   let count = 0
-  const echo: RequestListener = async (request, response) => {
+  async function echo(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { authorization, 'x-key': key, 'x-consul-token': token } = request.headers
     const parameters = new URLSearchParams(`${request.url?.split('?')[1] ?? ''}&${await text(request)}`)
     const secrets = [authorization, key, token, parameters.get('key'), parameters.get('client_secret')]
     failures[count++ % failures.length](`invalid key ${secrets.filter(Boolean).join(' ')}`, response)
   }
-  return (await serveLoopback(t, echo)).url
+  return (await serveLoopback(t, (request, response) => void echo(request, response))).url
 }
 
 /** A server that speaks the protocol of PostgreSQL, and repeats the password of each user in its refusal. */

@@ -11,7 +11,7 @@ import {
   type WatchEvent,
 } from '../../../core/sources/kubernetes.ts'
 import { withoutSecrets } from '../../../core/schema/redact.ts'
-import type { SourceContext } from '../../../sources/source.ts'
+import type { RedactingContext } from '../../../sources/shared/redacted-source.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
 import { networkError } from '../../../runtime/http/failure.ts'
@@ -33,7 +33,7 @@ export interface Api {
 export interface ApiOptions {
   readonly options: KubernetesOptions
   readonly namespace: string
-  readonly context: SourceContext
+  readonly context: RedactingContext
   readonly inCluster: InClusterConfig
   readonly clock: Clock
 }
@@ -66,6 +66,7 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
       'User-Agent': 'rollcall',
       ...(token !== undefined && { Authorization: `Bearer ${token}` }),
     }
+    context.noteTokens?.(headers)
     if (connections === undefined || connections.ca !== ca) {
       connections?.close()
       // The agent is in the network of the cluster, because it connects to the pods. So it needs no proxy.
