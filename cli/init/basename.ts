@@ -6,12 +6,15 @@ const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID/i
 
 /**
  * The `basename` pattern, if one is needed, for a source that lists the addresses of one app. Without it, each basename forms its own cluster. That
- * would split nodes with per-instance basenames, and builds that an announcing strategy keeps together. `node` is the value of RELEASE_NODE.
+ * would split nodes with per-instance basenames, and builds that an announcing strategy keeps together. `nodes` are the values of RELEASE_NODE.
  */
-export function requiredBasename(node: string | undefined, clusterings: readonly Clustering[]): '*' | undefined {
-  const basename = node?.replace(/@[^@]*$/, '') ?? ''
+export function requiredBasename(
+  nodes: readonly (string | undefined)[],
+  clusterings: readonly Clustering[],
+): '*' | undefined {
+  const basenames = nodes.map((node) => node?.replace(/@[^@]*$/, '') ?? '')
   const isAnnounced = clusterings.some((each) => isForProduction(each) && strategyNamed(each.strategy)?.isAnnounced)
-  return PER_INSTANCE.test(basename) || (isAnnounced && basename.includes('$')) ? '*' : undefined
+  return basenames.some((each) => PER_INSTANCE.test(each) || (isAnnounced && each.includes('$'))) ? '*' : undefined
 }
 
 /** Says why a source has the pattern of {@link requiredBasename}. */

@@ -38,7 +38,7 @@ export function flyFiles(
     app?.name === undefined ? placeholder('the name of your Fly app, followed by .internal') : `${name}.internal`
   const source = {
     kind: 'dns',
-    options: { query: isLiteral ? query : machines, basename: requiredBasename(node, clusterings), ...options },
+    options: { query: isLiteral ? query : machines, basename: requiredBasename([node], clusterings), ...options },
   }
   const first = {
     files: {

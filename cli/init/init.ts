@@ -4,6 +4,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
+import { yieldToLoop } from '../../runtime/clock.ts'
 import { readRawConfig } from '../../agent/config/read.ts'
 import { requireMap } from '../deploy/function-config.ts'
 import { CONFIG, type InitOutput } from './output.ts'
@@ -17,6 +18,8 @@ import { printLines } from '../shared/print.ts'
 /** Writes a config for the project, or a directory that deploys a discovery function. Throws `usage` rather than overwrite a file. */
 export async function init({ config }: CommonOptions, platform?: string): Promise<number> {
   const { files, archives = {}, notes, next } = await filesFor(platform, config)
+  // A Ctrl-C that came meanwhile ends the command here, before anything is written.
+  await yieldToLoop()
   const contents = Object.entries({ ...files, ...archives }).map(
     ([path, content]) => [path === CONFIG ? config : path, content] as const,
   )

@@ -22,7 +22,7 @@ const BOOT_NAMES = ['boot@rollcall-0.rollcall', 'boot@rollcall-1.rollcall']
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
 // The host in RELEASE_NODE is the pod's address: $(POD_IP) in a manifest, ${POD_IP} or $(hostname -i) in a script.
-const AT_ADDRESS = /@\$[({]?((\w+_)?IP(_\w+)?|hostname -i)\W*$/i
+const AT_ADDRESS = /@\$[({]?((\w{1,64}_)?IP(_\w{1,64})?|hostname -i)\W*$/i
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function usesKubernetes(clustering: Clustering): boolean {
@@ -52,7 +52,7 @@ export function kubernetesFiles(
     workloads.map((each) => each.selector),
   )
   const nodes = workloads.length === 0 ? [release.node] : workloads.map(({ node }) => node ?? release.node)
-  const basename = nodes.map((node) => requiredBasename(node, clusterings)).find((pattern) => pattern !== undefined)
+  const basename = requiredBasename(nodes, clusterings)
   const pods: FoundSource = {
     kind: 'kubernetes',
     options: { resource: 'pods', selector: selector ?? 'app=app', basename },

@@ -79,15 +79,22 @@ function pathsOf(root: string, name: string): string[] {
 async function packClone(root: string): Promise<PackageArchive> {
   process.stderr.write('Building the package from this clone...\n')
   const buildRoot = mkdtempSync(join(tmpdir(), 'rollcall-build-'))
+  const building = new AbortController()
+  const cleanUp = () => {
+    building.abort()
+    rmSync(buildRoot, { recursive: true, force: true })
+  }
+  // A signal ends the process without running `finally`.
+  process.once('exit', cleanUp)
   try {
-    await promisify(execFile)(process.execPath, [join(root, 'scripts/build.ts'), join(buildRoot, 'dist')]).catch(
-      (cause: Error) => {
-        const advice = `Run "npm ci" in ${root}, then run init again.`
-        throw new RollcallError('usage', `Cannot build the package. ${advice}\n${cause.message}`, { cause })
-      },
-    )
+    const script = [join(root, 'scripts/build.ts'), join(buildRoot, 'dist')]
+    await promisify(execFile)(process.execPath, script, { signal: building.signal }).catch((cause: Error) => {
+      const advice = `Run "npm ci" in ${root}, then run init again.`
+      throw new RollcallError('usage', `Cannot build the package. ${advice}\n${cause.message}`, { cause })
+    })
     return packDirectory(root, buildRoot)
   } finally {
-    rmSync(buildRoot, { recursive: true, force: true })
+    process.off('exit', cleanUp)
+    cleanUp()
   }
 }

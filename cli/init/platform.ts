@@ -31,7 +31,7 @@ export interface InitContext {
  */
 export async function generateInitFiles(platform: InitPlatform | undefined, context: InitContext): Promise<InitOutput> {
   const files = openProject(context.directory)
-  const project = readProject(files, (module) => strategyNamed(module)?.library)
+  const project = await readProject(files, (module) => strategyNamed(module)?.library)
   const { used, ...first } = await filesForPlatform(platform, { ...context, files, project })
   const skipped = [...files.skipped].map(([file, reason]) => `${file}: ${reason}`)
   return {
@@ -47,7 +47,7 @@ async function filesForPlatform(
   if (platform === 'local') return await filesForThisMachine(project, env)
   const app = platform === 'kubernetes' ? undefined : readFlyApp(files)
   if (platform === 'fly' || app !== undefined) return flyFiles(app, project, await pack())
-  const workloads = findWorkloads(files, project.name)
+  const workloads = await findWorkloads(files, project.name)
   for (const { file, title, isRelease } of workloads) {
     if (!isRelease) files.skip(`${title} in ${file}`, 'it does not look like the release')
   }

@@ -1,6 +1,7 @@
 import type { Clustering } from './clustering.ts'
 import { type ElixirCode, openBracketAt, positionAt } from './elixir-code.ts'
 import { type ElixirTerm, type KeywordList, keywordsOf, readTerm } from './elixir.ts'
+import { limited } from './mentions.ts'
 
 const CHILD = /(?<![\w.]|alias )(?:Elixir\.)?DNSCluster(?!\w|\.[A-Z])/g
 // The config that Phoenix generates, but not the default in `Application.get_env(:app, :dns_cluster_query, default)`.
@@ -8,24 +9,34 @@ const SETTING = /\bdns_cluster_query:(?=\s)|\bconfig[ (]:\w+,\s*:dns_cluster_que
 const READS_SETTING = /^[^{}]*\bquery:\s+Application\.\w+!?\(:\w+,\s*:dns_cluster_query\b/
 const DNS_CLUSTER = { library: 'dns_cluster', strategy: 'DNSCluster', evidence: 'config' } as const
 
-/** Finds each query of dns_cluster: in its child of a supervisor, or in the config that the child reads, as Phoenix sets it up. */
-export function dnsClusterIn(sources: readonly ElixirCode[]): Clustering[] {
-  const children = sources.flatMap((source) =>
-    [...source.bare.matchAll(CHILD)].map(({ index }) => ({
-      found: { ...DNS_CLUSTER, ...positionAt(source, index), options: childOptionsAt(source, index) },
-      readsSetting: READS_SETTING.test(source.bare.slice(index)),
-    })),
-  )
-  const shared = children.find(({ readsSetting }) => readsSetting)?.found.options
-  const settings = sources.flatMap((source) =>
-    [...source.bare.matchAll(SETTING)].map(({ 0: { length }, index }) => ({
-      ...DNS_CLUSTER,
-      ...positionAt(source, index),
-      options: { ...shared, query: queryAt(source, index + length) },
-    })),
-  )
+/** A mention of dns_cluster: a child of a supervisor, which may read its query from the config, or that setting. */
+interface DnsClusterUse {
+  readonly kind: 'child' | 'child_with_setting' | 'setting'
+  readonly found: Clustering
+}
+
+/** Finds the mentions of dns_cluster in a file. */
+export function dnsClusterUses(source: ElixirCode): DnsClusterUse[] {
+  const at = (index: number) => ({ ...DNS_CLUSTER, ...positionAt(source, index) })
+  const children = limited(source.bare.matchAll(CHILD)).map(({ index }): DnsClusterUse => {
+    const kind = READS_SETTING.test(source.bare.slice(index)) ? 'child_with_setting' : 'child'
+    return { kind, found: { ...at(index), options: childOptionsAt(source, index) } }
+  })
+  const settings = limited(source.bare.matchAll(SETTING)).map(({ 0: { length }, index }): DnsClusterUse => {
+    return { kind: 'setting', found: { ...at(index), options: { query: queryAt(source, index + length) } } }
+  })
+  return [...children, ...settings]
+}
+
+/** Returns each query of dns_cluster: in its child of a supervisor, or in the config that the child reads, as Phoenix sets it up. */
+export function dnsClusterQueries(uses: readonly DnsClusterUse[]): Clustering[] {
+  const shared = uses.find(({ kind }) => kind === 'child_with_setting')?.found.options
+  const settings = uses
+    .filter(({ kind }) => kind === 'setting')
+    .map(({ found }) => ({ ...found, options: { ...shared, ...found.options } }))
   const isSet = settings.some(({ isDevelopment }) => !isDevelopment)
-  return [...children.filter(({ readsSetting }) => !(readsSetting && isSet)).map(({ found }) => found), ...settings]
+  const children = uses.filter(({ kind }) => kind === 'child' || (kind === 'child_with_setting' && !isSet))
+  return [...children.map(({ found }) => found), ...settings]
 }
 
 function childOptionsAt(source: ElixirCode, index: number): KeywordList | undefined {

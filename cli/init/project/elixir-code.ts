@@ -1,4 +1,5 @@
 // Prepares Elixir source for searching with regular expressions, and tells whether a position is in development-only code. It is not a full parser.
+import { MAX_TERM_LENGTH } from './elixir.ts'
 import type { ProjectFile } from './project-files.ts'
 
 /** An Elixir file in two forms of the same length, so that a position in one is valid in the other. */
@@ -18,14 +19,17 @@ export interface ElixirPosition {
   readonly isDevelopment: boolean
 }
 
+const COMMENT = /#[^\n]*/g
+// Each pattern captures its end, and also matches without one. If it failed at the end of the file instead, it would be tried again from each later
+// quote, which takes quadratic time.
 const NOT_CODE = new RegExp(
   [
-    /"""[^]*?"""|'''[^]*?'''/,
+    /"""[^]*?(?:(""")|$)|'''[^]*?(?:(''')|$)/,
     // A character such as ?" opens no string.
-    /(?<![\w?])\?\\?["'#()[\]{}]/,
-    /~[a-zA-Z](?:\/(?:[^/\\\n]|\\.)*\/|\|[^|\n]*\||\([^)\n]*\)|\[[^\]\n]*\]|\{[^}\n]*\})/,
-    /"(?:#\{[^{}\n]*\}|[^"\\]|\\[^])*"|'(?:[^'\\\n]|\\.)*'/,
-    /#[^\n]*/,
+    /(?<![\w?])\?\\?(["'#()[\]{}])/,
+    /~[a-zA-Z](?:\/(?:[^/\\\n]+|\\.)*(\/)?|\|[^|\n]*(\|)?|\([^)\n]*(\))?|\[[^\]\n]*(\])?|\{[^}\n]*(\})?)/,
+    /"(?:[^"\\#]+|#(?:\{[^{}\n]*\})?|\\[^])*(")?|'(?:[^'\\\n]+|\\.)*(')?/,
+    /(#[^\n]*)/,
   ]
     .map(({ source }) => source)
     .join('|'),
@@ -40,19 +44,26 @@ const IN_PRODUCTION = new RegExp(String.raw`${ENVIRONMENT} == :prod do$`)
 
 /** Prepares a file for searching. */
 export function elixirCode({ file, text }: ProjectFile): ElixirCode {
-  const blank = (found: string): string => found.replaceAll(/[^\n]/g, ' ')
-  return {
-    file,
-    code: text.replace(NOT_CODE, (found) => (found.startsWith('#') ? blank(found) : found)),
+  const blank = (found: string): string => found.replaceAll(/[^\n]+/g, ({ length }) => ' '.repeat(length))
+  let [code, bare, at] = ['', '', 0]
+  for (const match of text.matchAll(NOT_CODE)) {
+    const [found, ...ends] = match
+    const before = text.slice(at, match.index)
+    const isText = !found.startsWith('#') && ends.some(Boolean)
+    // What has no end counts as code, such as the first line of a sigil with several.
+    const kept = isText ? found : found.replaceAll(COMMENT, blank)
+    code += before + kept
     // The first character stays, so that a string still looks like a value.
-    bare: text.replace(NOT_CODE, (found) => (found.startsWith('#') ? ' ' : '"') + blank(found.slice(1))),
+    bare += before + (isText ? `"${blank(found.slice(1))}` : kept)
+    at = match.index + found.length
   }
+  return { file, code: code + text.slice(at), bare: bare + text.slice(at) }
 }
 
-/** The position of the innermost bracket that is open at `index`. Undefined if there is none. */
+/** The position of the innermost bracket that is open at `index`. Undefined if there is none, or if its term is too long to read. */
 export function openBracketAt({ bare }: ElixirCode, index: number): number | undefined {
   let depth = 0
-  for (let at = index - 1; at >= 0; at--) {
+  for (let at = index - 1; at >= Math.max(0, index - MAX_TERM_LENGTH); at--) {
     const character = bare.charAt(at)
     if (')]}'.includes(character)) depth++
     else if ('([{'.includes(character) && depth-- === 0) return at

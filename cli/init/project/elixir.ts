@@ -18,17 +18,20 @@ const TEXT = /"((?:[^"\\#$]|#(?!\{)|\$(?!\{))*)"/y
 const ATOM = /:(?:([A-Za-z_][\w@]*[?!]?)|"([^"\\#$\n]*)")/y
 const NUMBER = /\d[\d_]*/y
 const WORD = /[A-Z]\w*(?:\.[A-Z]\w*)*(?![\w.(])|(?:true|false|nil)\b/y
-const WORDS = /~w(?:\(([^)#$\\]*)\)|\[([^\]#$\\]*)\])a?/y
+const WORDS = /~w(?:\(([^()#$\\]*)\)|\[([^[\]#$\\]*)\])a?/y
 // A default in braces would end the reference too early.
 const VARIABLE =
   /System\.(?:get_env|fetch_env!)\(\s*"(\w+)"\s*(?:,\s*"([^"\\#$}]*)"\s*)?\)(?:\s*\|\|\s*"([^"\\#$}]*)")?/y
 // What can follow a whole term. An operator means that the term is only a part of the value.
 const END = /\s*(?=[,\]})]|$)|[^\S\n]*(?=\n)(?!\s*(?:\|\||\|>|<>|\+\+|&&))/y
-const QUOTED = /"(?:[^"\\]|\\.)*"/y
+const QUOTED = /"(?:[^"\\]+|\\[^])*"?/y
 const RAISE = /\s*\|\|\s*(?=raise\b)/y
 const OR_IGNORE = /\s*\|\|\s*:ignore\b/y
 // No config is nested this deep, and the reader is recursive.
 const MAX_DEPTH = 32
+
+/** A longer term counts as computed. A list of 2,000 node names fits. */
+export const MAX_TERM_LENGTH = 65_536
 
 /** The term as a keyword list. Undefined if it is something else. */
 export function keywordsOf(term: ElixirTerm): KeywordList | undefined {
@@ -36,9 +39,10 @@ export function keywordsOf(term: ElixirTerm): KeywordList | undefined {
   return typeof term === 'object' && term !== null ? term : undefined
 }
 
-/** Reads the term that begins at `start`. The code must have no comments. */
-export function readTerm(code: string, start: number): ElixirTerm {
-  let at = start
+/** Reads the term that begins at `start`. The code must have no comments. The reader never goes back, so it takes linear time. */
+export function readTerm(whole: string, start: number): ElixirTerm {
+  const code = whole.slice(start, start + MAX_TERM_LENGTH)
+  let at = 0
   let nesting = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {
     pattern.lastIndex = at
@@ -49,11 +53,9 @@ export function readTerm(code: string, start: number): ElixirTerm {
 
   function value(): ElixirTerm {
     take(BLANK)
-    const begin = at
     const read = nesting++ < MAX_DEPTH ? term() : undefined
     nesting--
     if (read !== undefined && take(END) !== null) return read
-    at = begin
     skip()
     return undefined
   }
@@ -89,9 +91,10 @@ export function readTerm(code: string, start: number): ElixirTerm {
       if (key === null) plain.push(read)
       else keyed.push([key[1] ?? key[2] ?? '', read])
       if (code[at] === ',') at++
-      else if (code[at] !== close) return undefined
+      else if (code[at] !== close) break
     }
-    at++
+    // The code has ended, or has the wrong bracket.
+    if (code[at++] !== close) return undefined
     if (keyed.length === 0) return plain
     // Of two entries with one key, the first counts.
     const keywords = Object.fromEntries(keyed.toReversed())
@@ -111,5 +114,6 @@ export function readTerm(code: string, start: number): ElixirTerm {
     }
   }
 
-  return value()
+  const read = value()
+  return at < MAX_TERM_LENGTH ? read : undefined
 }

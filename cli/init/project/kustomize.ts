@@ -7,14 +7,17 @@ export interface YamlDocument {
   readonly content: unknown
 }
 
-/** What kustomize makes of a manifest in one overlay. */
+/** What kustomize makes of a manifest in the overlays that include it. */
 export interface Kustomized {
-  /** Undefined if no kustomization sets one. */
-  readonly namespace: unknown
+  /** The different namespaces. Undefined stands for an overlay that sets none. */
+  readonly namespaces: readonly unknown[]
   /** Whether the names of secrets in the cluster can differ from those in the manifest. */
   readonly renames: boolean
 }
 
+const UNCHANGED: Kustomized = { namespaces: [undefined], renames: false }
+// Enough to show that the overlays disagree, also if one of them sets no namespace.
+const MAX_NAMESPACES = 3
 const RENAMING = ['namePrefix', 'nameSuffix', 'secretGenerator']
 
 /** Whether a file is a kustomization, by its name. */
@@ -22,19 +25,29 @@ export function isKustomization(file: string): boolean {
   return /(^|\/)kustomization\.ya?ml$/.test(file)
 }
 
-/** One result for each outermost kustomization that includes a file. An overlay's namespace overrides that of its base. */
-export function kustomized(path: string, kustomizations: readonly YamlDocument[]): Kustomized[] {
-  const including = kustomizations.filter((each) => resourcesOf(each).includes(path))
-  if (including.length === 0) return [{ namespace: undefined, renames: false }]
-  return including.flatMap((kustomization) => {
-    const fields = fieldsOf(kustomization.content)
-    // Without this one, so that a cycle ends.
-    const rest = kustomizations.filter((each) => each !== kustomization)
-    return kustomized(posix.dirname(kustomization.file), rest).map(({ namespace, renames }) => ({
-      namespace: namespace ?? fields['namespace'],
-      renames: renames || RENAMING.some((key) => key in fields),
+/** Returns a function that follows a manifest to its outermost kustomizations. An overlay's namespace overrides that of its base. */
+export function createKustomizer(kustomizations: readonly YamlDocument[]): (file: string) => Kustomized {
+  const inclusions = kustomizations.flatMap((by) => resourcesOf(by).map((path) => ({ path, by })))
+  const byPath = Map.groupBy(inclusions, ({ path }) => path)
+  const known = new Map<string, Kustomized>()
+
+  return function kustomized(path): Kustomized {
+    const including = byPath.get(path)
+    if (including === undefined || known.has(path)) return known.get(path) ?? UNCHANGED
+    // So that a cycle ends.
+    known.set(path, UNCHANGED)
+    const overlays = including.map(({ by }) => ({
+      fields: fieldsOf(by.content),
+      outer: kustomized(posix.dirname(by.file)),
     }))
-  })
+    const namespaces = overlays.flatMap(({ fields, outer }) =>
+      outer.namespaces.map((each) => each ?? fields['namespace']),
+    )
+    const renames = overlays.some(({ fields, outer }) => outer.renames || RENAMING.some((key) => key in fields))
+    const result = { namespaces: [...new Set(namespaces)].slice(0, MAX_NAMESPACES), renames }
+    known.set(path, result)
+    return result
+  }
 }
 
 function resourcesOf({ file, content }: YamlDocument): string[] {

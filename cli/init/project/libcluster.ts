@@ -2,6 +2,7 @@
 import type { Clustering } from './clustering.ts'
 import { type ElixirCode, openBracketAt, positionAt } from './elixir-code.ts'
 import { type KeywordList, keywordsOf, readTerm } from './elixir.ts'
+import { limited } from './mentions.ts'
 
 const MODULE = String.raw`[A-Z]\w*(?:\.[A-Z]\w*)*`
 // An atom without quotes is the strategy of a supervisor.
@@ -28,7 +29,7 @@ type StrategyUse = Omit<Clustering, 'library'>
 function topologiesIn(source: ElixirCode): StrategyUse[] {
   const { code, bare } = source
   const isAboutTopologies = /libcluster|Cluster\.Supervisor|topolog/.test(bare)
-  return [...bare.matchAll(STRATEGY_KEY)].flatMap(({ 0: { length }, index }) => {
+  return limited(bare.matchAll(STRATEGY_KEY)).flatMap(({ 0: { length }, index }) => {
     const open = openBracketAt(source, index)
     const topology = open !== undefined && code[open] === '[' ? keywordsOf(readTerm(code, open)) : undefined
     const strategy = moduleAt(source, index + length)
@@ -48,16 +49,18 @@ function topologiesIn(source: ElixirCode): StrategyUse[] {
 
 /** A known strategy anywhere else, as in `adapter: Cluster.Strategy.Gossip`. */
 function mentionsIn(source: ElixirCode, libraryOf: LibraryOf): StrategyUse[] {
-  return [...source.bare.matchAll(MODULE_NAME)].flatMap(({ 1: before, 2: module = '', index }) => {
+  const mentions = [...source.bare.matchAll(MODULE_NAME)].flatMap(({ 1: before, 2: module = '', index }) => {
     const strategy = withoutPrefix(module)
     const library = libraryOf(strategy)
-    if (before !== undefined || library === undefined || library === 'dns_cluster') return []
+    return before !== undefined || library === undefined || library === 'dns_cluster' ? [] : { strategy, index }
+  })
+  return limited(mentions).map(({ strategy, index }) => {
     return { ...positionAt(source, index), strategy, evidence: 'module', options: undefined }
   })
 }
 
 function definitionsIn(source: ElixirCode): StrategyUse[] {
-  return [...source.bare.matchAll(/(?:\buse|@behaviour) Cluster\.Strategy(?![\w.])/g)].map(({ index }) => {
+  return limited(source.bare.matchAll(/(?:\buse|@behaviour) Cluster\.Strategy(?![\w.])/g)).map(({ index }) => {
     const modules = [...source.bare.slice(0, index).matchAll(/\bdefmodule\s+([\w.]+)/g)]
     return { ...positionAt(source, index), strategy: modules.at(-1)?.[1], evidence: 'module', options: undefined }
   })

@@ -1,9 +1,10 @@
 // Reads what an Elixir project says about its cluster. No code is run, and only literal values are understood. So the rule of this directory is
 // to report: whatever is seen and not understood stays in the result as undefined, and `init` tells the user about it.
 import type { Clustering } from './clustering.ts'
-import { dnsClusterIn } from './dns-cluster.ts'
+import { dnsClusterQueries, dnsClusterUses } from './dns-cluster.ts'
 import { type ElixirCode, elixirCode } from './elixir-code.ts'
 import { type LibraryOf, libclusterIn } from './libcluster.ts'
+import { limited, readEach } from './mentions.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 import { type ReleaseSettings, readRelease } from './release.ts'
 
@@ -21,31 +22,30 @@ const CONFIGS = ['runtime.exs', 'releases.exs', 'prod.exs', 'config.exs']
 // Deep enough for any module name.
 const MAX_LIB_DEPTH = 8
 const RELEVANT = /cluster|topolog/i
-const LIBRARY = /(?:\{\s*:?|^\s*"?)(libcluster\w*|dns_cluster|peerage|gen_cluster|nessie_cluster)\b/gm
+const LIBRARY = /(?:\{\s*:?|^\s*"?)(libcluster\w*|dns_cluster|peerage|gen_cluster|nessie_cluster)\b/g
 
 /** Reads mix.exs, the config, the code in `lib` and the files of the release, also in the applications of an umbrella. */
-export function readProject(files: ProjectFiles, libraryOf: LibraryOf): ElixirProject {
+export async function readProject(files: ProjectFiles, libraryOf: LibraryOf): Promise<ElixirProject> {
   const roots = ['', ...files.names('apps').map((app) => `apps/${app}/`)]
   const find = (directory: string, name: RegExp, depth = 0): ProjectFile[] =>
     roots.flatMap((root) => files.find(root + directory, name, { depth }))
   const configs = find('config/', /\.exs$/, 1).toSorted((one, other) => loadOrderOf(one) - loadOrderOf(other))
-  const sources = [...configs, ...find('lib/', /\.ex$/, MAX_LIB_DEPTH)]
-    .filter(({ text }) => RELEVANT.test(text))
-    .map(elixirCode)
+  const relevant = [...configs, ...find('lib/', /\.ex$/, MAX_LIB_DEPTH)].filter(({ text }) => RELEVANT.test(text))
+  const sources = await readEach(files, relevant, elixirCode)
   const inCode = withoutRepeats([
-    ...sources.flatMap((source) => libclusterIn(source, libraryOf)),
-    ...dnsClusterIn(sources),
+    ...(await readEach(files, sources, (source) => libclusterIn(source, libraryOf))),
+    ...dnsClusterQueries(await readEach(files, sources, dnsClusterUses)),
   ])
-  const mix = find('', /^mix\.exs$/).map(elixirCode)
+  const mix = await readEach(files, find('', /^mix\.exs$/), elixirCode)
   const manifests = [
     ...mix.map(({ file, code }) => ({ file, text: code })),
     ...find('', /^(rebar\.config|gleam\.toml)$/),
   ]
-  const declared = withoutRepeats([...inCode, ...manifests.flatMap(dependenciesIn)])
+  const declared = withoutRepeats([...inCode, ...(await readEach(files, manifests, dependenciesIn))])
   return {
     name: nameIn(mix),
     // A dependency can do the clustering. A lock file also keeps what the project has dropped, so it is the last resort.
-    clusterings: declared.length > 0 ? declared : find('', /^mix\.lock$/).flatMap(lockedIn),
+    clusterings: declared.length > 0 ? declared : await readEach(files, find('', /^mix\.lock$/), lockedIn),
     release: readRelease(find('rel/', /^(env\.sh|vm\.args)(\.eex)?$/, 1)),
   }
 }
@@ -63,17 +63,20 @@ function nameIn(projects: readonly ElixirCode[]): string | undefined {
 }
 
 function dependenciesIn({ file, text }: ProjectFile): Clustering[] {
-  return text.split('\n').flatMap((content, index) =>
-    [...content.matchAll(LIBRARY)].map(([, library = '']) => ({
-      file,
-      line: index + 1,
-      isDevelopment: /\bonly: \[?:(dev|test)(, :(dev|test))?\]?[,}](?! :prod)/.test(content),
-      library,
-      strategy: undefined,
-      options: undefined,
-      evidence: 'dependency',
-    })),
-  )
+  const mentions = text
+    .split('\n')
+    .flatMap((content, index) =>
+      Array.from(content.matchAll(LIBRARY), ([, library = '']) => ({ library, content, line: index + 1 })),
+    )
+  return limited(mentions).map(({ library, content, line }) => ({
+    file,
+    line,
+    isDevelopment: /\bonly: \[?:(dev|test)(, :(dev|test))?\]?[,}](?! :prod)/.test(content),
+    library,
+    strategy: undefined,
+    options: undefined,
+    evidence: 'dependency',
+  }))
 }
 
 function lockedIn(lock: ProjectFile): Clustering[] {
@@ -82,11 +85,16 @@ function lockedIn(lock: ProjectFile): Clustering[] {
 
 /** Drops a module or a dependency if an earlier entry, or any config, already names it. */
 function withoutRepeats(all: readonly Clustering[]): Clustering[] {
-  return all.filter(({ evidence, library, strategy }, index) => {
-    if (evidence === 'config') return true
-    const others = all.filter((other, at) => at < index || other.evidence === 'config')
-    if (evidence === 'module') return !others.some((other) => other.strategy === strategy)
+  const [strategies, libraries] = [new Set<string | undefined>(), new Set<string>()]
+  function note({ strategy, library }: Clustering): void {
+    strategies.add(strategy)
     // The packages with further strategies depend on libcluster.
-    return !others.some((other) => other.library.startsWith(library))
+    libraries.add(library).add(library.replace(/^libcluster.*/, 'libcluster'))
+  }
+  for (const each of all) if (each.evidence === 'config') note(each)
+  return all.filter((each) => {
+    const isNamed = each.evidence === 'module' ? strategies.has(each.strategy) : libraries.has(each.library)
+    note(each)
+    return each.evidence === 'config' || !isNamed
   })
 }

@@ -17,7 +17,10 @@ const UNUSUAL: readonly (readonly [RegExp, string])[] = [
     /-proto_dist inet6?_tls/,
     'can turn on TLS for the distribution. If it does, set distribution.beam.tls: docs/guides/tls.md.',
   ],
-  [/RELEASE_COOKIE=|^\s*-setcookie/m, 'sets the cookie. All nodes need the same one, and rollcall needs that value.'],
+  [
+    /RELEASE_COOKIE=|^[ \t]*-setcookie/m,
+    'sets the cookie. All nodes need the same one, and rollcall needs that value.',
+  ],
 ]
 
 /** Reads `env.sh.eex` and `vm.args.eex`. It runs nothing, so it cannot tell which branch of a script applies. */

@@ -2,7 +2,8 @@
 import { documentsOf } from '../../../core/config/text/yaml-documents.ts'
 import { valuesOf } from '../../../core/config/text/yaml-values.ts'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
-import { isKustomization, kustomized, type YamlDocument } from './kustomize.ts'
+import { createKustomizer, isKustomization, type Kustomized, type YamlDocument } from './kustomize.ts'
+import { readEach } from './mentions.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
 /** What a manifest says about the pods of a workload. A value is undefined where the manifest has a template or a variable. */
@@ -12,7 +13,7 @@ export interface Workload {
   readonly title: string
   /** Whether it has the variables of an Elixir release, or the name of the project. */
   readonly isRelease: boolean
-  /** Its namespace in each overlay of kustomize. Empty if nothing sets one. */
+  /** Its namespaces in the overlays of kustomize. Empty if nothing sets one. */
   readonly namespaces: readonly (string | undefined)[]
   /** The labels of its pods, as a selector: `app=web`. */
   readonly selector: string | undefined
@@ -32,24 +33,37 @@ const RELEASE_VARIABLE = /^(RELEASE_(NODE|COOKIE|DISTRIBUTION)|PHX_(SERVER|HOST)
 // What Kubernetes allows in names and labels. No template or variable fits.
 const LITERAL = /^[A-Za-z\d]([\w./-]*[A-Za-z\d])?$/
 const TEMPLATE = '$template'
-// A template on a line of its own can add labels to the literal ones.
-const TEMPLATED_LABELS = /matchLabels:(?:(?!template:)[^])*?^[ \t]*\{\{/m
+const TEMPLATE_LINE = /^[ \t]*\{\{.*\}\}[ \t]*$/gm
+// It also matches without its end. Otherwise a line with many {{ would take quadratic time.
+const TEMPLATE_VALUE = /\{\{.*?(?:\}\}|$)|\$\{\w+\}/gm
 
 /** Finds the Deployments and StatefulSets of a project with this name, also in Helm templates. */
-export function findWorkloads(files: ProjectFiles, project: string | undefined): Workload[] {
+export async function findWorkloads(files: ProjectFiles, project: string | undefined): Promise<Workload[]> {
   const found = files.find('', /\.ya?ml$/, SEARCH)
-  const kustomizations = found.filter(({ file }) => isKustomization(file)).flatMap((each) => documentsIn(each, files))
-  return found
-    .filter(({ text }) => WORKLOAD.test(text))
-    .flatMap((each) =>
-      documentsIn(each, files)
-        .flatMap((document) => workloadIn(document, kustomizations, project) ?? [])
-        .map((workload) => (TEMPLATED_LABELS.test(each.text) ? { ...workload, selector: undefined } : workload)),
-    )
+  const kustomizations = found.filter(({ file }) => isKustomization(file))
+  const kustomized = createKustomizer(await readEach(files, kustomizations, (each) => documentsIn(each, files)))
+  const manifests = found.filter(({ text }) => WORKLOAD.test(text))
+  return await readEach(files, manifests, (each) => {
+    const overlays = kustomized(each.file)
+    const workloads = documentsIn(each, files).flatMap((document) => workloadIn(document, overlays, project) ?? [])
+    return hasTemplatedLabels(each.text)
+      ? workloads.map((workload) => ({ ...workload, selector: undefined }))
+      : workloads
+  })
+}
+
+/** A template on a line of its own can add labels to the literal ones. */
+function hasTemplatedLabels(text: string): boolean {
+  return text.split('template:').some((part) => {
+    const start = part.indexOf('matchLabels:')
+    return start >= 0 && /^[ \t]*\{\{/m.test(part.slice(start))
+  })
 }
 
 function documentsIn({ file, text }: ProjectFile, files: ProjectFiles): YamlDocument[] {
-  const plain = text.replaceAll(/^[ \t]*\{\{.*\}\}[ \t]*$/gm, '').replaceAll(/\{\{.*?\}\}|\$\{\w+\}/g, () => TEMPLATE)
+  const plain = text
+    .replaceAll(TEMPLATE_LINE, '')
+    .replaceAll(TEMPLATE_VALUE, (found) => (found.endsWith('}') ? TEMPLATE : found))
   const invalid = plain === text ? 'it is not valid YAML' : 'it is a template that init cannot read'
   const skip = (reason: string): never => {
     files.skip(file, reason)
@@ -81,7 +95,7 @@ function unlessSkipped(read: () => unknown): void {
 
 function workloadIn(
   { file, content }: YamlDocument,
-  kustomizations: readonly YamlDocument[],
+  overlays: Kustomized,
   project: string | undefined,
 ): Workload | undefined {
   const kind = at(content, 'kind')
@@ -98,8 +112,7 @@ function workloadIn(
       .replace(/[:@].*/, ''),
   )
   const isNamedAlike = [name, ...images].some((each) => each !== undefined && sameName(each, project))
-  const overlays = kustomized(file, kustomizations)
-  const namespaces = overlays.map(({ namespace }) => namespace ?? at(content, 'metadata', 'namespace'))
+  const namespaces = overlays.namespaces.map((namespace) => namespace ?? at(content, 'metadata', 'namespace'))
   const node = variable('RELEASE_NODE')?.['value']
   const secret = at(variable('RELEASE_COOKIE'), 'valueFrom', 'secretKeyRef')
   return {
@@ -110,7 +123,7 @@ function workloadIn(
     selector: selectorOf(fieldsOf(at(content, 'spec', 'selector'))),
     node: typeof node === 'string' ? node : undefined,
     secret: secret === undefined ? undefined : { name: literal(at(secret, 'name')), key: literal(at(secret, 'key')) },
-    isRenamed: overlays.some(({ renames }) => renames),
+    isRenamed: overlays.renames,
   }
 }
 

@@ -13,5 +13,6 @@ export const targets: Readonly<Record<string, () => Promise<Target>>> = {
   http: async () => (await import('./targets/http.ts')).httpTarget(),
   api: async () => (await import('./targets/api.ts')).apiTarget(),
   config: async () => (await import('./targets/config.ts')).configTarget(),
+  init: async () => (await import('./targets/init.ts')).initTarget(),
   state: async () => (await import('./targets/state.ts')).stateTarget(),
 }

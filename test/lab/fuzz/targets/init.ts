@@ -1,0 +1,133 @@
+import assert from 'node:assert/strict'
+import { parse } from 'yaml'
+import { flyFiles } from '../../../../cli/init/fly.ts'
+import { kubernetesFiles } from '../../../../cli/init/kubernetes.ts'
+import { readFlyApp } from '../../../../cli/init/project/fly-app.ts'
+import { readProject } from '../../../../cli/init/project/project.ts'
+import type { ProjectFiles } from '../../../../cli/init/project/project-files.ts'
+import { findWorkloads } from '../../../../cli/init/project/workload.ts'
+import { sourceFiles } from '../../../../cli/init/source-files.ts'
+import { choose } from '../../../../cli/init/strategies/choose.ts'
+import { strategyNamed } from '../../../../cli/init/strategies/table.ts'
+import type { Target } from '../target.ts'
+
+// An input is a file's name, a line break, and its text. The part between two of these is repeated, because only a long file shows quadratic time.
+const REPEAT = '§'
+const FILE_LENGTH = 300_000
+// CPU time, so that other programs do not count. The slowest inputs take two seconds, and a quadratic search of such a file takes minutes.
+const BUDGET_MS = 10_000
+const ARCHIVE = { tag: '1', file: 'rollcall-1.tgz' }
+
+const TOPOLOGY = 'config :libcluster, topologies: [app: [strategy: Cluster.Strategy.Epmd, config: ['
+const DEPLOYMENT = 'kind: Deployment\nspec:\n  selector:\n    matchLabels: { app: shop }\n'
+const OTHER_FILES = { 'app.yaml': DEPLOYMENT, 'mix.exs': 'def project, do: [app: :shop]' }
+
+const elixir = (text: string) => `config/runtime.exs\n${text}`
+const WORDS = [
+  ...[
+    '"',
+    '\\"',
+    '"""',
+    "'",
+    "\\'",
+    "'''",
+    '?"',
+    '#{',
+    '#{}',
+    '#',
+    '~s(',
+    '~r/',
+    '~w(',
+    '~w[',
+    '~w(],',
+    '[',
+    ']',
+    '{',
+    '}',
+    '(',
+    ',',
+    '\n',
+    ' ',
+    '\r',
+  ],
+  ...[
+    'strategy: X, ',
+    '[strategy: X, ',
+    'Cluster.Strategy.Gossip ',
+    'use Cluster.Strategy\n',
+    'alias A.',
+    'defmodule A ',
+    '{DNSCluster, query: ',
+  ],
+  ...[
+    'dns_cluster_query: ',
+    'System.get_env("A"',
+    ' || raise ',
+    'if config_env() == :dev do\n',
+    'else\n',
+    ':"a@b", ',
+    'a',
+    'A.',
+  ],
+]
+
+/** A project with one file that has any text. `init` reads it within a time budget, and writes valid YAML. */
+export function initTarget(): Target {
+  let translated = 0
+  return {
+    seeds: [
+      elixir(`${TOPOLOGY}hosts: [:"a@10.0.0.1"]]]]`),
+      ...WORDS.map((word) => elixir(`${TOPOLOGY}hosts: [§${word}§]]]]`)),
+      elixir(`${TOPOLOGY}hosts: ["§#{}§`),
+      elixir(`${TOPOLOGY}hosts: [:"a@§a.§"]]]]`),
+      elixir(`# cluster\n${'[strategy: Cluster.X, '.repeat(100)}§1,§`),
+      elixir(`# cluster\n§\n§${'{DNSCluster, query: "a"} '.repeat(100)}`),
+      'mix.exs\n§{:libcluster, §',
+      'mix.lock\n§\r§',
+      'rel/vm.args.eex\n§\n§',
+      'rel/env.sh.eex\nRELEASE_NODE=a@$§_IP§!a',
+      'fly.toml\napp = "shop"\n§[env]\n§',
+      `app.yaml\n${DEPLOYMENT}# §matchLabels:§`,
+      `app.yaml\n${DEPLOYMENT}# §{{§`,
+      `app.yaml\n§${DEPLOYMENT}---\n§`,
+      'kustomization.yaml\n§resources: [., app.yaml]\n---\n§',
+    ],
+    words: [REPEAT, ...WORDS],
+    inputs: 100,
+
+    async run(input) {
+      const [, file, before, unit, after] = /^(.*)\n?([^§]*)§?([^§]*)§?([^]*)/.exec(Buffer.from(input).toString())
+      const text = before + unit.repeat(FILE_LENGTH / Math.max(1, unit.length)) + after
+      const files = projectOf({ ...OTHER_FILES, [file]: text })
+      const startedAt = process.cpuUsage()
+      const project = await readProject(files, (module) => strategyNamed(module)?.library)
+      const used = choose(project.clusterings)
+      const outputs = [
+        ...(used === undefined ? [] : [sourceFiles(used, [], {})]),
+        flyFiles(readFlyApp(files), project, ARCHIVE),
+        kubernetesFiles(await findWorkloads(files, project.name), project, ARCHIVE),
+      ]
+      const { user, system } = process.cpuUsage(startedAt)
+      assert.ok(user + system < BUDGET_MS * 1_000, `${Math.round((user + system) / 1_000)} ms of CPU time`)
+      if (used !== undefined) translated++
+      for (const [name, written] of outputs.flatMap((output) => Object.entries(output.files))) {
+        if (name.endsWith('rollcall.yaml')) assert.equal(parse(written).topologies.app.sources.length, 1)
+      }
+    },
+
+    checkReach() {
+      assert.ok(translated > 0)
+    },
+  }
+}
+
+function projectOf(texts: Readonly<Record<string, string>>): ProjectFiles {
+  const all = Object.entries(texts).map(([file, text]) => ({ file, text }))
+  return {
+    names: (directory) => (directory === '' ? Object.keys(texts) : []),
+    find: (directory, name) =>
+      all.filter(({ file }) => file.startsWith(directory) && name.test(file.slice(directory.length))),
+    skip() {},
+    skipped: new Map(),
+  }
+}
