@@ -30,6 +30,8 @@ export interface Mailbox {
 /** The distribution channel to one peer, as the processes of this node use it. */
 export interface Channel {
   readonly peer: NodeName
+  /** The capability flags that the peer sent in the handshake. */
+  readonly peerFlags: bigint
   readonly self: LocalNode
   /** Aborts when the connection ends. The reason is a RollcallError. */
   readonly closed: AbortSignal

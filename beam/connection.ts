@@ -41,6 +41,8 @@ export interface Connection extends Channel {
 export interface ConnectionOptions {
   readonly self: LocalNode
   readonly peer: NodeName
+  /** The capability flags that the peer sent in the handshake. @default none */
+  readonly peerFlags?: bigint
   /** The peer's creation, which differs at each of its starts. */
   readonly creation: number
   /** Whether this connection replaced an older one between the same two names. */
@@ -161,6 +163,7 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
 
   const connection: Connection = {
     peer,
+    peerFlags: options.peerFlags ?? 0n,
     self,
     creation,
     replaced,

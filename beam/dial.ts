@@ -75,7 +75,13 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
   try {
     options.onHandshake?.(socket)
     const { peer: remote, replaced } = await initiate(socket, reader, handshakeWith(peer, options))
-    return runConnection(socket, reader, { ...options, peer, creation: remote.creation, replaced })
+    return runConnection(socket, reader, {
+      ...options,
+      peer,
+      peerFlags: remote.flags,
+      creation: remote.creation,
+      replaced,
+    })
   } catch (error) {
     socket.destroy()
     throw error

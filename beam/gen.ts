@@ -1,4 +1,5 @@
 // Both sides of the `gen_server` protocol (call, cast and reply), plus plain sends and monitors.
+import { hasAltactSignals } from './handshake-message.ts'
 import type { Added } from '../core/common/added.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
@@ -28,6 +29,9 @@ const REG_SEND = 6
 const MONITOR_P = 19
 const DEMONITOR_P = 20
 const ALIAS_SEND = 33
+const ALTACT_SIG_SEND = 37
+// The flag of ALTACT_SIG_SEND for a receiver that is an alias.
+const TO_ALIAS = 4
 
 /** The process that waits for the reply to a `gen_server:call`, and the tag of the reply. */
 export interface Caller {
@@ -50,6 +54,8 @@ export function readServerCall(message: Term): { from: Caller; request: Term } |
 export function reply({ pid, tag }: Caller, value: Term, { server, channel }: { server: Pid; channel: Channel }): void {
   const alias = aliasOf(tag)
   if (alias === undefined) channel.send([SEND, atom(''), pid], tuple(tag, value))
+  else if (hasAltactSignals(channel.peerFlags))
+    channel.send([ALTACT_SIG_SEND, TO_ALIAS, server, alias], tuple(tag, value))
   else channel.send([ALIAS_SEND, server, alias], tuple(tag, value))
 }
 

@@ -10,6 +10,8 @@ export interface Introduction {
   readonly name: NodeName
 }
 
+const ALTACT_SIG = 1n << 37n
+
 /**
  * The capability flags of a hidden node. The bits are those of OTP's dist.hrl; the manual has a wrong value for
  * MANDATORY_25_DIGEST. DIST_HDR_ATOM_CACHE and FRAGMENTS are off: with either of them, the BEAM refuses plain pass-through frames.
@@ -33,7 +35,8 @@ const HIDDEN_FLAGS =
   0x1000000n | // HANDSHAKE_23
   0x2000000n | // UNLINK_ID
   0x4000000n | // MANDATORY_25_DIGEST
-  (0xdn << 32n) // SPAWN, V4_NC, ALIAS
+  (0xdn << 32n) | // SPAWN, V4_NC, ALIAS
+  ALTACT_SIG
 
 const PUBLISHED = 1n
 const NAME_ME = 1n << 33n
@@ -55,6 +58,11 @@ export function introductionOf(self: Omit<Introduction, 'flags'> & { readonly hi
 /** Whether a node with these flags is in `nodes()` of its peers. */
 export function isVisible(flags: bigint): boolean {
   return (flags & PUBLISHED) !== 0n
+}
+
+/** Whether a node with these flags understands ALTACT_SIG_SEND. OTP 28 has added it, and OTP 30 removes ALIAS_SEND in its favour. */
+export function hasAltactSignals(flags: bigint): boolean {
+  return (flags & ALTACT_SIG) !== 0n
 }
 
 /** Whether a peer with these flags can connect. It must have what OTP 25 requires, and must not ask this node for a name. */

@@ -192,7 +192,8 @@ export function createLinks(options: LinksOptions): Links {
       statusFor,
       admit,
     })
-    bringUp(runConnection(socket, reader, { ...options, peer: peer.name, creation: peer.creation, replaced }))
+    const { name, flags, creation } = peer
+    bringUp(runConnection(socket, reader, { ...options, peer: name, peerFlags: flags, creation, replaced }))
   }
 
   return {

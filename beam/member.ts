@@ -16,6 +16,7 @@ import { decode, encode } from './etf/codec.ts'
 import { atom, isAtom, type Pid, type Term, tuple } from './etf/term.ts'
 import type { ExposedFunction, Modules } from './rpc-server.ts'
 import { callServer, type Handler, monitor, sendTo, serve, type Target } from './gen.ts'
+import { flagsOf } from './handshake-message.ts'
 import { createLinks, type LinkOptions, type Links } from './links.ts'
 import { createNode } from './node.ts'
 import { type Channel, type LocalNode, type Mailbox } from './channel.ts'
@@ -325,6 +326,7 @@ async function listen(links: Links, { name, listen: given, port: wanted = 0 }: M
 function createLoopback(self: LocalNode, closed: AbortSignal): Channel {
   const channel: Channel = {
     peer: self.name,
+    peerFlags: flagsOf(self),
     self,
     closed,
     send(control, payload = atom('undefined')) {

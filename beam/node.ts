@@ -44,6 +44,9 @@ const SPAWN_REQUEST_TT = 30
 const SPAWN_REPLY = 31
 const UNLINK_ID = 35
 const UNLINK_ID_ACK = 36
+const ALTACT_SIG_SEND = 37
+// The flag of ALTACT_SIG_SEND for an exit signal. Without it, the payload is a message.
+const IS_EXIT = 16
 
 // Control messages for the pid in their third element. The value has the type of the signal, and where its term is: the index of an
 // element, or the payload.
@@ -177,6 +180,14 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
     process.receive({ type: 'closed', error: new RollcallError('killed', message) }, channel)
   }
 
+  /** A priority signal, or one to an alias. A mailbox handles each signal at once, so priority changes nothing, and this node has no aliases. */
+  function onAltactSignal([, flags, from, to]: readonly Term[], payload: Term, channel: Channel): void {
+    const process = find(to)
+    if (process === undefined || typeof flags !== 'number') return
+    if (flags & IS_EXIT) onExit(process, { from, reason: payload, isSent: true }, channel)
+    else process.receive({ type: 'message', term: payload }, channel)
+  }
+
   function onSpawn(control: readonly Term[], args: Term, channel: Channel): void {
     const [, request, from, , target] = control
     const options = Array.isArray(control[5]) ? control[5] : []
@@ -286,6 +297,8 @@ export function createNode(name: NodeName, { hidden = true }: { hidden?: boolean
         case SPAWN_REQUEST:
         case SPAWN_REQUEST_TT:
           return onSpawn(control, payload, channel)
+        case ALTACT_SIG_SEND:
+          return onAltactSignal(control, payload, channel)
         default:
         // Acknowledgements, unknown aliases and group leaders need no action.
       }

@@ -32,7 +32,10 @@ interface Fake {
   dropped: Promise<void>
 }
 
-async function connected(t: TestContext, options: { tickTimeMs?: number; maxFrameBytes?: number } = {}): Promise<Fake> {
+async function connected(
+  t: TestContext,
+  { flags, ...options }: { flags?: bigint; tickTimeMs?: number; maxFrameBytes?: number } = {},
+): Promise<Fake> {
   const got: Term[][] = []
   let wake = () => {}
   const { promise, resolve } = Promise.withResolvers<Socket>()
@@ -47,7 +50,7 @@ async function connected(t: TestContext, options: { tickTimeMs?: number; maxFram
     }
     wake()
   }
-  const fake = await startFake(acceptAs(PEER, 'secret', resolve, { read }))
+  const fake = await startFake(acceptAs(PEER, 'secret', resolve, { flags, read }))
   t.after(fake.close)
   const connection = await dial(PEER, { self, cookie: 'secret', port: fake.port, ...options })
   t.after(() => connection.close())
@@ -163,6 +166,15 @@ test('the response to a ping has its improper tag unchanged', async (t) => {
   // The reply goes to an alias, so a ping that timed out leaves no message in the caller's mailbox.
   assert.ok(isTuple(control, 3))
   assert.deepEqual([control.elements[0], control.elements[2], response], [33, ref, tuple(tag, atom('yes'))])
+})
+
+test('a peer that has ALTACT_SIG_SEND gets its reply that way, because OTP 30 has no ALIAS_SEND', async (t) => {
+  const { socket, next } = await connected(t, { flags: 0x2507df7fbdn })
+  const tag: Term = { type: 'improper', elements: [atom('alias')], tail: ref }
+  const ping = tuple(atom('$gen_call'), tuple(theirs, tag), tuple(atom('is_auth'), atom(PEER)))
+  socket.write(message(tuple(6, theirs, atom(''), atom('net_kernel')), ping))
+  const [control, response] = await next()
+  assert.deepEqual([control.elements.toSpliced(2, 1), response], [[37, 4, ref], tuple(tag, atom('yes'))])
 })
 
 test('a peer that kills net_kernel is notified, and its next ping is answered', async (t) => {

@@ -18,7 +18,7 @@ test('a dial introduces itself as a hidden node of version 6 and proves the cook
   t.after(() => connection.close())
   const creation = self.creation.toString(16).padStart(8, '0')
   const name = Buffer.from(self.name).toString('hex')
-  assert.equal(read[0]?.toString('hex'), `4e0000000d075f0fbc${creation}000c${name}`)
+  assert.equal(read[0]?.toString('hex'), `4e0000002d075f0fbc${creation}000c${name}`)
   assert.equal(read[1]?.length, 21)
   // md5 of secret4000000000
   assert.equal(read[1]?.toString('hex', 5), '068283266ffc7df6091e084e0e32bdd2')

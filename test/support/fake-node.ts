@@ -44,10 +44,10 @@ export function frame(headerBytes: 2 | 4, body: Uint8Array): Buffer {
   return Buffer.concat([head, body])
 }
 
-export function challengeOf(name: string, challenge: number): Buffer {
+export function challengeOf(name: string, challenge: number, flags = 0xd07df7fbdn): Buffer {
   const head = Buffer.alloc(19)
   head.write('N', 'latin1')
-  head.writeBigUInt64BE(0xd07df7fbdn, 1)
+  head.writeBigUInt64BE(flags, 1)
   head.writeUInt32BE(challenge, 9)
   head.writeUInt32BE(77, 13)
   head.writeUInt16BE(name.length, 17)
@@ -66,7 +66,11 @@ export function acceptAs(
   name: string,
   cookie: string,
   connected: (socket: Socket) => unknown,
-  { status = 'ok', read }: { status?: string; read?: (body: Buffer, socket: Socket) => void } = {},
+  {
+    status = 'ok',
+    flags,
+    read,
+  }: { status?: string; flags?: bigint; read?: (body: Buffer, socket: Socket) => void } = {},
 ) {
   return async (socket: Socket): Promise<void> => {
     const reader = createFrameReader(socket)
@@ -78,7 +82,7 @@ export function acceptAs(
     await next(2)
     socket.write(frame(2, Buffer.from(`s${status}`)))
     if (status === 'alive') await next(2)
-    socket.write(frame(2, challengeOf(name, 4_000_000_000)))
+    socket.write(frame(2, challengeOf(name, 4_000_000_000, flags)))
     const reply = await next(2)
     if (reply === undefined) return
     socket.write(frame(2, ackOf(reply, cookie)))

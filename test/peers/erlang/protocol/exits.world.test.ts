@@ -86,5 +86,24 @@ for (const otp of releases) {
         assert.equal(await of(member.name), seen, name)
       }
     })
+
+    if (Number(otp) < 28) return
+    test('arrive with priority too, as do messages, and a call gets its reply through ALTACT_SIG_SEND', async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const here = await startErl({ name: 'here@127.0.0.1', cookie, epmdPort: epmd.port, otp })
+      const member = await startMember({ name: 'member@127.0.0.1', cookie, epmd: { port: epmd.port } })
+      t.after(() => Promise.all([here.kill(), member.stop()]))
+      const received = []
+      member.register('shop', {
+        info: (message) => received.push(message),
+        call: () => [...received, member.whereis('shop')],
+      })
+      const seen = await here.evaluate(`
+        Shop = {shop, '${member.name}'}, [P] = gen_server:call(Shop, all, infinity), Me = self(),
+        erlang:send(Shop, by_name, [priority]), erlang:send(P, by_pid, [priority]), exit(P, why, [priority]),
+        [A, B, {'EXIT', Me, C}, P] = gen_server:call(Shop, all, infinity), [A, B, C]`)
+      assert.equal(seen, '[by_name,by_pid,why]')
+    })
   })
 }
