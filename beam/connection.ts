@@ -31,8 +31,8 @@ export interface Connection extends Channel {
    */
   setTickTime(tickTimeMs: number): void
   /**
-   * Ends the connection. Data that was sent before still goes out. With `lingers`, the socket stays open until the peer has closed it too, for at
-   * most a second. Otherwise a message that the peer is just sending causes a TCP reset, and the peer may never read the last data.
+   * Ends the connection at once. The peer may never read the last data: if it is just sending, it gets a TCP reset. With `lingers`, the actions
+   * that wait in `whenReady` run first, and the socket stays open until the peer has closed it too, for at most a second.
    */
   close(options?: { readonly lingers?: boolean }): void
 }
@@ -192,6 +192,7 @@ export function runConnection(socket: Duplex, reader: FrameReader, options: Conn
       timer = setInterval(onQuarter, quarterOf(tickTimeMs))
     },
     close({ lingers = false } = {}) {
+      if (lingers) for (const action of waiting.splice(0)) action()
       end(new RollcallError('connection_closed', `This node closed its connection to ${peer}.`), lingers)
     },
   }

@@ -232,7 +232,7 @@ export function createLinks(options: LinksOptions): Links {
       closed ??= reason
       for (const { end } of dials.values()) end(reason)
       acceptor.dropAll(reason)
-      for (const connection of up.values()) connection.close()
+      for (const connection of up.values()) connection.close({ lingers: true })
     },
   }
 }

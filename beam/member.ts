@@ -239,7 +239,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
     async connect(node, given) {
       await links.connect(node, given)
     },
-    disconnect: (node) => links.get(node)?.close(),
+    disconnect: (node) => links.get(node)?.close({ lingers: true }),
     leave: () => links.leave(),
     stay: () => links.stay(),
     async ping(node, given) {

@@ -287,6 +287,19 @@ test('a member that has left refuses incoming dials until it dials a node itself
   assert.deepEqual(a.nodes(), [b.name, c.name])
 })
 
+for (const ending of ['leave', 'disconnect', 'stop']) {
+  test(`a message that waits behind a large one still arrives after ${ending}`, async (t) => {
+    const [a, b] = await two(t)
+    const last = Promise.withResolvers<void>()
+    b.register('inbox', { info: (message) => isAtom(message, 'last') && last.resolve() })
+    await a.connect(b.name)
+    const inbox = { node: b.name, name: 'inbox' }
+    const sent = [a.send(inbox, new Uint8Array(2 * 1024 * 1024)), a.send(inbox, atom('last'))]
+    await a[ending](b.name)
+    await soon('the last message', Promise.all([...sent, last.promise]))
+  })
+}
+
 test('a member that leaves ends its own dials', async (t) => {
   const member = await cluster(t)('a@127.0.0.1')
   const heard = Promise.withResolvers<void>()
