@@ -12,13 +12,23 @@ import type { NodeDistribution } from './distribution.ts'
 const LIST_TIMEOUT_MS = 8_000
 const CALL_TIMEOUT_MS = 60_000
 
+/** What the distribution needs from its agent. */
+export interface ExecSeams {
+  readonly self: NodeName
+  /** The address that a source has, or last had, for a peer. A disconnect gets no address from the plan. */
+  readonly addressOf?: ((node: NodeName) => Peer['address']) | undefined
+}
+
 /**
  * Creates the distribution. It replaces `{node}`, `{host}` and `{port}` in the programs' arguments. The host comes from the peer's address, or else
  * from its name. The `list` program prints one node name per line. To leave the cluster, it disconnects from each node.
  *
  * No argument gets a value that a shell would evaluate, not even as a whole argument: `ssh` and many scripts pass theirs on to a shell.
  */
-export function createExecDistribution(config: ExecDistributionConfig, { self }: { self: NodeName }): NodeDistribution {
+export function createExecDistribution(
+  config: ExecDistributionConfig,
+  { self, addressOf }: ExecSeams,
+): NodeDistribution {
   const closing = new AbortController()
 
   async function list(): Promise<NodeName[]> {
@@ -40,14 +50,17 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
     await runProgram(command, { signal, timeoutMs: CALL_TIMEOUT_MS, template })
   }
 
+  const disconnect = (node: NodeName, signal: AbortSignal) =>
+    call(config.disconnect, { node, address: addressOf?.(node), signal })
+
   return {
     self,
     list,
     connect: (node, { address, signal }) => call(config.connect, { node, address, signal }),
-    disconnect: (node, { signal }) => call(config.disconnect, { node, signal }),
+    disconnect: (node, { signal }) => disconnect(node, signal),
     async leave() {
       const links = await list()
-      await Promise.all(links.map((node) => call(config.disconnect, { node, signal: closing.signal })))
+      await Promise.all(links.map((node) => disconnect(node, closing.signal)))
     },
     async close() {
       closing.abort()
@@ -57,7 +70,7 @@ export function createExecDistribution(config: ExecDistributionConfig, { self }:
 
 interface Peer {
   readonly node: NodeName
-  readonly address?: HostPort | undefined
+  readonly address?: (Pick<HostPort, 'host'> & Partial<HostPort>) | undefined
 }
 
 type PeerCommand = Peer & { readonly signal: AbortSignal }
@@ -66,7 +79,7 @@ function fillIn(template: readonly string[], { node, address }: Peer): string[] 
   const values: Record<string, string | undefined> = {
     node,
     host: address?.host ?? hostOf(node),
-    port: address?.port.toString(),
+    port: address?.port?.toString(),
   }
   return template.map((part) =>
     part.replace(/\{(node|host|port)\}/g, (_, key: string) => {

@@ -15,7 +15,7 @@ export async function openDistribution(
   {
     self,
     log,
-    ...controller
+    ...seams
   }: Pick<ControllerSeams, 'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies' | 'openSocket'>,
 ): Promise<Distribution> {
   if (distribution === undefined) {
@@ -30,7 +30,7 @@ export async function openDistribution(
   }
   if ('beam' in distribution && distribution.beam.mode === 'controller') {
     const { createController } = await import('./controller/controller.ts')
-    return createController(distribution.beam, { self, isDefaultName, log, ...controller })
+    return createController(distribution.beam, { self, isDefaultName, log, ...seams })
   }
   if ('beam' in distribution) {
     const { createSidecar } = await import('./sidecar/sidecar.ts')
@@ -41,5 +41,5 @@ export async function openDistribution(
     })
   }
   const { createExecDistribution } = await import('./exec.ts')
-  return createExecDistribution(distribution.exec, { self })
+  return createExecDistribution(distribution.exec, { self, addressOf: seams.addressOf })
 }

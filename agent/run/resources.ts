@@ -23,6 +23,7 @@ import { findSelf, ownNode } from '../config/node-name.ts'
 import type { LoopParts } from '../loop/reconciler.ts'
 import { createSurvey, type Survey } from '../loop/survey.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
+import { addressesIn } from '../loop/planned-members.ts'
 import { configuredGroups } from '../loop/groups.ts'
 
 /** What a program or a test can replace in an agent. */
@@ -120,7 +121,9 @@ export async function openResources(
     ),
   )
   const sources = await Promise.all(opening)
-  const distribution = seams.distribution ?? (await openDistribution(config, { self, log, ...controller?.seams }))
+  const addressOf = (node: NodeName) => addressesIn(plan()?.state ?? saved).get(node)
+  const distribution =
+    seams.distribution ?? (await openDistribution(config, { self, log, addressOf, ...controller?.seams }))
   opened = distribution
   const groupByName = configuredGroups(config)
   const groupOf = distribution.isController

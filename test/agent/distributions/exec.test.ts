@@ -2,7 +2,10 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { type TestContext, test } from 'node:test'
+import { createAgent } from '../../../agent/agent.ts'
 import { createExecDistribution } from '../../../agent/distributions/exec.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { complete, createScripted } from '../../support/scripted.ts'
 
 const SELF = 'a@10.0.0.1'
 const [B, C] = ['b@10.0.0.2', 'c@10.0.0.3'] as const
@@ -35,6 +38,35 @@ test('connect, list and disconnect run the programs with node, host and port fil
   await mesh.disconnect(B, { reason: 'absent', signal })
   assert.deepEqual(await mesh.list(), [C])
   assert.deepEqual(await calls(), [`${B} 192.0.2.7 p4370`, `${C} 192.0.2.8 p4371`, `${B} 10.0.0.2`])
+})
+
+test('a disconnect gets the address of the dial, also in a later run and when the node leaves', async (t) => {
+  const directory = await mkdtemp('/tmp/rollcall-mesh-')
+  t.after(() => rm(directory, { recursive: true }))
+  await mkdir(`${directory}/links`)
+  const exec = {
+    connect: ['touch', `${directory}/links/{node}`],
+    disconnect: ['sh', '-c', 'echo $2 >>$0/calls; rm $0/links/$1', directory, '{node}', '{host}:{port}'],
+    list: ['ls', `${directory}/links`],
+  }
+  const raw = {
+    node: SELF,
+    distribution: { exec },
+    topologies: { web: { sources: [{ static: { nodes: [] } }], policy: { drain: '0s' } } },
+    agent: { state: `${directory}/state.json` },
+    log: { level: 'silent' },
+  }
+  const b = { node: B, status: 'up', address: { host: '192.0.2.7', port: 4370 } }
+  const c = { node: C, status: 'up', address: { host: '192.0.2.8', port: 4371 } }
+  async function run(members: object[], work: (agent) => Promise<unknown>): Promise<void> {
+    const loadSource = async () => createScripted(complete(SELF, ...members)).source
+    const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { loadSource })
+    await work(agent).finally(() => agent.stop())
+  }
+  await run([b, c], (agent) => agent.discover())
+  await run([{ ...b, status: 'leaving' }, c], (agent) => agent.discover())
+  await run([], (agent) => agent.leave())
+  assert.equal(await readFile(`${directory}/calls`, 'utf8'), '192.0.2.7:4370\n192.0.2.8:4371\n')
 })
 
 test('a port that no source gives is an error, not an empty argument', async (t) => {
