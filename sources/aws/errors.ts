@@ -40,8 +40,6 @@ const CODES: readonly [code: ErrorCode, pattern: RegExp, advice: string][] = [
   ],
   ['no_service', /^(ServiceNotFound|NamespaceNotFound)/, 'Check namespace, service and region.'],
 ]
-const STATUS_ADVICE = 'This is an error at AWS, and rollcall will retry.'
-const PROXY_ADVICE = "Check the proxy's user and password."
 
 /**
  * Creates an error with a stable code from what the SDK threw: `throttled` (with the time to wait), `no_credentials`, `credentials_refused`,
@@ -62,11 +60,19 @@ export function explainAwsError(thrown: unknown, { call, now }: { call: string; 
   const got = line(error)
   if (error.$fault !== undefined || (status !== undefined && status !== 200)) {
     const problem = `${call} failed: ${[status && `HTTP ${status}`, got].filter(Boolean).join(' ')}`
-    const message = joinMessages([problem, status === 407 ? PROXY_ADVICE : STATUS_ADVICE])
+    const message = joinMessages([problem, adviceFor(status)])
     return new RollcallError(`http_${status ?? 0}`, message, { cause: thrown, retryAfterMs: wantedMs })
   }
   const message = `Cannot parse the response to ${call} (${got}). Check that endpoint is an AWS API.`
   return new RollcallError('bad_answer', message, { cause: thrown })
+}
+
+/** The advice for an error that has no code of its own. */
+function adviceFor(status = 500): string {
+  if (status === 407) return "Check the proxy's user and password."
+  if (status === 429) return 'Raise interval.'
+  if (status >= 500 || status === 408) return 'This is an error at AWS, and rollcall will retry.'
+  return "The request was refused. Check the source's options, its region and endpoint, and the IAM policy."
 }
 
 /** Returns the error's name and the first line of its message, shortened for a log. */

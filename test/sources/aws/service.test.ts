@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { explainAwsError } from '../../../sources/aws/errors.ts'
 import { createAwsService } from '../../../sources/aws/service.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { serveLoopback } from '../../support/loopback.ts'
@@ -31,4 +32,17 @@ test('a request of the SDK for credentials, which has no signal, ends in time: i
   await assert.rejects(service(call, options, context), { code: 'timeout' })
   // On a busy machine the time may be over before the server has seen the request.
   await until('the connection to end', () => open === 0, { timeoutMs: 10_000 })
+})
+
+test('an unknown error is blamed on AWS only if its status says so', () => {
+  const explain = (httpStatusCode: number) =>
+    explainAwsError(
+      { name: 'InvalidParameterValue', $metadata: { httpStatusCode } },
+      { call: 'DescribeInstances', now: 0 },
+    )
+  assert.match(explain(503).message, /error at AWS/)
+  assert.match(explain(429).message, /Raise interval/)
+  const { code, message } = explain(400)
+  assert.equal(code, 'http_400')
+  assert.match(message, /InvalidParameterValue.*Check the source's options/)
 })
