@@ -2,7 +2,7 @@
 // `core/sources/http.ts` maps entries to members.
 import { RollcallError } from '../core/common/error.ts'
 import { excerpt } from '../core/common/excerpt.ts'
-import { isLike, pick } from '../core/sources/json-path.ts'
+import { pick } from '../core/sources/json-path.ts'
 import { type HttpSourceOptions, httpOptionsSchema, readItems, readNodes } from '../core/sources/http.ts'
 import { ownFamily } from '../core/sources/family.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
@@ -133,7 +133,8 @@ async function readPages(
       return end(`The list is too long (stopped after ${entries.length} entries). Narrow it with query.`)
     }
   }
-  const isFull = seen.size === 1 && isLike(entries.length, [...PAGE_SIZES, ...Object.values(options.query)])
+  const isFull =
+    seen.size === 1 && [...PAGE_SIZES, ...Object.values(options.query)].map(String).includes(String(entries.length))
   if (options.next === 'none' || !isFull) return end()
   return end(
     `The response looks like a full page (${entries.length} entries), but names no next page. Check next, or set it to none.`,

@@ -258,6 +258,11 @@ describe('the http source', () => {
     assert.equal((await look(t, responds(page.slice(1)), { query: { limit: 24 } })).outcome, 'partial')
   })
 
+  it('does not take a wildcard in a parameter for a page size', async (t) => {
+    for (const fields of ['*', '1*'])
+      assert.equal((await look(t, responds([A]), { query: { fields } })).outcome, 'complete')
+  })
+
   it('keeps an access token until a minute before it expires, and requests another one after a refusal', async (t) => {
     const tokens = await serveLoopback(
       t,
