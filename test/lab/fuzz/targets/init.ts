@@ -24,52 +24,11 @@ const OTHER_FILES = { 'app.yaml': DEPLOYMENT, 'mix.exs': 'def project, do: [app:
 
 const elixir = (text: string) => `config/runtime.exs\n${text}`
 const WORDS = [
-  ...[
-    '"',
-    '\\"',
-    '"""',
-    "'",
-    "\\'",
-    "'''",
-    '?"',
-    '#{',
-    '#{}',
-    '#',
-    '~s(',
-    '~r/',
-    '~w(',
-    '~w[',
-    '~w(],',
-    '[',
-    ']',
-    '{',
-    '}',
-    '(',
-    ',',
-    '\n',
-    ' ',
-    '\r',
-  ],
-  ...[
-    'strategy: X, ',
-    '[strategy: X, ',
-    'Cluster.Strategy.Gossip ',
-    'use Cluster.Strategy\n',
-    'alias A.',
-    'defmodule A ',
-    '{DNSCluster, query: ',
-  ],
-  ...[
-    'dns_cluster_query: ',
-    'System.get_env("A"',
-    ' || raise ',
-    'if config_env() == :dev do\n',
-    'else\n',
-    ':"a@b", ',
-    'a',
-    'A.',
-  ],
-]
+  String.raw`" \" """ ' \' ''' ?" #{ #{} # ~s( ~r/ ~w( ~w[ ~w(], [ ] { } ( , a A.`.split(' '),
+  ['\n', ' ', '\r', ':"a@b", ', 'System.get_env("A"', ' || raise ', 'if config_env() == :dev do\n', 'else\n'],
+  ['strategy: X, ', '[strategy: X, ', 'Cluster.Strategy.Gossip ', 'use Cluster.Strategy\n', 'alias A.'],
+  ['defmodule A ', '{DNSCluster, query: ', 'dns_cluster_query: '],
+].flat()
 
 /** A project with one file that has any text. `init` reads it within a time budget, and writes valid YAML. */
 export function initTarget(): Target {
