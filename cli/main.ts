@@ -20,4 +20,5 @@ if (XDG_CACHE_HOME && !script.endsWith('.ts')) {
 const left = args.includes('leave')
   ? await (await import('./commands/leave-by-agent.ts')).leaveByAgent(args)
   : undefined
-process.exitCode = left ?? (await (await import('./program.ts')).main(args))
+if (left === undefined) await (await import('./program.ts')).start(args)
+else process.exitCode = left

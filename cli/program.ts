@@ -3,6 +3,8 @@
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { readList } from '../core/model/parse-name.ts'
 import { printError } from './shared/print-error.ts'
+import { writeStdout } from './shared/print.ts'
+import { runAsProcess } from './shared/own-process.ts'
 import { endAtSignal } from './shared/signal.ts'
 import { findConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/loop/log.ts'
@@ -43,6 +45,11 @@ function list(text: string): string {
 /** Runs a command with its options and its topology, if any. Returns the exit code. */
 type Run<Options> = (options: Options, topology?: string) => Promise<number>
 
+/** Runs the command in `args` as the work of this process, which then ends. */
+export function start(args: readonly string[]): Promise<void> {
+  return runAsProcess(() => main(args), { isJson: args.includes('--json') })
+}
+
 /** Runs the command in `args`, without the program's own name. Returns the exit code. */
 export async function main(args: readonly string[]): Promise<number> {
   endAtSignal()
@@ -72,6 +79,7 @@ function createProgram(exit: (code: number) => void): Command {
     )
     .option('--debug', 'log everything, and print the stack trace of an unexpected error')
     .addHelpText('after', EXAMPLES)
+    .configureOutput({ writeOut: writeStdout })
     .configureHelp({ showGlobalOptions: true })
     .showHelpAfterError('(rollcall --help lists the commands and their options)')
     .exitOverride()

@@ -3,20 +3,26 @@ import { dirname } from 'node:path'
 import * as z from 'zod/mini'
 import type { SourceConfig } from '../../core/config/config.ts'
 import { configError, explainIssues, valueAt } from '../../core/schema/errors.ts'
-import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt } from '../../core/common/excerpt.ts'
+import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import { excerpt, joinMessages } from '../../core/common/excerpt.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
 import { type Observation, up } from '../../core/model/member.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { redact, secretsOf } from '../../core/schema/redact.ts'
 import { readEntries } from '../../core/sources/entries.ts'
+import type { Log } from '../../runtime/log.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { requireObservation } from '../../sources/shared/poll.ts'
 import { importPlugin, reasonOf } from './import-plugin.ts'
 import type { SourcePlugin } from './plugin.ts'
+import { createPluginScope } from './scope.ts'
 
 // Codes are for programs: `api_down` is one, and a code of the system (`ECONNREFUSED`) is not.
 const CODE = /^[a-z][a-z0-9_]*$/
+// As long as a lookup may take.
+const LOAD_TIMEOUT_MS = 30_000
+const UNHANDLED_ADVICE = "Listen for 'error' on its connections, and await its promises."
 
 /**
  * Loads a plugin from a file or an npm package, both resolved from the config's directory. Throws `config` if the module is missing, has no
@@ -32,34 +38,77 @@ export async function loadCustomSource(config: SourceConfig): Promise<Source<unk
 }
 
 async function openSource(
-  { kind, options: given }: SourceConfig,
+  { id, kind, options: given }: SourceConfig,
   where: NonNullable<SourceConfig['where']>,
 ): Promise<Source<unknown>> {
   const fail = (sentence: string) => configError(where.file, where.path, sentence)
-  const plugin = await importPlugin(kind, dirname(where.file), fail)
-  const options = parseOptions(plugin, given, where)
+  /** The log of the last call. An error before the first one is reported by that call. */
+  let log: Log | undefined
+  const scope = createPluginScope((cause) => {
+    const message = joinMessages([`Plugin ${id} did not handle an error: ${reasonOf(cause)}`, UNHANDLED_ADVICE])
+    log?.error({ source: id, err: cause }, message)
+    return new RollcallError('source_threw', message, { cause })
+  })
+  const load = () => scope.run(() => importPlugin(kind, dirname(where.file), fail))
+  const plugin = await withDeadline(load, { ms: LOAD_TIMEOUT_MS, expected: 'the plugin to load' }).catch(
+    (error: unknown) => {
+      const { code, message } = describeError(error)
+      throw code === 'timeout' ? fail(`${message} Connect in look or watch, not in the module or its factory.`) : error
+    },
+  )
+  const options = scope.run(() => parseOptions(plugin, given, where))
+
+  /** Gives the plugin a signal of its own, so that its listeners run in its scope. `end` aborts it too. */
+  function enter(outer: SourceContext): { context: SourceContext; end: () => void } {
+    log = outer.log
+    const own = new AbortController()
+    const end = () => {
+      outer.signal.removeEventListener('abort', end)
+      scope.run(() => own.abort(outer.signal.reason))
+    }
+    outer.signal.addEventListener('abort', end)
+    if (outer.signal.aborted) end()
+    return { context: { ...outer, signal: own.signal }, end }
+  }
+
+  async function* resultsOf(context: SourceContext): AsyncGenerator<unknown, void> {
+    yield* plugin.watch?.(options, context) ?? []
+  }
+
   return {
     options: z.unknown(),
     ...(plugin.look !== undefined && {
-      async look(_given, context) {
+      async look(_given, outer) {
+        const { context, end } = enter(outer)
         // The list may be as old as the start of the lookup.
         const at = context.now()
         try {
-          return checkResult(await plugin.look?.(options, context), { source: context.source, at })
+          const result = await scope.call(() => plugin.look?.(options, context), context.signal)
+          return checkResult(result, { source: context.source, at })
         } catch (error) {
           throw explainPluginError(error, context)
+        } finally {
+          end()
         }
       },
     }),
     ...(plugin.watch !== undefined && {
-      async *watch(_given, context) {
+      async *watch(_given, outer) {
+        const { context, end } = enter(outer)
+        const results = resultsOf(context)
         try {
-          for await (const result of plugin.watch?.(options, context) ?? []) {
-            yield checkResult(result, { source: context.source, at: context.now() })
+          for (;;) {
+            const next = await scope.call(() => results.next(), context.signal)
+            if (next.done) return
+            yield checkResult(next.value, { source: context.source, at: context.now() })
           }
         } catch (error) {
           // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
           if (!context.signal.aborted) throw explainPluginError(error, context)
+        } finally {
+          end()
+          // It is not awaited, because a plugin that has failed may never continue. An error of its cleanup changes nothing.
+          scope.run(() => results.return()).catch(() => undefined)
         }
       },
     }),

@@ -42,6 +42,7 @@ async function importFile(file: string, fail: MakeConfigError): Promise<ModuleEx
   } catch (cause) {
     if (
       (cause as NodeJS.ErrnoException | undefined)?.code === 'ERR_UNKNOWN_FILE_EXTENSION' &&
+      /\.[cm]?ts$/.test(file) &&
       !process.features.typescript
     ) {
       const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { printableJson } from '../../core/common/excerpt.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
-import { printLines } from '../shared/print.ts'
+import { printLines, writeStdout } from '../shared/print.ts'
 import { requestReport } from '../shared/running-agent.ts'
 import { describeEvent } from './status.ts'
 
@@ -11,7 +11,7 @@ export async function events(options: CommonOptions): Promise<number> {
   const { config } = await loadNodeConfig(options)
   const response = await requestReport('/v1/events', { config, file: options.config })
   for await (const line of linesOf(response)) {
-    if (options.json) process.stdout.write(`${printableJson(line)}\n`)
+    if (options.json) writeStdout(`${printableJson(line)}\n`)
     else printLines([describeLine(JSON.parse(line) as RecentEvent)])
   }
   return 0

@@ -2,8 +2,8 @@
 import * as z from 'zod/mini'
 import { name } from '../schema/fields.ts'
 
-// Require a path: a bare `my-source.ts` may be a misspelled kind.
-const PATH = /^(\.{1,2})?\/.*\.(ts|js|mjs)$/
+// Require a path: a bare `my-source.ts` may be a misspelled kind. Node.js decides which extensions it loads.
+const PATH = /^(\.{1,2})?\/.+$/
 // No segment starts with a dot, so `..` cannot lead from a permitted name to another package.
 const PACKAGE = /^(@\w[\w.-]*\/|rollcall-)\w[\w.-]*(\/[\w-][\w.-]*)*$/
 const PLUGIN = new RegExp(`${PATH.source}|${PACKAGE.source}`)

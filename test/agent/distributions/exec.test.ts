@@ -61,7 +61,9 @@ test('a disconnect gets the address of the dial, also in a later run and when th
   async function run(members: object[], work: (agent) => Promise<unknown>): Promise<void> {
     const loadSource = async () => createScripted(complete(SELF, ...members)).source
     const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { loadSource })
-    await work(agent).finally(() => agent.stop())
+    t.after(() => agent.stop())
+    await work(agent)
+    await agent.stop()
   }
   await run([b, c], (agent) => agent.discover())
   await run([{ ...b, status: 'leaving' }, c], (agent) => agent.discover())

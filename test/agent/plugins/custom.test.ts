@@ -397,3 +397,44 @@ sourceContract({
   },
   hangs: async (_t: TestContext) => ({ options: { does: 'hang' }, asked: Promise.resolve() }),
 })
+
+describe('the file of a plugin', () => {
+  const plugin = `{ look: () => ['${A}'] }`
+  const texts = {
+    cjs: `module.exports = ${plugin}`,
+    cts: `module.exports = ${plugin}`,
+    mts: `export default ${plugin}`,
+  }
+  for (const [ending, text] of Object.entries(texts)) {
+    it(`may end in .${ending}`, async () => {
+      const { members } = await (await open(await write(text, ending))).look(signal)
+      assert.deepEqual(members, [{ node: A, status: 'up' }])
+    })
+  }
+
+  it('is a mistake in the config if Node.js cannot load its extension', async () => {
+    assert.match(await mistake(await write('print(1)', 'py')), /cannot load the plugin: Unknown file extension "\.py"/)
+  })
+
+  it('is a mistake in the config if it never finishes loading', async (t) => {
+    const loading = Promise.withResolvers<void>()
+    process.once('loading', loading.resolve)
+    const path = await write("process.emit('loading'); await new Promise(() => {})", 'mjs')
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const message = mistake(path)
+    await loading.promise
+    t.mock.timers.tick(30_000)
+    assert.match(await message, /waiting for the plugin to load/)
+  })
+})
+
+it('a program that runs a plugin keeps its own handlers for uncaught errors', async () => {
+  const own = () => [
+    process.listeners('uncaughtException'),
+    process.listeners('unhandledRejection'),
+    Reflect.get(process, 'exit'),
+  ]
+  const before = own()
+  await (await open(await write(`export default { look: () => ['${A}'] }`))).look(signal)
+  assert.deepEqual(own(), before)
+})
