@@ -20,7 +20,7 @@ const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
 const RELEASE = `#!/bin/sh
 [ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`
 
-describe('cron.sh of docs/guides/scheduled.md', {
+describe('infra/cron/cron.sh', {
   skip: missingPrograms('erl', 'elixir', 'curl'),
   timeout: 300_000,
 }, () => {
@@ -32,25 +32,25 @@ describe('cron.sh of docs/guides/scheduled.md', {
   }
 
   /** Starts the nodes. Each has a directory with its release and the script. */
-  async function startNodes(t: TestContext, url: string, edit = (script: string) => script) {
-    const page = await readFile(new URL('../../../../docs/guides/scheduled.md', import.meta.url), 'utf8')
-    const [, script = ''] = /^```sh\n(# cron\.sh.*?)^```$/ms.exec(page) ?? []
+  async function startNodes(t: TestContext, url: string, variables = {}) {
+    const script = await readFile(new URL('../../../../infra/cron/cron.sh', import.meta.url), 'utf8')
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
     return await Promise.all(
       NODES.map(async (name) => {
         const peer = await startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
         t.after(() => peer.kill())
-        const directory = await temporaryDirectory({ 'cron.sh': edit(script) })
+        const directory = await temporaryDirectory({ 'cron.sh': script })
         t.after(() => directory.remove())
         const { path } = directory
         await mkdir(join(path, 'bin'))
         await writeFile(join(path, 'bin/app'), RELEASE)
         await chmod(join(path, 'bin/app'), 0o755)
         const own = { ROLLCALL_URL: url, ROLLCALL_TOKEN: '', SELF: name, ERL_EPMD_PORT: String(epmd.port) }
-        const env = { ...process.env, ...own, ERL_FLAGS: '-start_epmd false' }
+        const env = { ...process.env, ...own, ...variables, ERL_FLAGS: '-start_epmd false' }
         return {
           path,
+          kill: () => peer.kill(),
           run: () => promisify(execFile)('sh', ['cron.sh'], { cwd: path, env }),
           peers: () => peer.evaluate('Node.list() |> Enum.sort() |> Enum.join(" ")'),
         }
@@ -58,17 +58,40 @@ describe('cron.sh of docs/guides/scheduled.md', {
     )
   }
 
-  test('registers and connects the nodes, and starts over after a corrupt state', async (t) => {
+  test('registers and connects the nodes without a word, and starts over after a corrupt state', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
     t.after(close)
     const nodes = await startNodes(t, url)
-    for (const { run } of nodes) await run()
+    for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
     const [first] = nodes
     assert.ok(first)
     assert.equal(await first.peers(), '"b@127.0.0.1 c@127.0.0.1"')
     await writeFile(join(first.path, 'plan.txt'), 'state {}\n')
     await assert.rejects(first.run(), { stdout: /^bad_state /m })
     await first.run()
+  })
+
+  test('does not register a node that is down, and says if no peer can be connected', async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
+    t.after(close)
+    const [a, b, c] = await startNodes(t, url)
+    await b.run()
+    await Promise.all([b.kill(), c.kill()])
+    await assert.rejects(c.run(), { stderr: /RPC failed/ })
+    const { members } = await (await fetch(`${url}/v1/topologies/web/members`)).json()
+    assert.deepEqual(
+      members.map(({ node }) => node),
+      ['b@127.0.0.1'],
+    )
+    await assert.rejects(a.run(), { stdout: /a@127\.0\.0\.1 is connected to no other node/ })
+  })
+
+  test('says if a source of the function fails', async (t) => {
+    const api = await serveLoopback(t, (_request, response) => void response.writeHead(500).end())
+    const { url, close } = await serveSource(0, { http: { url: api.url, node: '{name}' } })
+    t.after(close)
+    const [first] = await startNodes(t, url, { REGISTER: 'no' })
+    await assert.rejects(first.run(), { stdout: /^source http failed http_500$/m })
   })
 
   test('runs no code from an untrusted node name', async (t) => {
@@ -88,7 +111,7 @@ describe('cron.sh of docs/guides/scheduled.md', {
   test('disconnects its node when the sources stop listing it, and changes nothing while the function is down', async (t) => {
     const port = await freePort()
     const before = await serveSource(port, { static: { nodes: NODES } })
-    const nodes = await startNodes(t, before.url, (script) => script.replace(/^call -X PUT.*\n/m, ''))
+    const nodes = await startNodes(t, before.url, { REGISTER: 'no' })
     const [first] = nodes
     assert.ok(first)
     await first.run()
