@@ -4,6 +4,7 @@ import { type Config, isController } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import type { NodeName } from '../core/model/node-name.ts'
+import { describeDuration } from '../core/schema/duration.ts'
 import { backoffMs, systemClock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
 import { createAgent } from './agent.ts'
@@ -18,6 +19,8 @@ export const MAX_ROUND_MS = 45_000
 const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
 // With less time, an attempt could end before it knows whether the name is still in use.
 const MIN_ATTEMPT_MS = 5_000
+// A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
+const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written'])
 
 /**
  * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node has not joined its cluster
@@ -48,14 +51,23 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
   return errors.find(({ code }) => code === 'name_in_use')
 }
 
-async function attemptRound(config: Config, seams: HostSeams, timeoutMs: number): Promise<Discovery> {
-  const agent = createAgent(config, seams)
+async function attemptRound(config: Config, seams: HostSeams & { log: Log }, timeoutMs: number): Promise<Discovery> {
+  const { log, clock = systemClock } = seams
+  const agent = createAgent(config, { ...seams, log: withLastingFaultsAsErrors(log) })
   try {
     const discovery = await agent.discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery
     const controlsAll = isController(config)
     const missing = agent.missing()
     if (missing.length === 0 && controlsAll) missing.push(...describeUnconnected(agent.plan(), discovery.connected))
+    // The causes in `missing` already name a source that has never responded.
+    reportDownSources(discovery, {
+      config,
+      log,
+      now: clock.now(),
+      plan: agent.plan(),
+      skipsUnknown: missing.length > 0,
+    })
     if (missing.length === 0) return discovery
     const summary = controlsAll
       ? 'Not all running nodes are connected to each other.'
@@ -63,6 +75,45 @@ async function attemptRound(config: Config, seams: HostSeams, timeoutMs: number)
     throw new RollcallError('not_formed', joinMessages([summary, ...missing]))
   } finally {
     await agent.stop()
+  }
+}
+
+/** Cron jobs log only errors, so that a mail means that someone has to act. */
+function withLastingFaultsAsErrors(log: Log): Log {
+  return {
+    debug: (fields, message) => log.debug(fields, message),
+    info: (fields, message) => log.info(fields, message),
+    warn: (fields: { type?: unknown }, message) =>
+      log[LASTING_FAULTS.has(fields.type) ? 'error' : 'warn'](fields, message),
+    error: (fields, message) => log.error(fields, message),
+  }
+}
+
+interface FinishedRound {
+  readonly config: Config
+  readonly log: Log
+  readonly now: number
+  readonly plan: AgentPlan | undefined
+  /** Whether to skip the sources that have never responded. */
+  readonly skipsUnknown: boolean
+}
+
+/**
+ * Logs an error for each source that has been down for longer than `policy.stale`, or for an unknown time. The known nodes stay connected, so nothing
+ * else shows that new ones are no longer found.
+ */
+function reportDownSources({ errors }: Discovery, { config, log, now, plan, skipsUnknown }: FinishedRound): void {
+  for (const { topology, source, code, message } of errors) {
+    if (topology === undefined || source === undefined) continue
+    const { answeredAt } = plan?.state.topologies[topology]?.sources[source] ?? {}
+    const downMs = now - (answeredAt ?? -Infinity)
+    if (downMs <= (config.topologies[topology]?.policy.stale ?? 0) || (answeredAt === undefined && skipsUnknown))
+      continue
+    const duration =
+      answeredAt === undefined
+        ? 'is down, and no earlier response is known'
+        : `has been down for ${describeDuration(downMs)}`
+    log.error({ topology, source, code }, `The ${source} source ${duration}, so it finds no new nodes. ${message}`)
   }
 }
 

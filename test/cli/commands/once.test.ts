@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict'
 import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { describe, test, type TestContext } from 'node:test'
+import { runRound } from '../../../agent/once.ts'
 import { once } from '../../../cli/commands/once.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { systemClock } from '../../../runtime/clock.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import { temporaryDirectory } from '../../support/cli-process.ts'
+import { complete, createMemoryLog, createScripted, failing } from '../../support/scripted.ts'
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
   const directory = await temporaryDirectory()
@@ -23,4 +28,63 @@ test('`once` writes its state to the file of --state, else to that of the config
   assert.deepEqual(await files(), ['from-flag.json'])
   await once({ config })
   assert.deepEqual(await files(), ['from-config.json', 'from-flag.json'])
+})
+
+describe('a round logs an error, which cron mails', () => {
+  const MINUTE_MS = 60_000
+  const [healthy, down] = [complete('a@h', 'b@h'), failing(new Error('the inventory is down'))]
+
+  /** Returns a function that runs a round some minutes later, and gives its errors. The node is connected to its peer. */
+  async function createJob(t: TestContext, state = 'state.json') {
+    const directory = await temporaryDirectory()
+    t.after(() => directory.remove())
+    const sources = [{ static: { name: 'inventory', nodes: [] } }, { static: { name: 'seeds', nodes: [] } }]
+    const raw = {
+      node: 'a@h',
+      topologies: { web: { interval: '1m', sources } },
+      agent: { state: join(directory.path, state) },
+    }
+    const config = parseConfig(raw, { file: 'test', env: {} })
+    const distribution = { self: 'a@h', list: async () => ['b@h'], close: async () => {} }
+    let offsetMs = 0
+    const clock = { ...systemClock, now: () => Date.now() + offsetMs }
+    return async (minutes: number, look: typeof healthy) => {
+      offsetMs += minutes * MINUTE_MS
+      const log = createMemoryLog()
+      const loadSource = async ({ id }) => createScripted(id === 'inventory' ? look : healthy).source
+      await runRound(config, { log, clock, distribution, loadSource })
+      return log.lines.flatMap(({ level, message }) => (level === 'error' ? message : []))
+    }
+  }
+
+  test('for a source that has been down for longer than policy.stale, until it responds', async (t) => {
+    const run = await createJob(t)
+    assert.deepEqual([await run(0, healthy), await run(1, down), await run(58, down)], [[], [], []])
+    for (const minutes of [61, 63]) {
+      assert.match(
+        (await run(2, down)).join(),
+        new RegExp(`^The inventory source has been down for ${minutes} min.*inventory is down$`),
+      )
+    }
+    assert.deepEqual([await run(1, healthy), await run(1, down)], [[], []])
+  })
+
+  test('for a source that is down for an unknown time', async (t) => {
+    const run = await createJob(t)
+    assert.match((await run(0, down)).join(), /^The inventory source is down, and no earlier response is known/)
+  })
+
+  test('for a state file that cannot be written', async (t) => {
+    const run = await createJob(t, 'missing/state.json')
+    assert.match((await run(0, healthy)).join(), /^Cannot write the state file/)
+  })
+
+  test('for a node that cannot register', async (t) => {
+    const run = await createJob(t)
+    const refused = (context) => {
+      emitEvent(context.log, { type: 'registration_failed' }, 'cannot register this node')
+      return healthy(context)
+    }
+    assert.deepEqual(await run(0, refused), ['cannot register this node'])
+  })
 })
