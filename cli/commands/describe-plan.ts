@@ -43,7 +43,9 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
   const steps = describeSteps(plan, summary)
   const notes = [
     // Source failures are already on the source lines.
-    ...plan.events.filter(({ type }) => type !== 'member_listed' && type !== 'source_failed').map(describeNote),
+    ...plan.events
+      .filter(({ type }) => type !== 'member_listed' && type !== 'source_failed')
+      .map((event) => describeNote(event, plan)),
     ...describeUnexpectedNodes(known).map(({ message }) => message),
   ]
   return [
@@ -56,8 +58,11 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
 }
 
 /** An event's message may not name its node or source, so that comes first. */
-function describeNote({ source, node = source, message }: PlanEvent): string {
-  return node === undefined ? message : `${node}: ${message}`
+function describeNote({ topology = '', source = '', node = source, message }: PlanEvent, plan: AgentPlan): string {
+  // The source's own remarks are already on its line.
+  const { reason = '' } = plan.topologies[topology]?.sources[source] ?? {}
+  const note = message.replace(` (${reason})`, '')
+  return node === '' ? note : `${node}: ${note}`
 }
 
 function describeLinks({ isController, known: { links, by, unknown } }: PlanSummary, groups: number): string {
