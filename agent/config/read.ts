@@ -2,10 +2,14 @@
 // cookie, the host name and the environment.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Config, controllerOf, parseConfig } from '../../core/config/config.ts'
+import { type Config, parseConfig } from '../../core/config/config.ts'
+import { locatedError } from '../../core/config/text/error-position.ts'
+import { valueAt, variableOf } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { readCookieFile } from './cookie-file.ts'
 import { fieldsOf, readYaml } from './yaml.ts'
+
+const NOT_NEEDED = 'not needed'
 
 /**
  * Reads and validates a YAML or JSON config file. `env` has the values for `${NAME}`. Throws `config` if the file is invalid.
@@ -15,11 +19,48 @@ import { fieldsOf, readYaml } from './yaml.ts'
  * await createAgent(config).start()
  */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
-  const config = parseConfig(await readRawConfig(file), { file, env: withCookie(env) })
-  const beam = controllerOf(config)
-  if (beam?.cookieFile === undefined) return config
-  const [cookie] = readCookieFile(beam.cookieFile)
-  return { ...config, distribution: { beam: { ...beam, cookie } } }
+  const raw = await readRawConfig(file)
+  const config = parseConfig(raw, { file, env: withCookie(env) })
+  if (config.distribution === undefined || !('beam' in config.distribution)) return config
+  const { beam } = config.distribution
+  const [cookie] = beam.cookieFile === undefined ? [beam.cookie] : readCookieFile(beam.cookieFile)
+  const cookieOrigin = originOf(valueAt(raw, ['distribution', 'beam', 'cookie']), { file, env })
+  return { ...config, distribution: { beam: { ...beam, cookie, ...(cookieOrigin && { cookieOrigin }) } } }
+}
+
+/** Where the cookie comes from, if it is written as a variable. */
+function originOf(written: unknown, { file, env }: { file: string; env: NodeJS.ProcessEnv }): string | undefined {
+  const variable = variableOf(written)
+  if (variable === undefined) return undefined
+  if (env[variable]) return `the environment variable ${variable}`
+  const fallback = variable === 'RELEASE_COOKIE' && env[variable] === undefined ? findCookieFile(env) : undefined
+  return `${fallback ?? `the default in ${file}`}, because ${variable} is not set`
+}
+
+/**
+ * Like {@link readConfig}, for a command that only talks to the running agent. It reads only what tells where that agent listens, so the operator's
+ * shell needs none of the service's secrets. The result has no sources, and no real cookie.
+ */
+export async function readConfigForControl(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
+  const written = await readRawConfig(file)
+  const { node, distribution, agent } = fieldsOf(written)
+  const { token, ...options } = fieldsOf(agent)
+  // The token is needed only for `agent.listen`, where the agent says so if it is missing.
+  const [, variable] = /^\$\{(\w+)\}$/.exec(String(token)) ?? []
+  const hasToken = variable === undefined || Boolean(env[variable])
+  const { beam } = fieldsOf(distribution)
+  const raw = {
+    node,
+    // The default name of the agent depends on its mode.
+    ...(beam !== undefined && { distribution: { beam: { mode: fieldsOf(beam)['mode'], cookie: NOT_NEEDED } } }),
+    topologies: { any: { sources: [] } },
+    agent: { ...options, ...(hasToken && { token }) },
+  }
+  try {
+    return parseConfig(raw, { file, env })
+  } catch (error) {
+    throw locatedError(error, written, { file, env })
+  }
 }
 
 /** Like {@link readConfig}, for a command that only queries the sources. It does not need the cookie, so the cookie may be missing. */
@@ -30,7 +71,7 @@ export async function readConfigForSources(file: string, env: NodeJS.ProcessEnv)
   const isBeam = typeof beam === 'object' && !Array.isArray(beam) && beam !== null
   const raw =
     isBeam && !('cookieFile' in beam)
-      ? { ...fieldsOf(written), distribution: { ...fieldsOf(distribution), beam: { ...beam, cookie: 'not needed' } } }
+      ? { ...fieldsOf(written), distribution: { ...fieldsOf(distribution), beam: { ...beam, cookie: NOT_NEEDED } } }
       : written
   return parseConfig(raw, { file, env })
 }
@@ -56,14 +97,18 @@ export function withCookie(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   }
 }
 
-function readOwnCookie({
+function findCookieFile({
   HOME,
   XDG_CONFIG_HOME = HOME && join(HOME, '.config'),
 }: NodeJS.ProcessEnv): string | undefined {
   const candidates = [HOME, XDG_CONFIG_HOME && join(XDG_CONFIG_HOME, 'erlang')].flatMap((directory) => {
     return directory ? [join(directory, '.erlang.cookie')] : []
   })
-  const file = candidates.find((candidate) => existsSync(candidate))
+  return candidates.find((candidate) => existsSync(candidate))
+}
+
+function readOwnCookie(env: NodeJS.ProcessEnv): string | undefined {
+  const file = findCookieFile(env)
   try {
     return file && readFileSync(file, 'utf8').trimEnd()
   } catch (cause) {

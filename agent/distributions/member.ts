@@ -6,6 +6,7 @@ import { createStream } from '../../runtime/stream.ts'
 import { type MemberNode, type StartedMember, startMember } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
+import { withCookieOrigin } from '../config/cookie-origin.ts'
 import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
 import { AGENT_PROCESS, createLeaveNotices, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
@@ -15,11 +16,17 @@ type Optional = 'stay' | 'whereis'
 
 /** Starts a JavaScript node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
 export async function openMemberDistribution(
-  { cookie, port, listen, hidden, tls, allow, epmd = {} }: BeamConfig,
+  config: BeamConfig,
   { self, log }: { self: NodeName; log: Log },
 ): Promise<NodeDistribution> {
+  const { cookie, port, listen, hidden, tls, allow, epmd = {} } = config
   const node = await startMember({ name: self, cookie, port, listen, hidden, tls, allow, epmd, log })
-  return { ...distributionOf(node), isNode: true, close: () => node.stop() }
+  const distribution = distributionOf(node)
+  const connect: Distribution['connect'] = (peer, options) =>
+    distribution.connect(peer, options).catch((error: unknown) => {
+      throw withCookieOrigin(error, config)
+    })
+  return { ...distribution, connect, isNode: true, close: () => node.stop() }
 }
 
 /**

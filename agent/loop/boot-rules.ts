@@ -1,6 +1,6 @@
 // The agent's side of the join at boot: which callers are joined, and what operators see of them. A call is not a source's response. Until a
 // source lists the caller, the plan sees a connection that it never touches.
-import { bootNameOf, type Config, type TopologyConfig } from '../../core/config/config.ts'
+import { type Config, controllerOf, type TopologyConfig } from '../../core/config/config.ts'
 import { splitsByBasename } from '../../core/config/controller.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
@@ -9,6 +9,7 @@ import { whyNotDialable } from '../../core/model/allowlist.ts'
 import { basenameOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { forget } from '../../core/plan/node-status.ts'
 import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
+import { type CookieOrigin, withCookieOrigin } from '../config/cookie-origin.ts'
 import type { BootResult, BootRules } from '../distributions/distribution.ts'
 import type { Events } from './events.ts'
 
@@ -43,10 +44,11 @@ const STRANGER_EVENT_MS = 60_000
 /** Creates the rules for a controller. Undefined if its config has no `boot`. */
 export function createBootRules(config: Config, options: BootRuleOptions): AgentBootRules | undefined {
   const [topology] = Object.values(config.topologies)
-  return topology === undefined || bootNameOf(config) === undefined ? undefined : rulesFor(topology, options)
+  const beam = controllerOf(config)
+  return topology === undefined || beam?.boot === undefined ? undefined : rulesFor(topology, beam, options)
 }
 
-function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBootRules {
+function rulesFor(topology: TopologyConfig, origin: CookieOrigin, options: BootRuleOptions): AgentBootRules {
   const { state, isPaused, emit, now } = options
   const configured = topology.sources.flatMap(({ options: { basename } }) =>
     typeof basename === 'string' ? basename : [],
@@ -94,7 +96,7 @@ function rulesFor(topology: TopologyConfig, options: BootRuleOptions): AgentBoot
     onAdmitted: (node) => void admitted.add(node),
 
     onStranger(error, address) {
-      const { code, message } = describeError(error)
+      const { code, message } = describeError(withCookieOrigin(error, origin))
       // Port scans, health checks and the probe of `doctor` disconnect before the cookie is checked.
       if (code !== 'digest_wrong' && code !== 'tls_failed' && code !== 'tls_file') return
       stats.calls.refused++

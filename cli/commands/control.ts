@@ -3,7 +3,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
+import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
 /** Makes the running agent query its sources and dial every peer now. Prints the connections and the failures. Returns 1 if anything failed. */
@@ -37,7 +37,7 @@ export async function resume(options: CommonOptions): Promise<number> {
 }
 
 async function sendToAgent(options: CommonOptions, name: ControlCommand): Promise<unknown> {
-  const { config } = await loadNodeConfig(options)
+  const config = await loadControlConfig(options)
   const control = findControl(config, options.config)
   const response = control && (await sendCommand(control, name))
   if (response !== undefined) return response

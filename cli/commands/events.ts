@@ -1,14 +1,14 @@
 import type { IncomingMessage } from 'node:http'
 import { printableJson } from '../../core/common/excerpt.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
-import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
+import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { printLines, writeStdout } from '../shared/print.ts'
 import { requestReport } from '../shared/running-agent.ts'
 import { describeEvent } from './status.ts'
 
 /** Prints each event of the running agent from now on, one per line, until Ctrl-C or until the agent stops. */
 export async function events(options: CommonOptions): Promise<number> {
-  const { config } = await loadNodeConfig(options)
+  const config = await loadControlConfig(options)
   const response = await requestReport('/v1/events', { config, file: options.config })
   for await (const line of linesOf(response)) {
     if (options.json) writeStdout(`${printableJson(line)}\n`)

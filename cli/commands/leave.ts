@@ -4,7 +4,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { createAgent } from '../../agent/agent.ts'
 import { isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
+import { type CommonOptions, loadAgentConfig, loadControlConfig, refuseMember } from '../shared/load-config.ts'
 import { localAddress } from '../shared/running-agent.ts'
 
 /**
@@ -12,15 +12,16 @@ import { localAddress } from '../shared/running-agent.ts'
  * Throws `agent_without_control` if an agent is running without a control socket.
  */
 export async function leave(options: CommonOptions): Promise<number> {
-  const { config, log } = await loadAgentConfig(options)
-  if (isController(config)) {
+  const located = await loadControlConfig(options)
+  if (isController(located)) {
     const sentence =
       'a controller is not a node, so it cannot run rollcall leave. To remove a node, stop it or remove it from its source.'
     throw configError(options.config, ['distribution', 'beam', 'mode'], sentence)
   }
-  const control = findControl(config, options.config)
+  const control = findControl(located, options.config)
   if (control !== undefined && (await sendCommand(control, 'leave')) !== undefined) return 0
-  await refuseAgentWithoutControl(config.agent.listen, control)
+  await refuseAgentWithoutControl(located.agent.listen, control)
+  const { config, log } = await loadAgentConfig(options)
   refuseMember(config, { file: options.config, command: 'leave without an agent on agent.control' })
   const agent = createAgent(config, { log })
   try {

@@ -18,7 +18,7 @@ import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
 import { describeMesh } from './describe-mesh.ts'
-import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
+import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { readReport } from '../shared/running-agent.ts'
@@ -36,7 +36,7 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
  * controller: if the cluster is not formed), or with `mesh` if a connection is missing.
  */
 export async function status(options: CommonOptions & { mesh?: boolean }): Promise<number> {
-  const { config } = await loadNodeConfig(options)
+  const config = await loadControlConfig(options)
   const location = { config, file: options.config }
   if (options.mesh) {
     const report = await readReport<MeshReport>('/v1/mesh?fresh', location)

@@ -59,6 +59,7 @@ export async function viewNodes(
         self,
         agentNames,
         cookie,
+        origin: beam,
         host,
         port,
         tls,

@@ -4,7 +4,6 @@ import { describeError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import type { Connection } from '../../beam/connection.ts'
-import type { DialOptions } from '../../beam/dial.ts'
 import { registeredNames } from '../../beam/epmd/client.ts'
 import { atom, textOf } from '../../beam/etf/term.ts'
 import { call } from '../../beam/rpc.ts'
@@ -12,6 +11,7 @@ import {
   createIdentity,
   type Identity,
   isRefusalOfName,
+  type IdentityDialOptions,
   type WireNames,
   wireNames,
 } from '../../agent/distributions/erlang/identity.ts'
@@ -48,7 +48,7 @@ export function doctorIdentity(self: NodeName): Identity {
  */
 export async function dialForCheck(
   node: NodeName,
-  { self, agentNames, ...options }: Omit<DialOptions, 'self'> & { self: NodeName; agentNames: WireNames },
+  { self, agentNames, ...options }: IdentityDialOptions & { self: NodeName; agentNames: WireNames },
 ): Promise<Connection> {
   return await doctorIdentity(self)
     .dial(node, options)
@@ -100,7 +100,16 @@ function dialLocalNode(
 ): Promise<Connection> {
   const { cookie, port, tls } = beam
   const agentNames = sidecarNames(beam, self)
-  return dialForCheck(self, { self, agentNames, cookie, port, tls, epmd: epmdOf(beam, env), stepTimeoutMs: STEP_MS })
+  return dialForCheck(self, {
+    self,
+    agentNames,
+    cookie,
+    origin: beam,
+    port,
+    tls,
+    epmd: epmdOf(beam, env),
+    stepTimeoutMs: STEP_MS,
+  })
 }
 
 async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContext): Promise<LocalNodeChecks> {

@@ -1,10 +1,10 @@
-// Loads the config for a command. There are three loaders, by what the command needs: any config, also the node's name, or also a distribution.
+// Loads the config for a command. Each loader requires only what its commands need: the way to the running agent, the node's name, or a distribution.
 import type { Config, TopologyConfig } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import { readConfig } from '../../agent/config/read.ts'
+import { readConfig, readConfigForControl } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/loop/log.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
 
@@ -39,10 +39,16 @@ export function logLevelOf({ debug, logLevel }: CommonOptions, config: Config): 
 /** Like {@link loadConfig}, for a command that needs the name of this node: `config.node` is set. */
 export async function loadNodeConfig(
   options: CommonOptions,
+  read = readConfig,
 ): Promise<{ config: Config & { node: NodeName }; log: Log }> {
-  const { config, log } = await loadConfig(options)
+  const { config, log } = await loadConfig(options, read)
   const node = requireSelf(config, { file: options.config, env: process.env })
   return { config: { ...config, node, isDefaultName: config.node === undefined }, log }
+}
+
+/** Reads only what is needed to find the running agent. It needs no secret. */
+export async function loadControlConfig(options: CommonOptions): Promise<Config> {
+  return (await loadNodeConfig(options, readConfigForControl)).config
 }
 
 /** Like {@link loadNodeConfig}, for a command that dials. Throws `config` if the config has no distribution. */

@@ -55,7 +55,11 @@ export interface Config extends FunctionConfig {
 }
 
 /** Options of the `beam` distribution after parsing. With `cookieFile`, `cookie` is empty until that file is read. */
-export type BeamConfig = Omit<z.infer<typeof beamSchema>, 'cookie'> & { cookie: string }
+export type BeamConfig = Omit<z.infer<typeof beamSchema>, 'cookie'> & {
+  cookie: string
+  /** Where `readConfig` found the cookie, for messages: `the environment variable RELEASE_COOKIE`. Absent if it is in the config or in `cookieFile`. */
+  cookieOrigin?: string | undefined
+}
 /** Options of the `exec` distribution after parsing: the programs that connect, disconnect and list. */
 export type ExecDistributionConfig = z.infer<typeof execDistributionSchema>
 /** How the agent connects nodes. */

@@ -63,7 +63,7 @@ export function createConnector(
   ): Promise<Connection> {
     try {
       return await withEachCookie(cookies.all(), async (cookie) => {
-        const options = { ...target, ...transport, cookie, replaces: givenUp.has(node) }
+        const options = { ...target, ...transport, cookie, origin: config, replaces: givenUp.has(node) }
         const connection = await identity.dial(node, options)
         cookies.noteAccepted(node, cookie)
         return connection

@@ -9,16 +9,22 @@ import type { Connection } from '../../../beam/connection.ts'
 import { type DialOptions, dial } from '../../../beam/dial.ts'
 import { createNode } from '../../../beam/node.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { type CookieOrigin, withCookieOrigin } from '../../config/cookie-origin.ts'
 
 /** The names that an agent tries, in order. */
 export type WireNames = readonly [NodeName, ...NodeName[]]
+
+/** The options of a dial under one of an agent's names. With `origin`, a refused cookie's message says where it came from. */
+export interface IdentityDialOptions extends Omit<DialOptions, 'self'> {
+  readonly origin?: CookieOrigin
+}
 
 /** The names of an agent, and the one that each node accepts. */
 export interface Identity {
   /** One local node for each name. The preferred one comes first. */
   readonly nodes: readonly [LocalNode, ...LocalNode[]]
   /** Dials under each name until the peer accepts one. Rejects as `dial` does. */
-  dial(peer: NodeName, options: Omit<DialOptions, 'self'>): Promise<Connection>
+  dial(peer: NodeName, options: IdentityDialOptions): Promise<Connection>
   /** Forgets which name a peer accepts. */
   forget(peer: NodeName): void
 }
@@ -68,7 +74,8 @@ export function createIdentity([first, ...others]: WireNames, log?: Log): Identi
     nodes,
     forget: (peer) => void accepted.delete(peer),
 
-    async dial(peer, options) {
+    async dial(peer, { origin, ...options }) {
+      const explain = (error: unknown) => (origin === undefined ? error : withCookieOrigin(error, origin))
       let refusal: unknown
       for (const self of new Set([accepted.get(peer) ?? nodes[0], ...nodes])) {
         try {
@@ -76,12 +83,12 @@ export function createIdentity([first, ...others]: WireNames, log?: Log): Identi
           remember(peer, self)
           return connection
         } catch (error) {
-          if (!isRefusalOfName(error)) throw error
+          if (!isRefusalOfName(error)) throw explain(error)
           // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
           if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
         }
       }
-      throw refusal
+      throw explain(refusal)
     },
   }
 }

@@ -9,11 +9,10 @@ import { createStream } from '../../../runtime/stream.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import type { Term } from '../../../beam/etf/term.ts'
-import type { DialOptions } from '../../../beam/dial.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { LinkChange } from '../distribution.ts'
-import type { Identity } from '../erlang/identity.ts'
+import type { Identity, IdentityDialOptions } from '../erlang/identity.ts'
 import type { Intent } from '../erlang/leave-notices.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
@@ -42,7 +41,7 @@ export interface SidecarConnection {
 export interface SidecarConnectionOptions {
   self: NodeName
   identity: Identity
-  dial: Omit<DialOptions, 'self'>
+  dial: IdentityDialOptions
   log: Log
   clock: Clock
   /** Called when the node has connected to another node. */

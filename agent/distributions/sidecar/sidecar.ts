@@ -66,6 +66,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     identity,
     dial: {
       cookie: config.cookie,
+      origin: config,
       port: config.port,
       tls: config.tls,
       epmd: { host: epmdHost, port: epmdPort },

@@ -38,6 +38,8 @@ export interface DirectoryOptions {
   readonly isSplit: boolean
   /** Whether a basename counts only after one of its nodes has proven the cookie. */
   readonly requiresCookie: boolean
+  /** The sentence that says where the controller's cookie came from. @default none */
+  readonly cookieOrigin?: string
   readonly isConnected: (node: HostedNode) => boolean
   readonly now: () => number
 }
@@ -46,7 +48,13 @@ export interface DirectoryOptions {
 const DEPLOY_MS = 600_000
 
 /** Creates the directory of one source. */
-export function createDirectory({ isSplit, requiresCookie, isConnected, now }: DirectoryOptions): Directory {
+export function createDirectory({
+  isSplit,
+  requiresCookie,
+  cookieOrigin = '',
+  isConnected,
+  now,
+}: DirectoryOptions): Directory {
   const scans = new Map<string, HostScan>()
   /** The basenames of the members. */
   const basenames = new Map<string, { hadPeers: boolean; replacedAt: number }>()
@@ -118,6 +126,7 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
 
     list(addresses) {
       const ignored: string[] = []
+      const refusing: NodeName[] = []
       const claims = addresses.flatMap(({ host, status }) => {
         const scan = scans.get(host)
         ignored.push(...(scan?.problems ?? []))
@@ -133,16 +142,14 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
         const first = members.get(node)
         const id = creation?.toString()
         if (!isMember(hosted)) {
-          if (hasCookie === false)
-            ignored.push(
-              `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`,
-            )
+          if (hasCookie === false) refusing.push(node)
         } else if (first === undefined) {
           members.set(node, { node, status, ...(id && { id }), ...(port && { address: { host, port } }) })
         } else if (state === 'running' && status === 'up' && first.id !== id) {
           ignored.push(`Both ${first.address?.host} and ${host} have a node named ${node}. Rename one of them.`)
         }
       }
+      ignored.push(...describeRefusals(refusing, cookieOrigin))
       const sorted = [...members.values()].sort(byName)
       const hints = isSplit ? suggestPatterns(loneBasenames(sorted)) : []
       const warnings = [
@@ -167,4 +174,12 @@ export function createDirectory({ isSplit, requiresCookie, isConnected, now }: D
       dropUnusedBasenames()
     },
   }
+}
+
+/** Only the first message says where the controller's cookie came from, because commands print them together. */
+function describeRefusals(nodes: readonly NodeName[], cookieOrigin: string): string[] {
+  return nodes.toSorted().map((node, index) => {
+    const message = `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`
+    return index === 0 ? `${message} ${cookieOrigin}`.trimEnd() : message
+  })
 }

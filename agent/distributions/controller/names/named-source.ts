@@ -17,6 +17,7 @@ import { systemClock } from '../../../../runtime/clock.ts'
 import { createStream } from '../../../../runtime/stream.ts'
 import { withTimeout } from '../../../../runtime/with-timeout.ts'
 import { emitEvent } from '../../../../runtime/emit-event.ts'
+import { describeCookieOrigin } from '../../../config/cookie-origin.ts'
 import { type OpenSource, type OpenSourceOptions, openSource } from '../../../plugins/open.ts'
 import { epmdOf } from '../../erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
@@ -65,6 +66,7 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
       ...naming,
       isSplit: splitsByBasename(topology.sources),
       probe,
+      cookieOrigin: describeCookieOrigin(beam),
       ports: beam.port === undefined ? { epmd: epmdOf(beam, process.env).port } : { node: beam.port },
       dialable: { ...topology, names: 'erlang' },
       cookie: () => cookies?.all()[0],
@@ -77,18 +79,25 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
   }
 }
 
-type NamedSourceOptions = NamingOptions & Omit<ScanOptions, 'needsProof' | 'now' | 'signal'> & { isSplit: boolean }
+type NamedSourceOptions = NamingOptions &
+  Omit<ScanOptions, 'needsProof' | 'now' | 'signal'> & { isSplit: boolean; cookieOrigin: string }
 
 async function openNamedSource(
   config: SourceConfig,
   opening: OpenSourceOptions,
   options: NamedSourceOptions,
 ): Promise<OpenSource> {
-  const { isSplit, cookies, isConnected, isKnown, dialable } = options
+  const { isSplit, cookies, cookieOrigin, isConnected, isKnown, dialable } = options
   const { clock = systemClock, log, intervalMs } = opening
   const { now } = clock
   const source = await openSource({ ...config, options: { ...config.options, basename: PLACEHOLDER } }, opening)
-  const directory = createDirectory({ isSplit, requiresCookie: isSplit && cookies !== undefined, isConnected, now })
+  const directory = createDirectory({
+    isSplit,
+    requiresCookie: isSplit && cookies !== undefined,
+    cookieOrigin,
+    isConnected,
+    now,
+  })
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
   let addresses: readonly ListedAddress[] = []
