@@ -6,7 +6,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { FULL_ONLY, UNIT_TESTS } from './support/suites.ts'
 
-type Command = readonly [program: string, ...args: string[]]
+type Command = readonly [title: string, program: string, ...args: string[]]
 
 const ROOT = join(import.meta.dirname, '..')
 const WORLD_TESTS = 'test/**/*.world.test.ts'
@@ -16,13 +16,13 @@ const isFull = values.full ?? process.env.FULL === '1'
 
 const STEPS: Readonly<Record<string, () => readonly Command[]>> = {
   check: () => [
-    ['tsc', '--singleThreaded'],
-    ['tsc', '--singleThreaded', '-p', 'core'],
-    ['oxlint', '--type-aware', '--ignore-pattern', '/infra'],
-    ['oxlint', '--type-aware', 'infra'],
-    ['biome', 'format', '.'],
+    ['Checking types', 'tsc', '--singleThreaded'],
+    ['Checking that the core needs no runtime', 'tsc', '--singleThreaded', '-p', 'core'],
+    ['Linting', 'oxlint', '--type-aware', '--ignore-pattern', '/infra'],
+    ['Linting infra', 'oxlint', '--type-aware', 'infra'],
+    ['Checking the format', 'biome', 'format', '.'],
   ],
-  format: () => [['biome', 'format', '--write', '.']],
+  format: () => [['Formatting', 'biome', 'format', '--write', '.']],
   units: () => [quickTests(['test/units.test.ts'])],
   quick: () => [quickTests(testFiles('test/**/*.test.ts', [WORLD_TESTS, UNIT_TESTS]))],
   world: () => [worldTests(testFiles(WORLD_TESTS, isFull ? [] : FULL_ONLY))],
@@ -33,17 +33,30 @@ function testFiles(pattern: string, except: readonly string[]): string[] {
 }
 
 function quickTests(files: readonly string[]): Command {
-  return nodeTest(['--import=./test/support/dead-end.ts', '--test-concurrency=2', '--test-timeout=600000', ...files])
+  return nodeTest('Running the tests', [
+    '--import=./test/support/dead-end.ts',
+    '--test-concurrency=2',
+    '--test-timeout=600000',
+    ...files,
+  ])
 }
 
 function worldTests(files: readonly string[]): Command {
   // Many of these files wait for real programs most of the time, so two cores can run four.
-  return nodeTest(['--test-concurrency=4', '--test-timeout=3600000', ...files])
+  return nodeTest('Running the tests with real programs', ['--test-concurrency=4', '--test-timeout=3600000', ...files])
 }
 
-function nodeTest(args: readonly string[]): Command {
+function nodeTest(title: string, args: readonly string[]): Command {
   const imports = ['compile-cache.js', 'whole-output.ts'].map((file) => `--import=./test/support/${file}`)
-  return [process.execPath, '--test', ...imports, '--test-reporter=spec', '--test-force-exit', ...args]
+  return [
+    title,
+    process.execPath,
+    '--test',
+    ...imports,
+    '--test-reporter=./test/support/reporter.ts',
+    '--test-force-exit',
+    ...args,
+  ]
 }
 
 // The root's node_modules/.bin may have a `node` too, but the tests must start the one that runs them.
@@ -56,7 +69,8 @@ for (const name of positionals) {
     console.error(`Unknown step "${name}". To run one test file, use: node --test ${name}`)
     process.exit(2)
   }
-  for (const [program, ...args] of step()) {
+  for (const [title, program, ...args] of step()) {
+    console.log(`${title}...`)
     const { status, error } = spawnSync(program, args, { cwd: ROOT, env, stdio: 'inherit' })
     if (error !== undefined) throw error
     if (status !== 0) process.exit(status ?? 1)
