@@ -394,7 +394,7 @@ test('50 MB can be sent both ways, and several large messages wait for each othe
   const large = new Uint8Array(50 * 1024 * 1024).fill(7)
   b.expose({ echo: { size: (bytes) => (bytes as Uint8Array).length, back: () => large } })
   const asked = Promise.all(Array.from({ length: 6 }, () => a.rpc(b.name, 'echo', 'size', [large])))
-  const sizes = await soon('six answers', asked, 100_000)
+  const sizes = await soon('six answers', asked)
   assert.deepEqual(
     sizes,
     Array.from({ length: 6 }, () => large.length),

@@ -14,6 +14,7 @@ import { serve } from '../../functions/node.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { FAILURES, serveDatabase, serveEcho } from '../support/repeating-servers.ts'
+import { until } from '../support/until.ts'
 import { configWithSecret, fill, requireHidden, secret, secretOptions } from './secret-config.ts'
 
 const SEED = 20_261_228
@@ -25,7 +26,7 @@ function createTextLog() {
   return { lines, log: createLog('debug', { write: (line) => lines.push(line) }) }
 }
 
-/** Runs one round with these sources. Returns all that the agent reports, logs and stores. */
+/** Runs an agent until each source has responded. Returns all that the agent reports, logs and stores. */
 async function outputOfAgent(t: TestContext, sources: object[], files: Record<string, string> = {}): Promise<string> {
   const directory = await temporaryDirectory(files)
   t.after(() => directory.remove())
@@ -42,6 +43,8 @@ async function outputOfAgent(t: TestContext, sources: object[], files: Record<st
   const { lines, log } = createTextLog()
   const agent = createAgent(config, { log, distribution })
   const events = Array.fromAsync(agent.events())
+  await agent.start()
+  await until('every source has responded', () => agent.hasRun)
   const reports = [await agent.discover(), agent.plan(), agent.missing()]
   await agent.stop()
   return [JSON.stringify([...reports, await events]), ...lines, await readFile(state, 'utf8')].join('\n')
@@ -53,6 +56,12 @@ async function outputOfFunction(sources: object[]): Promise<string> {
   const raw = { auth: 'none', topologies: { web: { sources: [...sources, { static: { nodes: [SELF] } }] } } }
   const { lines, log } = createTextLog()
   const server = await serve({ config: parseConfig(raw, { file: 'rollcall.yaml', env: {} }), port: 0, log })
+  // The first response does not wait for a slow source.
+  await until('every source has responded', async () => {
+    const document = await (await fetch(`${server.url}/v1/topologies/web/members`)).json()
+    lines.push(JSON.stringify(document))
+    return document.sources.every(({ error }) => error?.code !== 'no_answer_yet')
+  })
   const plan = { method: 'POST', body: JSON.stringify({ self: SELF, connected: [] }) }
   const requests = {
     '/v1/topologies/web/members': {},

@@ -12,7 +12,7 @@ import { exchange, resolvConf } from '../../runtime/dns/exchange.ts'
 import { CONTRACT_NOW, createRestlessClock, httpContract, type HttpOptions } from './http-contract.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
-import { soon } from '../support/until.ts'
+import { HANG_MS, soon } from '../support/until.ts'
 
 /** What a source reads in a test: a server on the loopback, a directory or a program. It ends with its test (`t.after`). */
 export interface Fixture {
@@ -308,11 +308,15 @@ export function sourceContract(options: SourceContractOptions): void {
   })
 }
 
-/** The options as `parseConfig` returns them for the only source of a topology `web`. */
+/**
+ * The options as `parseConfig` returns them for the only source of a topology `web`. A busy machine can exceed a source's default timeout,
+ * so that is replaced by one that only a hang reaches.
+ */
 export function parseOptions(kind: string, options: Record<string, unknown>): Record<string, unknown> {
   const raw = { topologies: { web: { sources: [{ [kind]: options }] } } }
   const { web } = parseConfig(raw, { file: 'rollcall.yaml', env: {} }).topologies
-  return web?.sources[0]?.options ?? {}
+  const parsed = web?.sources[0]?.options ?? {}
+  return 'timeout' in parsed && !('timeout' in options) ? { ...parsed, timeout: HANG_MS } : parsed
 }
 
 interface Outcome {

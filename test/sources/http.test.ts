@@ -38,7 +38,7 @@ sourceContract({
   name: 'http',
   kind: 'http',
   load: () => createHttpSource(),
-  http: { key: 'url', options: { host: '{ip}', timeout: '5s' } },
+  http: { key: 'url', options: { host: '{ip}', timeout: '3m' } },
   self: SELF,
   good: { url: 'https://api.test/servers/', host: '{net.0.ip}', query: { page: 1 }, up: { on: true, at: ['a', 'b'] } },
   bad: {

@@ -1,14 +1,17 @@
 import { setTimeout } from 'node:timers/promises'
 
+/** Only a test that hangs reaches this limit, also on a busy machine. */
+export const HANG_MS = 180_000
+
 /**
  * Resolves when `condition` holds. Checks every 50 ms, because other processes send no notification. If the condition throws, it does not
- * hold yet. Rejects after `timeoutMs` (by default 3 min, only a limit for tests that hang). The error contains the awaited condition, the
+ * hold yet. Rejects after `timeoutMs` (by default 3 min). The error contains the awaited condition, the
  * last error and the result of `hint`.
  */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
-  { timeoutMs = 180_000, hint = () => '' }: { timeoutMs?: number; hint?: () => string } = {},
+  { timeoutMs = HANG_MS, hint = () => '' }: { timeoutMs?: number; hint?: () => string } = {},
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
   let last: unknown
@@ -24,10 +27,10 @@ export async function until(
 }
 
 /**
- * Resolves as `promise` does. Rejects after `timeoutMs` (by default 10 s): for what happens in this process, or in a connection to it, at once or
+ * Resolves as `promise` does. Rejects after `timeoutMs` (by default 3 min): for what happens in this process, or in a connection to it, at once or
  * never. Without it a test would wait for its timeout, and nobody would see what is missing.
  */
-export async function soon<T>(what: string, promise: Promise<T>, timeoutMs = 10_000): Promise<T> {
+export async function soon<T>(what: string, promise: Promise<T>, timeoutMs = HANG_MS): Promise<T> {
   const over = new AbortController()
   const late = setTimeout(timeoutMs, undefined, { signal: over.signal }).then(() => {
     throw new Error(`waited ${timeoutMs} ms in vain for: ${what}`)

@@ -49,7 +49,7 @@ test('a JavaScript node that leaves sends its peers a leave notice, and its next
   })
   await assert.rejects(b.distribution.connect(a.node.name, options()), { code: 'not_allowed' })
   await a.distribution.connect(b.node.name, options())
-  await until('a notice to be withdrawn', () => leftOf(b).length === 0, { timeoutMs: 10_000 })
+  await until('a notice to be withdrawn', () => leftOf(b).length === 0)
   assert.deepEqual(leftOf(c), [a.node.name])
 })
 
@@ -59,7 +59,7 @@ test('a JavaScript node that cancels its leave accepts connections, even if it o
   await a.distribution.leave()
   await a.distribution.stay?.()
   await b.distribution.connect(a.node.name, options())
-  await until('the notice to be withdrawn', () => leftOf(b).length === 0, { timeoutMs: 10_000 })
+  await until('the notice to be withdrawn', () => leftOf(b).length === 0)
 })
 
 test('a leave notice counts only for its sender, and is acknowledged only to a process on that node', async (t) => {

@@ -44,7 +44,7 @@ sourceContract({
   name: 'consul',
   kind: 'consul',
   load: (clock) => createConsulSource(clock),
-  http: { key: 'url', options: { service: 'web', timeout: '5s' } },
+  http: { key: 'url', options: { service: 'web', timeout: '3m' } },
   methods: ['look', 'watch'],
   self: SELF,
   good: {
@@ -139,7 +139,7 @@ async function follow(
     log: createFakeLog(),
     fetch,
   }
-  const parsed = parseOptions('consul', { url: consul.url, service: 'web', ...options }) as never
+  const parsed = parseOptions('consul', { url: consul.url, service: 'web', timeout: '5s', ...options }) as never
   const source = createConsulSource(clock)
   const stream = source.watch?.(parsed, context)
   const iterator = stream?.[Symbol.asyncIterator]() ?? assert.fail('expected a watch')
@@ -438,7 +438,7 @@ describe('a watch of Consul', () => {
       JSON.stringify(target).includes('dc=dc1')
         ? Response.json([], { headers: { 'X-Consul-Index': '1' } })
         : await fetch(target, init)
-    const options = parseOptions('consul', { url, service: 'web', datacenters: ['dc1', 'dc2'] })
+    const options = parseOptions('consul', { url, service: 'web', datacenters: ['dc1', 'dc2'], timeout: '5s' })
     const stream = createConsulSource(clock).watch?.(options as never, { ...context, fetch: responses })
     const iterator = stream?.[Symbol.asyncIterator]()
     const first = iterator?.next()

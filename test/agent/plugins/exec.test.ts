@@ -79,7 +79,7 @@ test('a program that ignores SIGTERM is killed on abort, with the processes that
   await until('the program to start', () => written().endsWith('\n'))
   ended.abort(new Error('enough'))
   const pids = written().split(' ').map(Number)
-  await until('both processes to end', () => !pids.some(isAlive), { timeoutMs: 10_000 })
+  await until('both processes to end', () => !pids.some(isAlive))
   const observation = await looked
   assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
 })

@@ -86,7 +86,7 @@ function listen(t: TestContext, { options, self, listenOnly, seams, now = Date.n
           else if (isWanted(observation)) return observation
         }
       }
-      return await soon('an observation of the group', find(), 30_000)
+      return await soon('an observation of the group', find())
     },
     /** The next new observation. */
     async next(): Promise<Observation> {

@@ -11,6 +11,7 @@ import { excerpt, factOf, joinMessages, shorten } from '../../../core/common/exc
 import type { Observation } from '../../../core/model/member.ts'
 import { serveLoopback } from '../../support/loopback.ts'
 import { createFakeLog } from '../../support/fakes.ts'
+import { HANG_MS } from '../../support/until.ts'
 
 const SELF = 'app@10.0.0.1'
 // If such a word is cut, the rest no longer matches.
@@ -31,7 +32,11 @@ async function look(source: object): Promise<Observation> {
   const { web } = parseConfig(raw, { file: join(directory, 'rollcall.yaml'), env: {} }).topologies
   const [config] = web?.sources ?? []
   assert.ok(config)
-  const opened = await openSource(config, { topology: 'web', intervalMs: 5_000, self: SELF, log: createFakeLog() })
+  const options = 'timeout' in config.options ? { ...config.options, timeout: HANG_MS } : config.options
+  const opened = await openSource(
+    { ...config, options },
+    { topology: 'web', intervalMs: 5_000, self: SELF, log: createFakeLog() },
+  )
   return await opened.look(new AbortController().signal)
 }
 

@@ -51,7 +51,7 @@ sourceContract({
   name: 'rancher',
   kind: 'rancher',
   load: () => rancherSource,
-  http: { key: 'url', options: { timeout: '5s' } },
+  http: { key: 'url', options: { timeout: '3m' } },
   self: SELF,
   good: { url: 'http://rancher-metadata', stack: 'mesh', service: 'web', basename: 'app', timeout: '2s' },
   bad: { url: 'ftp://rancher-metadata', stack: 5, service: [], basename: '', timeout: 'soon' },

@@ -17,8 +17,10 @@ import { ec2Page, serveAws } from '../../support/aws-server.ts'
 import { createClock, createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
 const run = promisify(execFile)
-const EC2 = { ec2: { region: 'eu-west-1', tags: { cluster: 'web' }, basename: 'app' } }
-const CLOUDMAP = { cloudmap: { region: 'eu-west-1', namespace: 'prod', service: 'web', basename: 'app' } }
+const EC2 = { ec2: { region: 'eu-west-1', tags: { cluster: 'web' }, basename: 'app', timeout: '3m' } }
+const CLOUDMAP = {
+  cloudmap: { region: 'eu-west-1', namespace: 'prod', service: 'web', basename: 'app', timeout: '3m' },
+}
 const origin = { file: 'ROLLCALL_CONFIG', env: {} }
 
 withCredentials()

@@ -45,7 +45,7 @@ sourceContract({
   name: 'cloudmap',
   kind: 'cloudmap',
   load: () => createCloudmapSource({ env }),
-  http: { key: 'endpoint', options: { ...SERVICE, timeout: '5s' } },
+  http: { key: 'endpoint', options: { ...SERVICE, timeout: '3m' } },
   good: { ...SERVICE, health: 'all', attributes: { stage: 'blue' }, basename: 'app', timeout: '2s' },
   bad: {
     namespace: '',
@@ -114,7 +114,7 @@ function lookWith(
   options: object = {},
   at = 1_000,
 ) {
-  const given = source.options.parse({ ...SERVICE, endpoint: url, basename: 'app', ...options })
+  const given = source.options.parse({ ...SERVICE, endpoint: url, basename: 'app', timeout: '3m', ...options })
   const { signal } = new AbortController()
   return observe(source, given, { source: 'cloudmap', signal, now: () => at, log: quiet, fetch })
 }

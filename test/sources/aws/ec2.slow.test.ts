@@ -38,7 +38,7 @@ sourceContract({
   name: 'ec2',
   kind: 'ec2',
   load: () => createEc2Source({ env }),
-  http: { key: 'endpoint', options: { region: 'eu-west-1', timeout: '5s' } },
+  http: { key: 'endpoint', options: { region: 'eu-west-1', timeout: '3m' } },
   good: { region: 'eu-west-1', tags: { cluster: 'web', role: null }, address: 'ipv6', basename: 'app', timeout: '2s' },
   bad: {
     region: 'eu-west-1.evil.test',
@@ -132,7 +132,7 @@ function lookWith(
   options: object = {},
   context: Partial<SourceContext> = {},
 ) {
-  const given = source.options.parse({ endpoint: url, basename: 'app', ...options })
+  const given = source.options.parse({ endpoint: url, basename: 'app', timeout: '3m', ...options })
   const { signal } = new AbortController()
   return observe(source, given, { source: 'ec2', signal, now: () => 1_000, log: quiet, fetch, ...context })
 }

@@ -31,7 +31,7 @@ test('a request of the SDK for credentials, which has no signal, ends in time: i
   const options = { region: 'eu-west-1', basename: 'app', timeout: 100 }
   await assert.rejects(service(call, options, context), { code: 'timeout' })
   // On a busy machine the time may be over before the server has seen the request.
-  await until('the connection to end', () => open === 0, { timeoutMs: 10_000 })
+  await until('the connection to end', () => open === 0)
 })
 
 test('an unknown error is blamed on AWS only if its status says so', () => {

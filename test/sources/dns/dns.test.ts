@@ -492,7 +492,10 @@ describe('a lookup', () => {
       names[`PTR ${name}`] = { answers: [ptr(name, `n${index}.test`)] }
     }
     const { exchange, asked, most } = zone(names)
-    const observation = await look({ server, query: 'web.test', types: ['A'], host: 'hostname' }, { exchange })
+    const observation = await look(
+      { server, query: 'web.test', types: ['A'], host: 'hostname', timeout: '3m' },
+      { exchange },
+    )
     assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 999])
     assert.deepEqual([asked.length, most()], [1_000, 32])
   })

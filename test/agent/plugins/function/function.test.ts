@@ -52,7 +52,7 @@ async function setUp(t: TestContext, handler: Handler, options: { token?: string
   const clock = { now: START }
   const ended = new AbortController()
   const context = { source: 'function', signal: ended.signal, now: () => clock.now, log: createFakeLog(), fetch }
-  const given = { url: `http://127.0.0.1:${port}/`, topology: 'web', timeout: 5_000, register: false, ...options }
+  const given = { url: `http://127.0.0.1:${port}/`, topology: 'web', timeout: 180_000, register: false, ...options }
   return {
     requests,
     clock,
@@ -269,7 +269,7 @@ test('a port without a server fails with unreachable, and says why', async () =>
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   await new Promise((resolve) => server.close(resolve))
-  const options = { url: `http://127.0.0.1:${port}`, topology: 'web', timeout: 5_000, register: false }
+  const options = { url: `http://127.0.0.1:${port}`, topology: 'web', timeout: 180_000, register: false }
   const error = await errorOf(observe(createFunctionSource(), options, context))
   assert.equal(error.code, 'unreachable')
   assert.match(error.message, /ECONNREFUSED/)
@@ -295,7 +295,7 @@ test('with a real function it lists the same members, and uses the name of its o
   const served = await serve({ config, log, port: 0 })
   t.after(() => served.close())
   const opened = await openSource(
-    { id: 'f', kind: 'function', options: { url: served.url, timeout: 5_000 } },
+    { id: 'f', kind: 'function', options: { url: served.url, timeout: 180_000 } },
     { topology: 'web', intervalMs: 5_000, self: B, log },
   )
   const { signal } = new AbortController()
@@ -328,7 +328,7 @@ sourceContract({
   name: 'function',
   kind: 'function',
   load: (clock) => createFunctionSource({ ...(clock && { clock }) }),
-  http: { key: 'url', options: { timeout: '5s' } },
+  http: { key: 'url', options: { timeout: '3m' } },
   methods: ['look', 'watch'],
   self: B,
   good: {
@@ -390,7 +390,7 @@ test('rollcall look reports that the node cannot register, and nothing is regist
     const config = parseConfig({ topologies: { web: { sources } }, auth }, { file: 'f', env: {} })
     const served = await serve({ config, log, port: 0 })
     t.after(() => served.close())
-    const options = { url: served.url, timeout: 5_000, token, register: true }
+    const options = { url: served.url, timeout: 180_000, token, register: true }
     const given = { topology: 'web', intervalMs: 5_000, self: 'app@10.0.0.1', log, listenMs: 1 }
     const opened = await openSource({ id: 'f', kind: 'function', options }, given)
     const [observation, again] = [await opened.look(ended), await opened.look(ended)]
