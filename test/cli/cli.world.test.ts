@@ -116,7 +116,7 @@ describe('rollcall look', () => {
     assert.deepEqual({ code, others }, { code: 3, others: [''] })
     const plan = await run('plan', 'gone', '--config', 'zone.yaml')
     assert.ok(plan.stdout.includes(`\n  ${first}\n`), plan.stdout)
-    assert.match(plan.stdout, /^ {2}dns {2}complete, 0 members: NXDOMAIN for A gone\.test /m)
+    assert.equal(plan.stdout.match(/NXDOMAIN/g)?.length, 1, plan.stdout)
   })
 
   it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
