@@ -76,7 +76,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   const { signal } = shutdown
   const log = seams.log ?? createLog(config.log.level)
   const events = createEvents(() => log, clock.now)
-  const loop = createLoop(config, { clock, signal })
+  const loop = createLoop(config, { clock, signal, log })
   const { wake } = loop
   const inbox = createInbox({ signal, wake })
   const reconciler = createReconciler(config, { plan, names, inbox, clock, emit: events.emit, wake })

@@ -15,6 +15,8 @@ export interface ConnectionTrackerOptions {
   emit: (event: AgentEvent) => void
   /** Whether a source lists the node, or listed it before. */
   isMember: (node: NodeName) => boolean
+  /** Called after a failed leave, so that a round schedules the next attempt. */
+  wake: () => void
 }
 
 /** Tracks the connections of this node, and takes the node out of the cluster. */
@@ -41,9 +43,10 @@ export interface ConnectionTracker {
    * Takes the node out of the cluster if `mustLeave` is set, and keeps it out. Peers that do not know yet that the node has left may dial it, so
    * for `forMs` (at least 10 s) it leaves again whenever a member is connected. After that, their sources may really list it. It then leaves again
    * only if `areSourcesTrusted`, and each wait is as long as all the time since it first left. A call without `mustLeave` resets all of this.
+   * Returns when to call it again, in ms since the Unix epoch, or Infinity.
    */
-  ensureLeft(options: { mustLeave: boolean; forMs: number; areSourcesTrusted: boolean }): void
-  /** When to list the connections again, or to leave again, in ms since the Unix epoch. Infinity if neither is due. */
+  ensureLeft(options: { mustLeave: boolean; forMs: number; areSourcesTrusted: boolean }): number
+  /** When to list the connections again after a failure, in ms since the Unix epoch. Infinity if the last attempt succeeded. */
   retryAt(): number
 }
 
@@ -63,6 +66,7 @@ export function createConnectionTracker({
   signal,
   emit,
   isMember,
+  wake,
 }: ConnectionTrackerOptions): ConnectionTracker {
   let links: ReadonlySet<NodeName> = new Set()
   const reported = new Set<NodeName>()
@@ -119,6 +123,7 @@ export function createConnectionTracker({
       leaving = undefined
       leaveAt = clock.now() + RETRY.maxMs
       emit({ type: 'leave_failed', ...describeError(error) })
+      wake()
       throw error
     }
     leftAt = clock.now()
@@ -160,7 +165,7 @@ export function createConnectionTracker({
       if (!mustLeave) {
         leaving = leaveAt = undefined
         timesLeft = 0
-        return
+        return Infinity
       }
       const now = clock.now()
       const isAlone = ![...links].some(isMember)
@@ -169,16 +174,15 @@ export function createConnectionTracker({
       const waitMs = Math.min(LEAVE_AGAIN.maxMs, LEAVE_AGAIN.baseMs * 2 ** (timesLeft - 1))
       const isLate = now - firstLeftAt > windowMs
       const laterAt = isLate ? leftAt + Math.max(windowMs, leftAt - firstLeftAt) : 0
-      if (isAlone || (isLate && !areSourcesTrusted)) leaveAt = undefined
+      // After a failure `leaving` is undefined, and `leaveAt` stays the time of the next attempt.
+      if (leaving !== undefined && (isAlone || (isLate && !areSourcesTrusted))) leaveAt = undefined
       else if (timesLeft > 0) leaveAt ??= Math.max(now + waitMs, laterAt)
-      if (leaveAt !== undefined && leaveAt > now) return
+      if (leaveAt !== undefined && leaveAt > now) return leaveAt
       if (leaveAt !== undefined) leaving = undefined
       leave().catch(() => undefined) // the event `leave_failed` reports it
+      return Infinity
     },
 
-    retryAt() {
-      const listAt = failedLists === 0 ? Infinity : clock.now() + backoffMs(failedLists - 1, { ...RETRY, clock })
-      return Math.min(listAt, leaveAt ?? Infinity)
-    },
+    retryAt: () => (failedLists === 0 ? Infinity : clock.now() + backoffMs(failedLists - 1, { ...RETRY, clock })),
   }
 }

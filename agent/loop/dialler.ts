@@ -65,8 +65,11 @@ export interface DiallerOptions {
 
 /** Applies plans: connects and disconnects in parallel, each with its own deadline, and remembers the outcomes. */
 export interface Dialler {
-  /** Starts the dials and disconnects of the plan. Forgets the outcomes for nodes that are no longer in the plan. */
-  apply(plan: Plan, links: ReadonlySet<NodeName>): void
+  /**
+   * Starts the dials and disconnects of the plan. Forgets the outcomes for nodes that are no longer in the plan. Returns when a disconnect is due to
+   * be repeated, in ms since the Unix epoch, or Infinity.
+   */
+  apply(plan: Plan, links: ReadonlySet<NodeName>): number
   /** Aborts every dial, because this node is leaving the cluster. */
   cancelDials(): void
   /** The outcomes of the dials that ended since the last call. */
@@ -79,8 +82,6 @@ export interface Dialler {
   withDisputes(plan: Plan): AgentPlan
   /** Whether a disconnect is in progress. */
   isDisconnecting(): boolean
-  /** When a disconnect is due to be repeated, in ms since the Unix epoch. Infinity if there is none. */
-  retryAt(): number
 }
 
 interface DisconnectResult {
@@ -94,8 +95,8 @@ interface DisconnectResult {
 
 const DISCONNECT_TIMEOUT_MS = 10_000
 // The wait before another attempt when the disconnect failed or the connection is still listed. It doubles with each attempt, because a cause
-// such as a peer that hangs can last a long time.
-const DISCONNECT_RETRY = { baseMs: 5_000, maxMs: 60_000 }
+// such as a peer that hangs can last a long time. `minMs` also applies to the wait that an error asks for.
+const DISCONNECT_RETRY = { minMs: 1_000, baseMs: 5_000, maxMs: 60_000 }
 
 /** Creates the dialler for one distribution. */
 export function createDialler(options: DiallerOptions): Dialler {
@@ -187,7 +188,7 @@ export function createDialler(options: DiallerOptions): Dialler {
     const waitMs = disputed
       ? DISCONNECT_RETRY.maxMs
       : Math.min(DISCONNECT_RETRY.maxMs, DISCONNECT_RETRY.baseMs * 2 ** (attempts - 1))
-    const retryAt = clock.now() + (error?.retryAfterMs ?? waitMs)
+    const retryAt = clock.now() + Math.max(DISCONNECT_RETRY.minMs, error?.retryAfterMs ?? waitMs)
     disconnectResults.set(node, { reason, attempts, retryAt, ...(error && { code: error.code }) })
     if (error !== undefined && (error.code !== before?.code || reason !== before.reason)) {
       emit({ type: disputed ? 'disconnect_disputed' : 'disconnect_failed', node, ...error })
@@ -215,6 +216,10 @@ export function createDialler(options: DiallerOptions): Dialler {
       for (const node of disconnectResults.keys()) if (!unwanted.has(node)) disconnectResults.delete(node)
       for (const step of plan.connect) void dial(step)
       for (const step of plan.disconnect) void disconnect(step)
+      // A disconnect in progress needs no time here: it wakes the loop when it ends.
+      return Math.min(
+        ...[...disconnectResults].map(([node, { retryAt }]) => (disconnects.has(node) ? Infinity : retryAt)),
+      )
     },
 
     takeOutcomes() {
@@ -237,9 +242,6 @@ export function createDialler(options: DiallerOptions): Dialler {
     },
 
     isDisconnecting: () => disconnects.size > 0,
-    // A disconnect in progress needs no time here: it wakes the loop when it ends.
-    retryAt: () =>
-      Math.min(...[...disconnectResults].map(([node, { retryAt }]) => (disconnects.has(node) ? Infinity : retryAt))),
   }
 }
 

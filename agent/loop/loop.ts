@@ -6,6 +6,7 @@
 // the real loop.
 import type { Config } from '../../core/config/config.ts'
 import { type Clock, yieldToLoop } from '../../runtime/clock.ts'
+import type { Log } from '../../runtime/log.ts'
 import type { DialOutcome } from './dialler.ts'
 import type { LoopParts, Reconciler } from './reconciler.ts'
 
@@ -25,13 +26,32 @@ export interface ReconcileLoop {
 const ROUND_SPACING_MS = 20
 // The agent lists the connections this often if no source has an interval.
 const LIST_INTERVAL_MS = 60_000
+// The wait after a round that asks for the next one in the past. Without it, such a fault would use a whole CPU.
+const OVERDUE_MS = 1_000
 
 /** Creates the loop of one agent. It lists the connections at least at the shortest polling interval of the config. */
-export function createLoop(config: Config, { clock, signal }: { clock: Clock; signal: AbortSignal }): ReconcileLoop {
+export function createLoop(
+  config: Config,
+  { clock, signal, log }: { clock: Clock; signal: AbortSignal; log: Log },
+): ReconcileLoop {
   const intervals = Object.values(config.topologies).flatMap(({ intervalMs }) => (intervalMs > 0 ? [intervalMs] : []))
   const listIntervalMs = intervals.length > 0 ? Math.min(...intervals) : LIST_INTERVAL_MS
   let wakeUp = new AbortController()
   let round = Promise.withResolvers<void>()
+  let wasOverdue = false
+
+  /** Returns when the next round is due. A round does everything that is due at its start, so an earlier time is a fault. */
+  function checkDueAt(dueAt: number, startedAt: number): number {
+    // NaN is overdue too.
+    const isOverdue = !(dueAt > startedAt)
+    if (isOverdue && !wasOverdue) {
+      const message =
+        'The next round is due in the past, so the agent waits 1 s between rounds. This is a bug in rollcall, or in a custom plan function.'
+      log.warn({ code: 'internal', overdueMs: startedAt - dueAt }, message)
+    }
+    wasOverdue = isOverdue
+    return isOverdue ? clock.now() + OVERDUE_MS : dueAt
+  }
 
   return {
     wake: () => wakeUp.abort(),
@@ -50,12 +70,16 @@ export function createLoop(config: Config, { clock, signal }: { clock: Clock; si
         outcomes.push(...dialler.takeOutcomes())
         const links = await connections.list()
         if (links === undefined) readiness.reset()
+        const startedAt = clock.now()
         // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
         const dueAt = links === undefined ? Infinity : reconciler.reconcile(links, outcomes.splice(0), parts)
         round.resolve()
         round = Promise.withResolvers()
         await clock.sleep(ROUND_SPACING_MS, signal)
-        const nextAt = Math.min(dueAt, connections.retryAt(), clock.now() + listIntervalMs)
+        const nextAt = Math.min(
+          checkDueAt(Math.min(dueAt, connections.retryAt()), startedAt),
+          clock.now() + listIntervalMs,
+        )
         if (!signal.aborted) await clock.sleep(nextAt - clock.now(), wakeUp.signal)
       }
     },

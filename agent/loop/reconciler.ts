@@ -1,6 +1,9 @@
 // One round of the loop: build the input of `plan()`, call it, and apply the result. `plan()` is pure and decides every connect and disconnect.
 // The reconciler keeps its state from one round to the next, and withholds what must not be applied: everything while the agent is paused, and
 // removals that rest only on the state of an earlier run.
+//
+// Invariant: a timer counts only in a round that may run its job. The call that starts a job also returns its next time, so a round that skips
+// the call cannot wake for it.
 import type { Config } from '../../core/config/config.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NameRule } from '../../core/model/allowlist.ts'
@@ -90,12 +93,14 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     const input = inputOf(links, queued, parts)
     const planned = makePlan({ ...input, outcomes }, queued)
     if (planned === undefined) return Infinity
-    const applied = applyPlan(planned, parts)
+    parts.connections.emitChanges()
+    const disconnectAt = isPaused ? Infinity : applyPlan(planned, parts)
+    const applied = publishPlan(planned, parts)
     hasResponse ||= queued.some(({ observation }) => observation.outcome !== 'failed')
-    if (!isPaused) leaveIfDue(applied, input, parts)
+    const leaveAt = isPaused ? Infinity : leaveIfDue(applied, input, parts)
     parts.readiness.update(applied)
     parts.writer?.offer(applied.state)
-    return Math.min(applied.recheckAt, parts.dialler.retryAt(), parts.readiness.dueAt())
+    return Math.min(applied.recheckAt, disconnectAt, leaveAt, parts.readiness.dueAt())
   }
 
   function inputOf(links: NodeName[], queued: readonly QueuedObservation[], parts: LoopParts): PlanInput {
@@ -143,23 +148,26 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     return lastPlan
   }
 
-  /** Starts the dials and disconnects, and tells the other parts about the plan. Returns the plan, at a controller with its groups. */
-  function applyPlan(planned: Plan, parts: LoopParts): GroupedPlan {
-    const { distribution, groupOf, connections, dialler, pairPartition } = parts
-    connections.emitChanges()
-    if (!isPaused && !planned.leave) void distribution.stay?.()
-    if (!isPaused) dialler.apply(pending.withoutDisconnects(planned), connections.links())
+  /** Starts the dials and disconnects. Returns when a disconnect is due to be repeated. */
+  function applyPlan(planned: Plan, { distribution, connections, dialler, pairPartition }: LoopParts): number {
+    if (!planned.leave) void distribution.stay?.()
+    const disconnectAt = dialler.apply(pending.withoutDisconnects(planned), connections.links())
+    const members = knownNodes(...Object.values(planned.state.topologies))
+    pairPartition.review(dialler.failures(), members, connections.links())
+    return disconnectAt
+  }
+
+  /** Tells the distribution about the plan. Returns the plan, at a controller with its groups. */
+  function publishPlan(planned: Plan, { distribution, groupOf, connections, dialler }: LoopParts): GroupedPlan {
     const grouping = { topologies: config.topologies, links: connections.links(), failures: dialler.failures() }
     lastPlan = groupOf === undefined ? planned : withGroups(planned, { ...grouping, groupOf })
     distribution.notePlan?.(plannedMembers(lastPlan, pending))
-    const members = knownNodes(...Object.values(planned.state.topologies))
-    if (!isPaused) pairPartition.review(dialler.failures(), members, connections.links())
     return lastPlan
   }
 
-  /** Takes this node out of the cluster if the plan says so. leave.ts explains the protocol. */
-  function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, parts: LoopParts): void {
-    parts.connections.ensureLeft({
+  /** Takes this node out of the cluster if the plan says so, and returns when it has to leave again. leave.ts explains the protocol. */
+  function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, parts: LoopParts): number {
+    return parts.connections.ensureLeft({
       mustLeave: applied.leave && (leaving || hasResponse) && !parts.gracefulLeave.isAnnouncing(),
       forMs: longestGrace(applied.state, topologies),
       areSourcesTrusted: leaving || areSourcesTrusted(applied),

@@ -134,7 +134,7 @@ export async function openResources(
     : undefined
   // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
   const dialTimeoutMs = Math.min(...topologies.map(([, { policy }]) => policy.dialTimeout))
-  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember })
+  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember, wake })
   const pairPartition = createPairPartition({
     self: distribution.self,
     pairs: distribution.pairs,

@@ -42,10 +42,11 @@ test('a peer whose dial is in progress is not dialled again, whatever the next p
 
 test('a disconnect that failed is due again after 5 s, also if no plan comes by then', async (t) => {
   const { clock, dialler } = setUp(t, { disconnect: () => Promise.reject(new Error('refused')) })
-  assert.equal(dialler.retryAt(), Infinity)
-  dialler.apply({ ...planOf(clock.now()), disconnect: [{ node: B, reason: 'absent' }] }, new Set([B]))
+  const apply = () =>
+    dialler.apply({ ...planOf(clock.now()), disconnect: [{ node: B, reason: 'absent' }] }, new Set([B]))
+  assert.equal(apply(), Infinity)
   await clock.advance(1)
-  assert.equal(dialler.retryAt() - clock.now(), 5_000 - 1)
+  assert.equal(apply() - clock.now(), 5_000 - 1)
 })
 
 test('a dial that succeeded without a connection counts as one failure, however many plans follow', async (t) => {
