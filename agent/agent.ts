@@ -1,10 +1,10 @@
 // The agent keeps a node in its cluster or, as a controller, connects all listed nodes to each other. This file is its lifecycle: it opens the
 // parts, connects them, and closes them. Data flows through them in one direction:
 //
-//   sources (loop/watch.ts) -> loop/inbox.ts -> plan() (loop/reconciler.ts) -> loop/dialler.ts -> the distribution
+//   sources (loop/watch.ts) -> loop/inbox.ts -> plan() (loop/reconciler.ts) -> loop/dialler.ts -> the driver
 //
 // loop/loop.ts decides when a round runs, and run/view.ts is what the servers and the metrics may read.
-import { type Config, isController, nameRuleOf } from '../core/config/config.ts'
+import { type Config, nameRuleOf } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import { plan as defaultPlan } from '../core/plan/plan.ts'
@@ -12,6 +12,7 @@ import { systemClock } from '../runtime/clock.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
+import { roleFor } from './distributions/adapter.ts'
 import type { AgentPlan } from './loop/dialler.ts'
 import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createInbox } from './loop/inbox.ts'
@@ -20,8 +21,9 @@ import { createLoop } from './loop/loop.ts'
 import { createReconciler } from './loop/reconciler.ts'
 import { watchConnections, watchSource } from './loop/watch.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
-import { type AgentResources, type AgentSeams, closeResources, openResources } from './run/resources.ts'
+import { type AgentResources, type AgentSeams, closeResources, type HostSeams, openResources } from './run/resources.ts'
 import { createView } from './run/view.ts'
+import type { HealthView } from './status/metrics.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 
 /** Keeps one node in its cluster. A controller connects all listed nodes to each other instead. */
@@ -68,9 +70,14 @@ export interface Agent {
  * process.once('SIGTERM', () => void agent.stop())
  */
 export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
+  return assembleAgent(config, seams).agent
+}
+
+/** As {@link createAgent}, for the hosts inside this package. They have more seams, and read the agent through its view. */
+export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: HealthView } {
   requireModernRuntime('rollcall/agent')
   const { clock = systemClock, plan = defaultPlan } = seams
-  const controlsAll = seams.distribution?.isController ?? isController(config)
+  const role = roleFor(config, seams)
   const names = seams.distribution?.names ?? nameRuleOf(config)
   const shutdown = new AbortController()
   const { signal } = shutdown
@@ -81,7 +88,13 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   const inbox = createInbox({ signal, wake })
   const reconciler = createReconciler(config, { plan, names, inbox, clock, emit: events.emit, wake })
   const { pause, resume, bootRules, isMember } = reconciler
-  const view = createView(config, { isController: controlsAll, reconciler, resources: () => resources, events, clock })
+  const view = createView(config, {
+    isController: role.kind === 'cluster',
+    reconciler,
+    resources: () => resources,
+    events,
+    clock,
+  })
   /** The background work, which `stop` waits for. */
   const tasks: Promise<void>[] = []
   let opening: Promise<AgentResources> | undefined
@@ -98,11 +111,10 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   }
 
   async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, { signal, events, wake, isMember, plan: view.plan })
+    resources = await openResources(config, seams, { role, signal, events, wake, isMember, plan: view.plan })
     reconciler.restore(resources.state)
     tasks.push(loop.run(reconciler, resources))
-    const changes = resources.distribution.changes?.bind(resources.distribution)
-    if (changes !== undefined) tasks.push(watchConnections(changes, { clock, signal, log, wake }))
+    tasks.push(watchConnections(resources.driver, { clock, signal, log, wake }))
     return resources
   }
 
@@ -113,9 +125,9 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
       const controls = { leave, discover: discoverNow, pause, resume }
       const control = await openControlSocket(config, { ...serving, controls })
       if (control !== undefined) tasks.push(control.closed)
-      const { distribution, sources, survey } = await open()
-      if (bootRules !== undefined) await distribution.answerBootCalls?.(bootRules)
-      const warnings = securityWarningsOf(config, distribution.self)
+      const { driver, sources, survey } = await open()
+      if (bootRules !== undefined && driver.kind === 'cluster') await driver.answerBootCalls(bootRules)
+      const warnings = securityWarningsOf(config, driver.self)
       if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
       const health = await openHealthServer(config, serving)
       if (health !== undefined) tasks.push(health.closed)
@@ -138,17 +150,17 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   }
 
   async function leave(): Promise<void> {
-    if (controlsAll) throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
-    const { gracefulLeave } = await open()
-    await gracefulLeave.leave()
+    const { node } = role.kind === 'node' ? await open() : {}
+    if (node === undefined) throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
+    await node.gracefulLeave.leave()
   }
 
   async function shutDown(): Promise<void> {
     // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
     const opened = await opening?.catch(() => undefined)
     // Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is.
-    if (isDaemon && opened !== undefined && (config.agent.leaveOnExit || opened.distribution.isNode)) {
-      await opened.gracefulLeave.leave().catch(() => undefined) // the `leave_failed` event reports it
+    if (isDaemon && opened?.node !== undefined && (config.agent.leaveOnExit || opened.node.driver.stopsWithAgent)) {
+      await opened.node.gracefulLeave.leave().catch(() => undefined) // the `leave_failed` event reports it
     }
     shutdown.abort()
     wake()
@@ -164,7 +176,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     return stopped
   }
 
-  return {
+  const agent: Agent = {
     on: events.on,
     events: events.stream,
     start: () => (started ??= startDaemon()),
@@ -179,4 +191,5 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
     leave,
     stop,
   }
+  return { agent, view }
 }

@@ -1,12 +1,12 @@
-// A distribution is how the agent's loop lists, opens and closes connections. The loop decides; the distribution acts. There are four:
+// The public `Distribution`: how a program lists, opens and closes connections for an agent. adapter.ts turns one into a driver (driver.ts), which is
+// what the loop uses. rollcall has three of its own:
 //
 // - sidecar/ controls one BEAM node over a hidden connection.
 // - member.ts is a JavaScript node in the agent's own process.
 // - exec.ts runs the user's programs.
-// - controller/ connects all nodes to each other, and is not a node itself.
 //
-// open.ts picks one from the config, and erlang/ has what the Erlang ones share. The public `Distribution` combines three interfaces: what all
-// distributions have, what only the agent of a single node has, and what only a controller has.
+// open.ts picks one from the config, and erlang/ has what the Erlang ones share. `Distribution` combines three interfaces: what all distributions
+// have, what only the agent of a single node has, and what only a program's own controller has.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'

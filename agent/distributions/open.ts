@@ -1,23 +1,35 @@
 // Opens the distribution that the config names. Each is imported on demand, so an agent loads only the one that it uses.
-import type { Config } from '../../core/config/config.ts'
+import { type Config, controllerOf } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { ControllerSeams } from './controller/controller.ts'
-import type { Distribution } from './distribution.ts'
+import { NODE_ROLE } from '../state/role.ts'
+import { driverOf } from './adapter.ts'
+import type { NodeDistribution } from './distribution.ts'
+import type { Driver } from './driver.ts'
 
 /** The names of the topologies whose members are all connected to each other. */
 export function fullMeshes(topologies: Config['topologies']): string[] {
   return Object.keys(topologies).filter((topology) => (topologies[topology]?.mesh ?? 'full') === 'full')
 }
 
-/** Opens the configured distribution. Throws `config` if the config has none. */
+type OpeningOptions = Pick<
+  ControllerSeams,
+  'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies' | 'openSocket'
+>
+
+/** Opens the driver of the configured distribution. Throws `config` if the config has none. */
+export async function openDriver(config: Config, options: OpeningOptions): Promise<Driver> {
+  const beam = controllerOf(config)
+  if (beam === undefined) return driverOf(await openDistribution(config, options), NODE_ROLE)
+  const { createController } = await import('./controller/controller.ts')
+  return createController(beam, { isDefaultName: config.isDefaultName ?? config.node === undefined, ...options })
+}
+
+/** Opens the distribution of one node. Throws `config` if the config has none. */
 export async function openDistribution(
-  { distribution, topologies, node, isDefaultName = node === undefined }: Config,
-  {
-    self,
-    log,
-    ...seams
-  }: Pick<ControllerSeams, 'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'cookies' | 'openSocket'>,
-): Promise<Distribution> {
+  { distribution, topologies }: Config,
+  { self, log, addressOf }: OpeningOptions,
+): Promise<NodeDistribution> {
   if (distribution === undefined) {
     throw new RollcallError(
       'config',
@@ -28,10 +40,6 @@ export async function openDistribution(
     const { openMemberDistribution } = await import('./member.ts')
     return await openMemberDistribution(distribution.beam, { self, log })
   }
-  if ('beam' in distribution && distribution.beam.mode === 'controller') {
-    const { createController } = await import('./controller/controller.ts')
-    return createController(distribution.beam, { self, isDefaultName, log, ...seams })
-  }
   if ('beam' in distribution) {
     const { createSidecar } = await import('./sidecar/sidecar.ts')
     return createSidecar(distribution.beam, {
@@ -41,5 +49,5 @@ export async function openDistribution(
     })
   }
   const { createExecDistribution } = await import('./exec.ts')
-  return createExecDistribution(distribution.exec, { self, addressOf: seams.addressOf })
+  return createExecDistribution(distribution.exec, { self, addressOf })
 }

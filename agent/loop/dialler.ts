@@ -6,7 +6,8 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, Plan } from '../../core/plan/types.ts'
 import { type Clock } from '../../runtime/clock.ts'
 import { type DeadlineOptions, withDeadline } from '../../runtime/with-timeout.ts'
-import type { Distribution } from '../distributions/distribution.ts'
+import type { Driver } from '../distributions/driver.ts'
+import type { Role } from '../state/role.ts'
 import type { AgentEvent } from './events.ts'
 
 /** Why the last dial of a peer failed. */
@@ -50,7 +51,8 @@ export interface AgentPlan extends Omit<Plan, 'connect' | 'hold'> {
 
 /** What a dialler needs. */
 export interface DiallerOptions {
-  distribution: Distribution
+  driver: Driver
+  role: Role
   clock: Clock
   /** Aborts every dial and disconnect. */
   signal: AbortSignal
@@ -98,9 +100,9 @@ const DISCONNECT_TIMEOUT_MS = 10_000
 // such as a peer that hangs can last a long time. `minMs` also applies to the wait that an error asks for.
 const DISCONNECT_RETRY = { minMs: 1_000, baseMs: 5_000, maxMs: 60_000 }
 
-/** Creates the dialler for one distribution. */
+/** Creates the dialler for one driver. */
 export function createDialler(options: DiallerOptions): Dialler {
-  const { distribution, clock, signal, dialTimeoutMs, emit, causeOf, wake } = options
+  const { driver, role, clock, signal, dialTimeoutMs, emit, causeOf, wake } = options
   const dials = new Set<NodeName>()
   const disconnects = new Set<NodeName>()
   const failures = new Map<NodeName, DialFailure>()
@@ -130,11 +132,11 @@ export function createDialler(options: DiallerOptions): Dialler {
     dials.add(node)
     const { signal: dialsSignal } = dialling
     const connect = (childSignal: AbortSignal) =>
-      distribution.connect(node, { ...(address && { address }), signal: childSignal })
+      driver.connect(node, { ...(address && { address }), signal: childSignal })
     const error = await attempt(connect, {
       ms: dialTimeoutMs,
       signal: dialsSignal,
-      expected: distribution.isController ? `${node} to join the cluster` : `a connection to ${node}`,
+      expected: role.words.dial(node),
     })
     dials.delete(node)
     if (signal.aborted) return
@@ -174,7 +176,7 @@ export function createDialler(options: DiallerOptions): Dialler {
     const before = disconnectResults.get(node)
     if (disconnects.has(node) || (before?.reason === reason && clock.now() < before.retryAt)) return
     disconnects.add(node)
-    const work = (childSignal: AbortSignal) => distribution.disconnect(node, { reason, signal: childSignal })
+    const work = (childSignal: AbortSignal) => driver.disconnect(node, { reason, signal: childSignal })
     const error = await attempt(work, {
       ms: DISCONNECT_TIMEOUT_MS,
       signal,

@@ -5,9 +5,9 @@
 //
 // 1. Cancel this node's dials. From now on `plan()` gets `leaving`, and plans no new ones.
 // 2. Announce the leave through each source that can, such as a registry or gossip (announce-leave.ts).
-// 3. Call `Distribution.leave`, which sends the peers a leave notice and disconnects (agent/distributions has the wire format). Repeat that until no
-//    member is connected (connections.ts).
-// 4. Leave again, with backoff, whenever a peer that missed the notice reconnects the node (`ensureLeft` in connections.ts).
+// 3. Call the driver's `leave`, which sends the peers a leave notice and disconnects (agent/distributions has the wire format). Repeat that until no
+//    member is connected (self-removal.ts).
+// 4. Leave again, with backoff, whenever a peer that missed the notice reconnects the node (`ensureLeft` in self-removal.ts).
 //
 // A node also leaves when its sources have dropped it, or when it cannot reach a peer (pair-partition.ts). That takes steps 1, 3 and 4, and the node
 // comes back as soon as `plan()` no longer says `leave`.
@@ -20,14 +20,14 @@ import type { Log } from '../../runtime/log.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import { announceLeave } from './announce-leave.ts'
 import type { Dialler } from './dialler.ts'
-import type { Distribution } from '../distributions/distribution.ts'
-import type { ConnectionTracker } from './connections.ts'
+import type { NodeDriver } from '../distributions/driver.ts'
+import type { SelfRemoval } from './self-removal.ts'
 
 /** What {@link createGracefulLeave} needs from the agent. */
 export interface GracefulLeaveOptions {
-  distribution: Distribution
+  driver: NodeDriver
   sources: readonly OpenSource[]
-  connections: ConnectionTracker
+  selfRemoval: SelfRemoval
   dialler: Dialler
   clock: Clock
   signal: AbortSignal
@@ -38,10 +38,12 @@ export interface GracefulLeaveOptions {
 /** The request to take this node out of its cluster, as `rollcall leave` makes it. */
 export interface GracefulLeave {
   /**
-   * Whether this node was told to leave. The request ends when the node restarts: a container that was told to stop may be started again next to
-   * the same agent. The sources that announced the leave are then restarted too.
+   * Ends the request if the node has restarted: a container that was told to stop may be started again next to the same agent. The sources that
+   * announced the leave are then restarted too.
    */
-  isRequested(): boolean
+  endIfRestarted(): void
+  /** Whether this node was told to leave. */
+  readonly isRequested: () => boolean
   /** Whether the sources are being told. The node stays in its cluster until then. */
   readonly isAnnouncing: () => boolean
   /** Takes this node out of the cluster. Rejects if it could not leave. */
@@ -50,35 +52,35 @@ export interface GracefulLeave {
 
 /** Creates the leave state of a node that has not been told to leave. */
 export function createGracefulLeave(options: GracefulLeaveOptions): GracefulLeave {
-  const { distribution, sources, connections, dialler, clock, signal, log, wake } = options
+  const { driver, sources, selfRemoval, dialler, clock, signal, log, wake } = options
   let isRequested = false
   let isAnnouncing = false
   /** The incarnation of the node that the request is for. */
   let incarnation: number | undefined
 
   return {
-    isRequested() {
+    endIfRestarted() {
       // The request may come before the first connection to the node.
-      incarnation ??= distribution.life?.()
-      if (distribution.life?.() !== incarnation && isRequested) {
+      incarnation ??= driver.incarnation()
+      if (driver.incarnation() !== incarnation && isRequested) {
         isRequested = false
         for (const { leave, restart } of sources) if (leave !== undefined) void restart()
       }
-      return isRequested
     },
 
+    isRequested: () => isRequested,
     isAnnouncing: () => isAnnouncing,
 
     async leave() {
       isRequested = true
-      incarnation = distribution.life?.()
+      incarnation = driver.incarnation()
       dialler.cancelDials()
       // Announce before disconnecting: a peer that still finds this node in a source would dial it again.
       isAnnouncing = true
       await announceLeave(sources, { signal, clock, log })
       isAnnouncing = false
       wake()
-      await connections.leave()
+      await selfRemoval.leave()
     },
   }
 }

@@ -68,11 +68,11 @@ export function createLoop(
         wakeUp = new AbortController()
         // Take the outcomes before listing the connections: if a successful dial is not in the list, its connection was lost again.
         outcomes.push(...dialler.takeOutcomes())
-        const links = await connections.list()
-        if (links === undefined) readiness.reset()
+        const report = await connections.refresh()
+        if (report === undefined) readiness.reset()
         const startedAt = clock.now()
         // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
-        const dueAt = links === undefined ? Infinity : reconciler.reconcile(links, outcomes.splice(0), parts)
+        const dueAt = report === undefined ? Infinity : reconciler.reconcile(report, outcomes.splice(0), parts)
         round.resolve()
         round = Promise.withResolvers()
         await clock.sleep(ROUND_SPACING_MS, signal)

@@ -14,7 +14,7 @@ import { areSourcesTrusted } from '../../core/plan/report.ts'
 import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
 import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import type { Distribution } from '../distributions/distribution.ts'
+import type { ConnectionReport, Driver, NodeDriver } from '../distributions/driver.ts'
 import { type AgentBootRules, createBootRules } from './boot-rules.ts'
 import type { ConnectionTracker } from './connections.ts'
 import type { AgentPlan, Dialler, DialOutcome } from './dialler.ts'
@@ -26,17 +26,26 @@ import type { PairPartition } from './pair-partition.ts'
 import { createPendingSources } from './pending-sources.ts'
 import { plannedMembers } from './planned-members.ts'
 import type { Readiness } from './readiness.ts'
+import type { SelfRemoval } from './self-removal.ts'
 import type { StateWriter } from './state-file.ts'
+
+/** The parts that only the agent of one node has. A controller is not in the cluster, so it never leaves it. */
+export interface NodeParts {
+  readonly driver: NodeDriver
+  readonly gracefulLeave: GracefulLeave
+  readonly selfRemoval: SelfRemoval
+  readonly pairPartition: PairPartition
+}
 
 /** The parts that a round reads from and acts through. */
 export interface LoopParts {
-  readonly distribution: Distribution
+  readonly driver: Driver
+  /** Undefined at a controller. */
+  readonly node: NodeParts | undefined
   /** Undefined unless the agent is a controller. */
   readonly groupOf: GroupOf | undefined
   readonly connections: ConnectionTracker
   readonly dialler: Dialler
-  readonly gracefulLeave: GracefulLeave
-  readonly pairPartition: PairPartition
   readonly readiness: Readiness
   /** Undefined without a state file. */
   readonly writer: StateWriter | undefined
@@ -60,7 +69,7 @@ export interface Reconciler {
   /** Sets the state of an earlier run, before the first round. */
   restore(state: State | undefined): void
   /** Makes a plan and starts its dials and disconnects. Returns when the next plan is due if nothing changes, in ms since the Unix epoch. */
-  reconcile(links: NodeName[], outcomes: DialOutcome[], parts: LoopParts): number
+  reconcile(report: ConnectionReport, outcomes: DialOutcome[], parts: LoopParts): number
   /** Undefined before the first plan. */
   readonly lastPlan: () => GroupedPlan | undefined
   /** What `plan()` threw in the last round. Undefined if it succeeded. */
@@ -88,23 +97,27 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   let hasResponse = false
   const bootRules = createBootRules(config, { state: () => state, isPaused: () => isPaused, emit, now: clock.now })
 
-  function reconcile(links: NodeName[], outcomes: DialOutcome[], parts: LoopParts): number {
+  function reconcile(report: ConnectionReport, outcomes: DialOutcome[], parts: LoopParts): number {
     const queued = inbox.take()
-    const input = inputOf(links, queued, parts)
+    parts.node?.gracefulLeave.endIfRestarted()
+    const input = inputOf(report, queued, parts)
     const planned = makePlan({ ...input, outcomes }, queued)
     if (planned === undefined) return Infinity
     parts.connections.emitChanges()
     const disconnectAt = isPaused ? Infinity : applyPlan(planned, parts)
     const applied = publishPlan(planned, parts)
     hasResponse ||= queued.some(({ observation }) => observation.outcome !== 'failed')
-    const leaveAt = isPaused ? Infinity : leaveIfDue(applied, input, parts)
+    const leaveAt = isPaused || parts.node === undefined ? Infinity : leaveIfDue(applied, input, parts.node)
     parts.readiness.update(applied)
     parts.writer?.offer(applied.state)
     return Math.min(applied.recheckAt, disconnectAt, leaveAt, parts.readiness.dueAt())
   }
 
-  function inputOf(links: NodeName[], queued: readonly QueuedObservation[], parts: LoopParts): PlanInput {
-    const { distribution, gracefulLeave, pairPartition } = parts
+  function inputOf(
+    report: ConnectionReport,
+    queued: readonly QueuedObservation[],
+    { driver, node }: LoopParts,
+  ): PlanInput {
     const topologies = Object.entries(config.topologies).map(
       ([name, { sources, intervalMs, hosts, allow, mesh, policy }]): [string, PlanTopology] => {
         const observations = queued.filter(({ topology }) => topology === name).map(({ observation }) => observation)
@@ -114,16 +127,16 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
         return [name, { sources: ids, intervalMs, hosts, allow, names, mesh, policy: rules, observations }]
       },
     )
-    const leaving = gracefulLeave.isRequested() || pairPartition.isOut()
+    const leaving = node !== undefined && (node.gracefulLeave.isRequested() || node.pairPartition.isOut())
     return {
-      self: distribution.self,
-      isController: distribution.isController,
+      self: driver.self,
+      isController: driver.kind === 'cluster',
       now: clock.now(),
-      links,
+      links: report.connected,
       topologies: Object.fromEntries(topologies),
       leaving,
-      farewells: distribution.farewells?.(),
-      awake: distribution.awake?.(),
+      farewells: report.leaveNotices,
+      awake: report.awake,
     }
   }
 
@@ -149,26 +162,26 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   }
 
   /** Starts the dials and disconnects. Returns when a disconnect is due to be repeated. */
-  function applyPlan(planned: Plan, { distribution, connections, dialler, pairPartition }: LoopParts): number {
-    if (!planned.leave) void distribution.stay?.()
+  function applyPlan(planned: Plan, { node, connections, dialler }: LoopParts): number {
+    if (!planned.leave) void node?.driver.stay()
     const disconnectAt = dialler.apply(pending.withoutDisconnects(planned), connections.links())
     const members = knownNodes(...Object.values(planned.state.topologies))
-    pairPartition.review(dialler.failures(), members, connections.links())
+    node?.pairPartition.review(dialler.failures(), members, connections.links())
     return disconnectAt
   }
 
-  /** Tells the distribution about the plan. Returns the plan, at a controller with its groups. */
-  function publishPlan(planned: Plan, { distribution, groupOf, connections, dialler }: LoopParts): GroupedPlan {
+  /** Tells the driver about the plan. Returns the plan, at a controller with its groups. */
+  function publishPlan(planned: Plan, { driver, groupOf, connections, dialler }: LoopParts): GroupedPlan {
     const grouping = { topologies: config.topologies, links: connections.links(), failures: dialler.failures() }
     lastPlan = groupOf === undefined ? planned : withGroups(planned, { ...grouping, groupOf })
-    distribution.notePlan?.(plannedMembers(lastPlan, pending))
+    driver.track(plannedMembers(lastPlan, pending))
     return lastPlan
   }
 
   /** Takes this node out of the cluster if the plan says so, and returns when it has to leave again. leave.ts explains the protocol. */
-  function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, parts: LoopParts): number {
-    return parts.connections.ensureLeft({
-      mustLeave: applied.leave && (leaving || hasResponse) && !parts.gracefulLeave.isAnnouncing(),
+  function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, node: NodeParts): number {
+    return node.selfRemoval.ensureLeft({
+      mustLeave: applied.leave && (leaving || hasResponse) && !node.gracefulLeave.isAnnouncing(),
       forMs: longestGrace(applied.state, topologies),
       areSourcesTrusted: leaving || areSourcesTrusted(applied),
     })

@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { type AgentPlan, type DialFailure, failuresIn } from './dialler.ts'
 import type { GroupOf } from './groups.ts'
-import type { Distribution } from '../distributions/distribution.ts'
+import type { Driver } from '../distributions/driver.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 
 /** The connections between all members, as the members themselves list them. */
@@ -34,7 +34,8 @@ export type NodeReport = { readonly node: NodeName; readonly group?: string } & 
 
 /** What a survey needs from the agent. */
 export interface SurveyOptions {
-  distribution: Distribution
+  driver: Driver
+  left: () => readonly NodeName[]
   /** The groups of a controller. */
   groupOf?: GroupOf | undefined
   /** The topologies whose members are all connected to each other. */
@@ -75,8 +76,9 @@ const TIMEOUT_MS = 10_000
 
 /** Creates the survey of one agent. It asks no node before `report` or `run`. */
 export function createSurvey(options: SurveyOptions): Survey {
-  const { distribution, groupOf, topologies, clock, signal, log, plan, links } = options
-  const { self, isController = false } = distribution
+  const { driver, groupOf, topologies, clock, signal, log, plan, links } = options
+  const { self } = driver
+  const isController = driver.kind === 'cluster'
   let last: MeshReport | undefined
   let lastFingerprint = ''
   let running: Promise<MeshReport> | undefined
@@ -84,7 +86,7 @@ export function createSurvey(options: SurveyOptions): Survey {
   function members(current: AgentPlan, linked: ReadonlySet<NodeName>): Set<NodeName>[] {
     const meshes = membersOf(current, topologies, linked)
     // A node that has left may still be listed.
-    const left = Object.keys(distribution.farewells?.() ?? {}).filter((node) => !linked.has(node))
+    const left = options.left().filter((node) => !linked.has(node))
     for (const mesh of meshes) for (const node of isController ? [self, ...left] : left) mesh.delete(node)
     if (groupOf === undefined) return meshes
     return meshes.flatMap((mesh) => Array.from(Map.groupBy(mesh, groupOf).values(), (nodes) => new Set(nodes)))
@@ -92,7 +94,7 @@ export function createSurvey(options: SurveyOptions): Survey {
 
   async function collect(childSignal: AbortSignal): Promise<MeshReport> {
     const current = plan()
-    if (distribution.linksOf === undefined) {
+    if (!driver.canSurvey) {
       const message = 'This distribution cannot ask other nodes for their connections.'
       throw new RollcallError('survey_unsupported', message)
     }
@@ -104,12 +106,11 @@ export function createSurvey(options: SurveyOptions): Survey {
       throw new RollcallError('no_plan_yet', 'The agent has no plan yet, so it does not know the members.')
     }
     const at = clock.now()
-    const linked = new Set(await distribution.list())
+    const linked = links()
     const meshes = members(current, linked)
-    const peers = [...new Set(meshes.flatMap((members) => [...members]))].filter((node) => node !== self)
-    const responses = await distribution.linksOf(peers, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: childSignal })
+    const peers = [...new Set(meshes.flatMap((members) => [...members]))]
+    const responses = await driver.linksOf(peers, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: childSignal })
     const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, responses[index] ?? []]))
-    if (!isController) views.set(self, [...linked])
     const { missingConnections, nodes: rows } = compare(meshes, views)
     const failures = failuresIn(current)
     const nodes = rows.map((row) => {
@@ -156,7 +157,7 @@ export function createSurvey(options: SurveyOptions): Survey {
   /** Whether this agent makes the reports. If every agent did, a mesh of 150 nodes would make 22,500 calls a minute. */
   function isCollector(): boolean {
     const current = plan()
-    if (current === undefined || distribution.linksOf === undefined || topologies.length === 0) return false
+    if (current === undefined || !driver.canSurvey || topologies.length === 0) return false
     if (isController) return true
     return members(current, links()).every((mesh) => [...mesh].every((node) => node >= self || !links().has(node)))
   }

@@ -1,8 +1,8 @@
-// The two kinds of stream that feed the loop: the observations of each source, and the connection changes of the distribution.
+// The two kinds of stream that feed the loop: the observations of each source, and the connection changes of the driver.
 import { describeError } from '../../core/common/error.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Distribution } from '../distributions/distribution.ts'
+import type { Driver } from '../distributions/driver.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import type { ObservationInbox } from './inbox.ts'
 import { supervise } from './supervisor.ts'
@@ -29,7 +29,7 @@ export function watchSource(
 
 /** Wakes the loop whenever a connection changes, until `signal` aborts. The loop then lists the connections itself. */
 export function watchConnections(
-  changes: NonNullable<Distribution['changes']>,
+  { changes }: Driver,
   { clock, signal, log, wake }: { clock: Clock; signal: AbortSignal; log: Log; wake: () => void },
 ): Promise<void> {
   return supervise(changes, {

@@ -14,17 +14,21 @@ import { createPairPartition } from '../loop/pair-partition.ts'
 import { createGracefulLeave } from '../loop/leave.ts'
 import { type AgentPlan, createDialler } from '../loop/dialler.ts'
 import type { Distribution } from '../distributions/distribution.ts'
-import { fullMeshes, openDistribution } from '../distributions/open.ts'
+import { driverOf } from '../distributions/adapter.ts'
+import type { ClusterDriver, Driver } from '../distributions/driver.ts'
+import { fullMeshes, openDriver } from '../distributions/open.ts'
+import type { Role } from '../state/role.ts'
+import { createSelfRemoval } from '../loop/self-removal.ts'
 import type { Events } from '../loop/events.ts'
 import { createConnectionTracker } from '../loop/connections.ts'
 import type { ExportOptions } from '../status/metrics.ts'
 import { createReadiness } from '../loop/readiness.ts'
 import { findSelf, ownNode } from '../config/node-name.ts'
-import type { LoopParts } from '../loop/reconciler.ts'
+import type { LoopParts, NodeParts } from '../loop/reconciler.ts'
 import { createSurvey, type Survey } from '../loop/survey.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
 import { addressesIn } from '../loop/planned-members.ts'
-import { configuredGroups } from '../loop/groups.ts'
+import { configuredGroups, type GroupOf } from '../loop/groups.ts'
 
 /** What a program or a test can replace in an agent. */
 export interface AgentSeams {
@@ -42,8 +46,8 @@ export interface AgentSeams {
   exportMetrics?: (options: ExportOptions) => Promise<void>
 }
 
-/** What a host inside this package can replace too: how a controller opens its connections. It is not part of the public API. */
-export type HostSeams = AgentSeams & SocketSeam
+/** What a host inside this package can replace too: how a controller opens its connections, or the whole driver. It is not part of the public API. */
+export type HostSeams = AgentSeams & SocketSeam & { driver?: Driver }
 
 /** The parts of a running agent. */
 export interface AgentResources extends LoopParts {
@@ -57,6 +61,7 @@ export interface AgentResources extends LoopParts {
 
 /** What the parts need from the agent. */
 export interface ResourceOptions {
+  role: Role
   signal: AbortSignal
   events: Events
   wake: () => void
@@ -68,14 +73,14 @@ export interface ResourceOptions {
 
 const CLOSE_TIMEOUT_MS = 5_000
 
-/** Opens the state file, the sources and the distribution. The distribution comes last, so nothing needs closing if an earlier step fails. */
+/** Opens the state file, the sources and the driver. The driver comes last, so nothing needs closing if an earlier step fails. */
 export async function openResources(
   config: Config,
   seams: HostSeams,
   options: ResourceOptions,
 ): Promise<AgentResources> {
   const { clock = systemClock, loadSource: load, openSocket } = seams
-  const { signal, events, wake, isMember, plan } = options
+  const { role, signal, events, wake, isMember, plan } = options
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
@@ -84,15 +89,15 @@ export async function openResources(
     throw new RollcallError('config', message)
   }
   const { emit } = events
-  let opened: Distribution | undefined
-  // A source asks for the address only when it is queried, and the distribution is open by then.
-  const address = () => opened?.address
+  let opened: Driver | undefined
+  // A source asks for the address only when it is queried, and the driver is open by then.
+  const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('../loop/state-file.ts')) }
   const saved = await stateFile?.readState(stateFile.file, log)
   const beam = controllerOf(config)
-  const creationOf = (node: NodeName) => opened?.creationOf?.(node)
+  const creationOf = (node: NodeName) => (opened?.kind === 'cluster' ? opened.creationOf(node) : undefined)
   const controller =
     beam &&
     (await import('./controller-parts.ts')).openControllerParts(config, {
@@ -122,54 +127,46 @@ export async function openResources(
   )
   const sources = await Promise.all(opening)
   const addressOf = (node: NodeName) => addressesIn(plan()?.state ?? saved).get(node)
-  const distribution =
-    seams.distribution ?? (await openDistribution(config, { self, log, addressOf, ...controller?.seams }))
-  opened = distribution
-  const groupByName = configuredGroups(config)
-  const groupOf = distribution.isController
-    ? (node: NodeName) => {
-        const cookie = distribution.cookieLabelOf?.(node)
-        return cookie === undefined ? groupByName(node) : `${groupByName(node)} (${cookie})`
-      }
-    : undefined
+  const driver =
+    seams.driver ??
+    (seams.distribution && driverOf(seams.distribution, role)) ??
+    (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
+  opened = driver
+  const groupOf = driver.kind === 'cluster' ? groupsOf(config, driver) : undefined
   // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
   const dialTimeoutMs = Math.min(...topologies.map(([, { policy }]) => policy.dialTimeout))
-  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember, wake })
-  const pairPartition = createPairPartition({
-    self: distribution.self,
-    pairs: distribution.pairs,
-    clock,
-    signal,
-    emit,
-    wake,
-  })
-  const dialler = createDialler({
-    distribution,
-    clock,
-    signal,
-    dialTimeoutMs,
-    emit,
-    causeOf: pairPartition.causeOf,
-    wake,
-  })
+  const shared = { role, clock, signal, emit, isMember, wake }
+  const connections = createConnectionTracker({ ...shared, driver })
+  const causeOf = (peer: NodeName) => node?.pairPartition.causeOf(peer)
+  const dialler = createDialler({ ...shared, driver, dialTimeoutMs, causeOf })
+  let node: NodeParts | undefined
+  if (driver.kind === 'node') {
+    const selfRemoval = createSelfRemoval({ ...shared, driver, connections })
+    node = {
+      driver,
+      selfRemoval,
+      gracefulLeave: createGracefulLeave({ ...shared, driver, sources, selfRemoval, dialler, log }),
+      pairPartition: createPairPartition({ ...shared, self: driver.self, pairs: driver.pairs }),
+    }
+  }
   return {
     log,
-    distribution,
+    driver,
+    node,
     groupOf,
     connections,
     dialler,
-    pairPartition,
-    gracefulLeave: createGracefulLeave({ distribution, sources, connections, dialler, clock, signal, log, wake }),
     readiness: createReadiness({
       topologies: config.topologies,
       clock,
       connections,
-      isController: distribution.isController,
+      isController: role.kind === 'cluster',
       dialler,
       emit,
     }),
     survey: createSurvey({
-      distribution,
+      driver,
+      left: () => Object.keys(connections.last()?.leaveNotices ?? {}),
       groupOf,
       topologies: fullMeshes(config.topologies),
       clock,
@@ -185,14 +182,23 @@ export async function openResources(
   }
 }
 
-/** Writes the last state and closes the distribution. A distribution that fails or hangs is logged, and does not keep the agent from stopping. */
+/** A controller's groups follow from its config and, during a rotation, from the cookies. */
+function groupsOf(config: Config, driver: ClusterDriver): GroupOf {
+  const groupByName = configuredGroups(config)
+  return (node) => {
+    const cookie = driver.cookieLabelOf(node)
+    return cookie === undefined ? groupByName(node) : `${groupByName(node)} (${cookie})`
+  }
+}
+
+/** Writes the last state and closes the driver. A driver that fails or hangs is logged, and does not keep the agent from stopping. */
 export async function closeResources(
-  { distribution, writer }: AgentResources,
+  { driver, writer }: AgentResources,
   { clock, log }: { clock: Clock; log: Log },
 ): Promise<void> {
   await writer?.flush()
   try {
-    await withDeadline(() => distribution.close(), {
+    await withDeadline(() => driver.close(), {
       ms: CLOSE_TIMEOUT_MS,
       clock,
       expected: 'the distribution to close',

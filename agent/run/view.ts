@@ -41,14 +41,14 @@ export function createView(config: Config, { isController, reconciler, resources
     // A node with an earlier plan stays ready when planning fails later: its connections are still up.
     const error = last === undefined ? lastError() : opened?.connections.lastError()
     if (error !== undefined) return [{ message: `${error.code}: ${error.message}` }]
-    const unreachable = opened?.pairPartition.reasons() ?? []
+    const unreachable = opened?.node?.pairPartition.reasons() ?? []
     if (unreachable.length > 0) return unreachable.map((message) => ({ message }))
     return last === undefined || opened === undefined ? [{ message: STILL_LISTING }] : opened.readiness.causes(last)
   }
 
   return {
     get self() {
-      return resources()?.distribution.self ?? config.node ?? 'nonode@nohost'
+      return resources()?.driver.self ?? config.node ?? 'nonode@nohost'
     },
     isController,
     get survey() {
@@ -59,10 +59,10 @@ export function createView(config: Config, { isController, reconciler, resources
     topologies: Object.fromEntries(topologies.map(([name, { sources }]) => [name, sources.map(({ id }) => id)])),
     plan,
     links: () => resources()?.connections.links() ?? new Set<NodeName>(),
-    isUp: () => resources()?.connections.isUp() ?? false,
+    isUp: () => resources()?.connections.last() !== undefined && resources()?.connections.lastError() === undefined,
     dialFailures: () => resources()?.dialler.failureCounts() ?? new Map<string, number>(),
-    confirm: async (node: NodeName) => await resources()?.distribution.confirm?.(node),
-    oddNodes: () => resources()?.distribution.oddNodes?.(),
+    confirm: async (node: NodeName) => await resources()?.driver.confirm(node),
+    oddNodes: () => resources()?.connections.last(),
     hasListed: () => resources()?.sources.some((source) => source.hasListed()) ?? false,
     bootCalls: () => reconciler.bootRules?.stats(),
     events,

@@ -44,6 +44,8 @@ export interface BootCallsOptions {
   readonly discoversNames: boolean
   readonly clock: Clock
   readonly signal: AbortSignal
+  /** Called when `unlisted` has another node. */
+  readonly onChange: () => void
 }
 
 interface BootCall extends BootCaller {
@@ -61,7 +63,8 @@ const RECENT_MS = 10_000
 const POLL_MS = 10
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls({ nodes, joins, rules, discoversNames, clock, signal }: BootCallsOptions): BootCalls {
+export function createBootCalls(options: BootCallsOptions): BootCalls {
+  const { nodes, joins, rules, discoversNames, clock, signal, onChange } = options
   const { views } = nodes
   /** The last call of each node that the plan does not know. */
   const callers = new Map<NodeName, BootCall>()
@@ -163,7 +166,9 @@ export function createBootCalls({ nodes, joins, rules, discoversNames, clock, si
   async function reportIfUnlisted(call: BootCall): Promise<void> {
     await clock.sleep(rules.graceMs, signal)
     call.isTimedOut = true
-    if (!signal.aborted && callers.get(call.name) === call && nodes.isInMesh(call.name)) rules.onUnlisted(call.name)
+    if (signal.aborted || callers.get(call.name) !== call || !nodes.isInMesh(call.name)) return
+    onChange()
+    rules.onUnlisted(call.name)
   }
 
   return {

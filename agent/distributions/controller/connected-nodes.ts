@@ -9,7 +9,7 @@ import { GLOBAL_MS, type Joins } from './joins.ts'
 import { meshOf } from './watched-group.ts'
 import type { WatchedNodes } from './watched-nodes.ts'
 
-/** The read side of a controller's distribution. */
+/** The read side of a controller's driver. */
 export interface ConnectedNodes {
   /** The nodes that are connected to all others of their group. Rejects with `name_in_use` if another agent with this name has the nodes. */
   readonly list: () => Promise<NodeName[]>

@@ -1,4 +1,4 @@
-// The controller: one agent that connects all nodes to each other, and is not a node itself. To the agent's loop it is a distribution in which
+// The controller: one agent that connects all nodes to each other, and is not a node itself. To the agent's loop it is a driver for which
 // "connected" means connected to all other nodes of the group. plan() decides who belongs to the cluster, and planJoins() how a node gets in.
 //
 // This file wires the parts together:
@@ -17,7 +17,8 @@ import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { createStream } from '../../../runtime/stream.ts'
-import type { ControllerDistribution, LinkChange, PlannedMembers } from '../distribution.ts'
+import type { PlannedMembers } from '../distribution.ts'
+import type { ClusterDriver } from '../driver.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import { createIdentity, wireNames } from '../erlang/identity.ts'
 import { AGENT_PROCESS, createLeaveNotices, type LeaveNotices, readNotice } from '../erlang/leave-notices.ts'
@@ -54,14 +55,15 @@ export interface ControllerSeams extends SocketSeam {
   env?: Record<string, string | undefined>
 }
 
-/** Creates the distribution of a controller. It opens no connection before `list` or `connect`. */
-export function createController(config: BeamConfig, seams: ControllerSeams): ControllerDistribution {
+/** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
+export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
   const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
   const { cookies = createCookies(config, log) } = seams
   const discoversNames = naming !== undefined
   const ending = new AbortController()
   const { signal } = ending
   const subscribers = new Set<() => void>()
+  const noteChange = () => subscribers.forEach((notify) => notify())
   const leaveNotices = createLeaveNotices(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
@@ -72,7 +74,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
     clock,
     signal,
     groupKeyOf: (node) => `${naming?.isSplit ? basenameOf(node) : ''}@${cookies.of(node)}`,
-    onChange: () => subscribers.forEach((notify) => notify()),
+    onChange: noteChange,
   })
   void cookies.watch({ clock, signal, onChange: () => nodes.noteNewCookie() })
   const { views } = nodes
@@ -122,16 +124,23 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
   }
 
   return {
+    kind: 'cluster',
     self,
-    isController: true,
-    list: connected.list,
+    canSurvey: true,
     confirm: connected.confirm,
-    trouble: connected.staleness,
     disconnect: removals.remove,
-    awake: () => nodes.awake,
-    farewells: leaveNotices.ages,
+    linksOf: async (asked) => asked.map(connected.linksOf),
     creationOf: (node) => views.get(node)?.creation,
     cookieLabelOf: (node) => cookies.labelOf(node),
+
+    report: async () => ({
+      connected: await connected.list(),
+      stale: connected.staleness(),
+      leaveNotices: leaveNotices.ages(),
+      awake: nodes.awake,
+      unlisted: [...unlistedPeers(views.values(), nodes.isWanted), ...(bootCalls?.unlisted() ?? [])].sort(),
+      hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
+    }),
 
     async connect(node, { address }) {
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
@@ -148,7 +157,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
       await connected.untilListable(node)
     },
 
-    notePlan(members) {
+    track(members) {
       bootCalls?.notePlan(members)
       const isKept = (node: NodeName) => members.known.has(node) || removals.pending.has(node) || bootCalls?.keeps(node)
       for (const node of nodes.wanted()) if (!isKept(node)) forget(node)
@@ -168,7 +177,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
       if (name === undefined) return
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
-      const calls = createBootCalls({ nodes, joins, rules, discoversNames, clock, signal })
+      const calls = createBootCalls({ nodes, joins, rules, discoversNames, clock, signal, onChange: noteChange })
       bootCalls = calls
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const bound = await listenForBootCalls({
@@ -187,20 +196,12 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Co
       log.info({ boot: name, port: bound }, 'listening for boot calls')
     },
 
-    oddNodes: () => ({
-      unlisted: [...unlistedPeers(views.values(), nodes.isWanted), ...(bootCalls?.unlisted() ?? [])].sort(),
-      hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
-    }),
-
-    leave: async () => undefined,
-    linksOf: async (asked) => asked.map(connected.linksOf),
-
     async *changes(until) {
-      // The loop only needs a wake-up, after which it calls `list`. So any number of changes collapse into one.
-      const pending: LinkChange[] = []
+      // Any number of changes collapse into one.
+      const pending: true[] = []
       const { wake, read } = createStream(() => pending.pop(), until)
       const notify = () => {
-        pending[0] = { node: self, up: true }
+        pending[0] = true
         wake()
       }
       subscribers.add(notify)

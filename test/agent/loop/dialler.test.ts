@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createDialler } from '../../../agent/loop/dialler.ts'
+import { driverOf } from '../../../agent/distributions/adapter.ts'
+import { NODE_ROLE } from '../../../agent/state/role.ts'
 import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import type { Plan } from '../../../core/plan/types.ts'
 import { emptyState } from '../../../core/plan/state.ts'
@@ -21,7 +23,15 @@ function setUp(t: TestContext, behaviour: Partial<Distribution> = {}) {
   const ended = new AbortController()
   t.after(() => ended.abort())
   const quiet = () => undefined
-  const given = { distribution: mesh, clock, signal: ended.signal, dialTimeoutMs: 7_000, emit: quiet, wake: quiet }
+  const given = {
+    driver: driverOf(mesh, NODE_ROLE),
+    role: NODE_ROLE,
+    clock,
+    signal: ended.signal,
+    dialTimeoutMs: 7_000,
+    emit: quiet,
+    wake: quiet,
+  }
   return { clock, mesh, dialler: createDialler(given) }
 }
 

@@ -14,7 +14,7 @@ const MINUTE = 60_000
 const MOST_CALLS = 60
 
 /** An agent that is connected to its peer. Each call that is named in `failing` fails. */
-async function setUp(t: TestContext, { intervalMs = 10_000, retryAfterMs = undefined, decide = plan } = {}) {
+async function setUp(t: TestContext, { intervalMs = 10_000, retryAfterMs, decide = plan } = {}) {
   const failing = new Set()
   const failIf = (call) => {
     if (failing.has(call)) throw new RollcallError('connection_lost', `${call} failed.`, { retryAfterMs })

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { PeerLinks } from '../../../agent/distributions/erlang/peer-links.ts'
+import { driverOf } from '../../../agent/distributions/adapter.ts'
+import { NODE_ROLE, roleOf } from '../../../agent/state/role.ts'
 import { createSurvey } from '../../../agent/loop/survey.ts'
 import { up } from '../../../core/model/member.ts'
 import { plan } from '../../../core/plan/plan.ts'
@@ -49,7 +51,8 @@ function setUp(
   }
   const { signal } = ended
   const survey = createSurvey({
-    distribution,
+    driver: driverOf(distribution, roleOf(isController)),
+    left: () => [],
     topologies: Object.keys(topologies),
     clock,
     signal,
@@ -171,7 +174,7 @@ test('without a way to ask other nodes there is an error, and no report', async 
   const plan = () => undefined
   const clock = createManualClock()
   const survey = createSurvey({
-    distribution,
+    driver: driverOf(distribution, NODE_ROLE),
     topologies: ['web'],
     clock,
     signal,

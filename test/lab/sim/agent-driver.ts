@@ -1,7 +1,10 @@
 import * as z from 'zod/mini'
-import { createAgent } from '../../../agent/agent.ts'
+import { assembleAgent } from '../../../agent/agent.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { createController } from '../../../agent/distributions/controller/controller.ts'
+import { driverOf } from '../../../agent/distributions/adapter.ts'
+import type { Driver } from '../../../agent/distributions/driver.ts'
+import { NODE_ROLE } from '../../../agent/state/role.ts'
 import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
@@ -29,10 +32,11 @@ export function startAgent(environment: AgentEnvironment): void {
     agent: { leaveOnExit: false },
     log: { level: 'silent' as const },
   }
-  const agent = createAgent(config, {
+  const driver = controlled(environment) ?? driverOf(distributionOf(environment), NODE_ROLE)
+  const { agent } = assembleAgent(config, {
     log: SILENT,
     clock: clockOf(environment),
-    distribution: controlled(environment) ?? distributionOf(environment),
+    driver,
     loadSource: async ({ id }) => sourceOf(id, environment),
     plan,
   })
@@ -79,8 +83,8 @@ function sourceOf(id: string, environment: AgentEnvironment): Source<unknown> {
   }
 }
 
-/** The real distribution of a controller. Only its hidden connections are simulated. */
-function controlled(environment: AgentEnvironment): Distribution | undefined {
+/** The real driver of a controller. Only its hidden connections are simulated. */
+function controlled(environment: AgentEnvironment): Driver | undefined {
   const { self, controls } = environment
   const seams = { self, log: SILENT, clock: clockOf(environment), env: {}, ...controls }
   return controls && createController({ mode: 'controller', cookie: 'none' }, seams)

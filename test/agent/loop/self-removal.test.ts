@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { driverOf } from '../../../agent/distributions/adapter.ts'
 import { createConnectionTracker } from '../../../agent/loop/connections.ts'
+import { createSelfRemoval } from '../../../agent/loop/self-removal.ts'
+import { NODE_ROLE } from '../../../agent/state/role.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
@@ -16,11 +19,14 @@ async function leaveFor(totalMs: number, isBack: (ms: number) => boolean, areSou
   const left: number[] = []
   const { signal } = new AbortController()
   const emit = ({ type }: { type: string }) => void (type === 'left' && left.push((clock.now() - begin) / MINUTE))
-  const connections = createConnectionTracker({ distribution, clock, signal, emit, isMember: () => true })
+  const driver = driverOf(distribution, NODE_ROLE)
+  const options = { driver, role: NODE_ROLE, clock, signal, emit, isMember: () => true, wake() {} }
+  const connections = createConnectionTracker(options)
+  const selfRemoval = createSelfRemoval({ ...options, connections })
   while (clock.now() - begin < totalMs) {
     if (isBack(clock.now() - begin)) distribution.links.add(PEER)
-    await connections.list()
-    connections.ensureLeft({ mustLeave: true, forMs: MINUTE, areSourcesTrusted })
+    await connections.refresh()
+    selfRemoval.ensureLeft({ mustLeave: true, forMs: MINUTE, areSourcesTrusted })
     await clock.advance(10_000)
   }
   return left

@@ -1,0 +1,84 @@
+// Turns a public `Distribution` into a driver. Every default of an optional member is here.
+import { type Config, isController } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { createStream } from '../../runtime/stream.ts'
+import { type Role, roleOf } from '../state/role.ts'
+import type { Distribution } from './distribution.ts'
+import type { ConnectionReport, Driver } from './driver.ts'
+
+const NO_NODES: ReadonlySet<NodeName> = new Set()
+
+/** The role of an agent: that of the driver or distribution that it was given, or else that of the config. */
+export function roleFor(
+  config: Config,
+  { driver, distribution }: { driver?: Driver; distribution?: Distribution },
+): Role {
+  return roleOf(driver === undefined ? (distribution?.isController ?? isController(config)) : driver.kind === 'cluster')
+}
+
+/** Wraps a distribution. Its members are looked up at each call, because a program may replace them. */
+export function driverOf(distribution: Distribution, { kind }: Role): Driver {
+  const { self } = distribution
+
+  async function list(): Promise<NodeName[]> {
+    const connected = await distribution.list()
+    if (Array.isArray(connected)) return connected
+    throw new TypeError(`The distribution's list() returned ${typeof connected}. Return an array of node names.`)
+  }
+
+  async function report(): Promise<ConnectionReport> {
+    return {
+      connected: await list(),
+      stale: distribution.trouble?.(),
+      leaveNotices: distribution.farewells?.() ?? {},
+      awake: distribution.awake?.() ?? NO_NODES,
+      ...(distribution.oddNodes?.() ?? { unlisted: [], hidden: [] }),
+    }
+  }
+
+  /** A distribution asks only other nodes, so the connections of this one come from `list`. */
+  const linksOf: Driver['linksOf'] = async (nodes, options) => {
+    if (distribution.linksOf === undefined) {
+      throw new RollcallError('survey_unsupported', 'This distribution cannot ask other nodes for their connections.')
+    }
+    const own = await list()
+    const others = nodes.filter((node) => node !== self)
+    const responses = await distribution.linksOf(others, options)
+    const byNode = new Map(others.map((node, index) => [node, responses[index] ?? []]))
+    return nodes.map((node) => byNode.get(node) ?? own)
+  }
+
+  const base: Omit<Driver, 'kind'> = {
+    self,
+    canSurvey: distribution.linksOf !== undefined,
+    report,
+    linksOf,
+    connect: (node, options) => distribution.connect(node, options),
+    disconnect: (node, options) => distribution.disconnect(node, options),
+    // Without `changes` nothing wakes the loop, which lists the connections at each interval anyway.
+    changes: (signal) => distribution.changes?.(signal) ?? createStream(() => undefined, signal).read(),
+    track: (members) => distribution.notePlan?.(members),
+    confirm: async (node) => await distribution.confirm?.(node),
+    close: () => distribution.close(),
+  }
+  if (kind === 'cluster') {
+    return {
+      ...base,
+      kind,
+      creationOf: (node) => distribution.creationOf?.(node),
+      cookieLabelOf: (node) => distribution.cookieLabelOf?.(node),
+      answerBootCalls: async (rules) => await distribution.answerBootCalls?.(rules),
+    }
+  }
+  return {
+    ...base,
+    kind,
+    stopsWithAgent: distribution.isNode ?? false,
+    pairs: distribution.pairs,
+    address: () => distribution.address,
+    incarnation: () => distribution.life?.(),
+    leave: (members) => distribution.leave(members),
+    stay: async () => await distribution.stay?.(),
+  }
+}

@@ -1,0 +1,61 @@
+// A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are two kinds, and neither has an
+// optional method. controller/ implements `ClusterDriver`. Everything else is a public `Distribution`, which adapter.ts turns into a driver.
+import type { ErrorInfo } from '../../core/common/error.ts'
+import type { HostPort } from '../../core/common/host-port.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { BootRules, Distribution, PairProbe, PlannedMembers, UnexpectedNodes } from './distribution.ts'
+
+/** Controls the connections of one node, or of a whole cluster. */
+export type Driver = NodeDriver | ClusterDriver
+
+/** The connections, and everything else that a round needs from a driver, all read at one moment. */
+export interface ConnectionReport extends UnexpectedNodes {
+  /** The nodes that this one is connected to. At a controller, those that are connected to all others of their group. */
+  readonly connected: NodeName[]
+  /** Why `connected` may be out of date. */
+  readonly stale: ErrorInfo | undefined
+  /** The age in ms of each node's leave notice. */
+  readonly leaveNotices: Readonly<Record<NodeName, number>>
+  /** The nodes that were down at their last dial, and respond now. */
+  readonly awake: ReadonlySet<NodeName>
+}
+
+/** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */
+interface BaseDriver extends Required<Pick<Distribution, 'self' | 'connect' | 'disconnect' | 'linksOf' | 'close'>> {
+  readonly canSurvey: boolean
+  report(): Promise<ConnectionReport>
+  /** Yields whenever `report` may have changed, until `signal` aborts. */
+  readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>
+  /** Called after each plan. */
+  track(members: PlannedMembers): void
+  /** Checks that a node of the last report is still connected. Rejects with the cause if it is not. */
+  confirm(node: NodeName): Promise<void>
+}
+
+/** The driver of a sidecar, a JavaScript node or `exec`. */
+export interface NodeDriver extends BaseDriver {
+  readonly kind: 'node'
+  /** Whether the node stops with the agent, which therefore leaves the cluster first. */
+  readonly stopsWithAgent: boolean
+  /** Undefined if the node cannot probe its peers. */
+  readonly pairs: PairProbe | undefined
+  /** Where peers dial this node, if they cannot find that out from its name. */
+  address(): HostPort | undefined
+  /** Differs at each start of the node. Undefined if that is not known. */
+  incarnation(): number | undefined
+  /** Takes the node out of the cluster. `members` are the connected nodes that belong to it. */
+  leave(members: readonly NodeName[]): Promise<void>
+  /** Lets peers connect to the node again after `leave`. Never rejects. */
+  stay(): Promise<void>
+}
+
+/** The driver of a controller. */
+export interface ClusterDriver extends BaseDriver {
+  readonly kind: 'cluster'
+  /** The creation of a node that the controller is connected to. It differs for each incarnation. */
+  creationOf(node: NodeName): number | undefined
+  /** The label of a node's cookie in reports, if it is not the current cookie. */
+  cookieLabelOf(node: NodeName): string | undefined
+  /** Joins the nodes that call while they boot, until `close`. */
+  answerBootCalls(rules: BootRules): Promise<void>
+}
