@@ -2,7 +2,7 @@
 export { type Agent, createAgent } from './agent.ts'
 export { type Clock, systemClock } from '../runtime/clock.ts'
 export { readConfig } from './config/read.ts'
-export type { AgentPlan, DialFailure } from './loop/dialler.ts'
+export type { AgentPlan, DialFailure } from './state/agent-plan.ts'
 export type { AgentFailure, Discovery } from './run/discover.ts'
 export type { Distribution } from './distributions/distribution.ts'
 export { distributionOf } from './distributions/member.ts'

@@ -8,10 +8,10 @@ import { describeDuration } from '../core/schema/duration.ts'
 import { backoffMs, systemClock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
 import { createAgent } from './agent.ts'
-import type { AgentPlan } from './loop/dialler.ts'
+import type { AgentPlan } from './state/agent-plan.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './run/resources.ts'
-import { peersOf } from './loop/peer-states.ts'
+import { peersOf } from './state/peers.ts'
 
 /** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
 export const MAX_ROUND_MS = 45_000

@@ -20,7 +20,7 @@ import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import type { DialFailure } from './dialler.ts'
+import type { DialFailure } from '../state/agent-plan.ts'
 import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 

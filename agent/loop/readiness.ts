@@ -7,8 +7,8 @@ import type { Plan } from '../../core/plan/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Dialler } from './dialler.ts'
 import type { AgentEvent } from './events.ts'
-import { describeConnected, membersOf, whyNotFormed } from './formation.ts'
-import { peersIn, peersOf } from './peer-states.ts'
+import { describeConnected, membersOf, whyNotFormed } from '../state/formation.ts'
+import { peersIn, peersOf } from '../state/peers.ts'
 import type { ConnectionTracker } from './connections.ts'
 
 /** What the readiness check needs. */

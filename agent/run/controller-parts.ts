@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts'
 import type { ControllerSeams } from '../distributions/controller/controller.ts'
 import { createCookies } from '../distributions/controller/cookies.ts'
 import { createSourceOpener, type NamingOptions } from '../distributions/controller/names/named-source.ts'
-import { addressesIn } from '../loop/planned-members.ts'
+import { addressesIn } from '../state/members.ts'
 import type { openSource } from '../plugins/open.ts'
 
 /** What {@link openControllerParts} needs. */

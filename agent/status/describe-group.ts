@@ -1,4 +1,4 @@
-import type { GroupReport } from '../loop/dialler.ts'
+import type { GroupReport } from '../state/agent-plan.ts'
 
 /** Describes the state of a group without its name, for `status` and the page. */
 export function describeGroup({ formed, nodes, connected }: GroupReport): string {

@@ -2,7 +2,7 @@ import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { HealthView } from './metrics.ts'
-import { peersOf } from '../loop/peer-states.ts'
+import { peersOf } from '../state/peers.ts'
 
 /**
  * Returns why a node is not in the cluster, as this agent sees it: no source lists it, it is leaving, or its last dial failed. Undefined if it is in.

@@ -1,5 +1,5 @@
 import type { Plan } from '../../core/plan/types.ts'
-import type { PeerReport } from '../loop/peer-states.ts'
+import type { PeerReport } from '../state/peers.ts'
 
 /** Why a plan connects, disconnects or holds a node. */
 export type StepReason = Plan['connect' | 'disconnect' | 'hold'][number]['reason']

@@ -3,11 +3,11 @@ import type { ErrorInfo } from '../../core/common/error.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isKnown, type SourceState } from '../../core/plan/state.ts'
-import type { AgentPlan, GroupReport } from '../loop/dialler.ts'
+import type { AgentPlan, GroupReport } from '../state/agent-plan.ts'
 import type { RecentEvent } from '../loop/events.ts'
 import type { NotReadyCause } from '../loop/readiness.ts'
 import type { HealthView } from './metrics.ts'
-import { peersOf, type PeerReport } from '../loop/peer-states.ts'
+import { peersOf, type PeerReport } from '../state/peers.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 /** What an agent knows about itself, for `rollcall status` and for programs. All times are in ms since the Unix epoch. */

@@ -1,8 +1,8 @@
 // What `rollcall plan` takes from a running agent. It uses only reports that every released agent has, so that a new version can be tried beside an
 // old agent.
 import type { NodeName } from '../../core/model/node-name.ts'
-import { type AgentPlan, failuresIn } from '../../agent/loop/dialler.ts'
-import { type PeerReport, peersOf } from '../../agent/loop/peer-states.ts'
+import { type AgentPlan, failuresIn } from '../../agent/state/agent-plan.ts'
+import { type PeerReport, peersOf } from '../../agent/state/peers.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { type AgentLocation, readReport } from '../shared/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'

@@ -1,7 +1,7 @@
 // `rollcall status`: fetches the report of the running agent and formats it to fit on one screen, with the problems first.
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
-import { describeConnected, describeTopology } from '../../agent/loop/formation.ts'
+import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
 import type { NotReadyCause } from '../../agent/loop/readiness.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
@@ -11,8 +11,8 @@ import {
   type PeerConnectionState,
   type PeerReport,
   peersIn,
-} from '../../agent/loop/peer-states.ts'
-import type { GroupReport } from '../../agent/loop/dialler.ts'
+} from '../../agent/state/peers.ts'
+import type { GroupReport } from '../../agent/state/agent-plan.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'

@@ -1,7 +1,7 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
-import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../loop/peer-states.ts'
+import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../state/peers.ts'
 import { describeRemoval } from '../../status/plan-reasons.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
 

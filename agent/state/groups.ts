@@ -5,8 +5,8 @@ import { splitsByBasename } from '../../core/config/controller.ts'
 import { isDown } from '../../core/model/dial-errors.ts'
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import type { DialFailure, GroupReport } from './dialler.ts'
-import { listedNodes } from './planned-members.ts'
+import type { DialFailure, GroupReport } from './agent-plan.ts'
+import { listedNodes } from './members.ts'
 
 /** The name of a node's group. */
 export type GroupOf = (node: NodeName) => string

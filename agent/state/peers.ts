@@ -3,7 +3,7 @@ import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
 import { knownNodes, type State } from '../../core/plan/state.ts'
-import type { AgentPlan, DialFailure } from './dialler.ts'
+import type { AgentPlan, DialFailure } from './agent-plan.ts'
 
 /**
  * The state of a member other than this node:

@@ -4,8 +4,8 @@ import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { knownNodes, ownEntry } from '../../core/plan/state.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import type { AgentPlan } from './dialler.ts'
-import { isExpected, isMissing, type PeerReport, peersIn } from './peer-states.ts'
+import type { AgentPlan } from './agent-plan.ts'
+import { isExpected, isMissing, type PeerReport, peersIn } from './peers.ts'
 
 // A message quotes the errors of at most this many peers. Most peers fail for the same reason, and /v1/plan has every error.
 const MAX_PEERS = 3

@@ -1,0 +1,53 @@
+// The plan as the agent reports it, for `Agent.plan()` and /v1/plan: the result of `plan()`, and what became of its steps.
+import type { Added } from '../../core/common/added.ts'
+import type { ErrorInfo } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Plan } from '../../core/plan/types.ts'
+
+/** Why the last dial of a peer failed. */
+export interface DialFailure extends Readonly<ErrorInfo> {
+  /** When it failed, ms since the Unix epoch. */
+  readonly at: number
+  /** How many dials have failed in a row, this one included. */
+  readonly attempt: number
+  /** When the first of them failed, ms since the Unix epoch. */
+  readonly since?: Added<number>
+}
+
+/** One group of a controller. */
+export interface GroupReport {
+  /** The basename, or the name of the topology. During a rotation it ends with `(previous cookie)` for the old nodes. */
+  readonly name: string
+  /** False if too few of its nodes are connected to each other, and a dial of another one has failed. */
+  readonly formed: boolean
+  /** Its listed nodes, and those that are still connected. */
+  readonly nodes: readonly NodeName[]
+  /** How many of them are connected to all others. */
+  readonly connected: number
+}
+
+/** The plan as the agent reports it. A peer that is not connected has the error of its last dial. */
+export interface AgentPlan extends Omit<Plan, 'connect' | 'hold'> {
+  connect: (Plan['connect'][number] & { lastError?: DialFailure })[]
+  hold: (Plan['hold'][number] & { lastError?: DialFailure })[]
+  /** At a controller: the sets of nodes that it connects to each other. */
+  groups?: readonly GroupReport[]
+  /** The agent is paused: it changes no connection. */
+  paused?: true
+}
+
+/** Adds the last dial error of each node to its step. */
+export function withFailures(plan: AgentPlan, failures: ReadonlyMap<NodeName, DialFailure> | undefined): AgentPlan {
+  function explain<Step extends { node: NodeName }>(step: Step): Step & { lastError?: DialFailure } {
+    const lastError = failures?.get(step.node)
+    return lastError === undefined ? step : { ...step, lastError }
+  }
+  return { ...plan, connect: plan.connect.map(explain), hold: plan.hold.map(explain) }
+}
+
+/** The last dial error of each node in a plan. */
+export function failuresIn({ connect, hold }: Pick<AgentPlan, 'connect' | 'hold'>): Map<NodeName, DialFailure> {
+  return new Map(
+    [...connect, ...hold].flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])),
+  )
+}
