@@ -3,7 +3,7 @@
 //
 //   sources (loop/watch.ts) -> loop/inbox.ts -> plan() (loop/reconciler.ts) -> loop/dialler.ts -> the driver
 //
-// loop/loop.ts decides when a round runs, and run/view.ts is what the servers and the metrics may read.
+// loop/loop.ts decides when a round runs, and state/snapshot.ts concludes everything that the agent reports.
 import { type Config, nameRuleOf } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
@@ -23,7 +23,9 @@ import { watchConnections, watchSource } from './loop/watch.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { type AgentResources, type AgentSeams, closeResources, type HostSeams, openResources } from './run/resources.ts'
 import { createView } from './run/view.ts'
-import type { HealthView } from './status/metrics.ts'
+import { describeCause } from './state/snapshot.ts'
+import { publicViewOf } from './status/public-view.ts'
+import type { StatusView } from './status/view.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 
 /** Keeps one node in its cluster. A controller connects all listed nodes to each other instead. */
@@ -74,7 +76,7 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
 }
 
 /** As {@link createAgent}, for the hosts inside this package. They have more seams, and read the agent through its view. */
-export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: HealthView } {
+export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: StatusView } {
   requireModernRuntime('rollcall/agent')
   const { clock = systemClock, plan = defaultPlan } = seams
   const role = roleFor(config, seams)
@@ -89,7 +91,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   const reconciler = createReconciler(config, { plan, names, inbox, clock, emit: events.emit, wake })
   const { pause, resume, bootRules, isMember } = reconciler
   const view = createView(config, {
-    isController: role.kind === 'cluster',
+    role,
     reconciler,
     resources: () => resources,
     events,
@@ -111,7 +113,15 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   }
 
   async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, { role, signal, events, wake, isMember, plan: view.plan })
+    resources = await openResources(config, seams, {
+      role,
+      signal,
+      events,
+      wake,
+      isMember,
+      plan: reconciler.lastPlan,
+      snapshot: () => view.snapshot(),
+    })
     reconciler.restore(resources.state)
     tasks.push(loop.run(reconciler, resources))
     tasks.push(watchConnections(resources.driver, { clock, signal, log, wake }))
@@ -131,8 +141,11 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
       if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
       const health = await openHealthServer(config, serving)
       if (health !== undefined) tasks.push(health.closed)
-      if (seams.exportMetrics !== undefined) tasks.push(seams.exportMetrics({ view, signal, log }))
-      if (config.agent.listen !== undefined || seams.exportMetrics !== undefined) tasks.push(survey.run())
+      const exporting =
+        seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
+      if (exporting !== undefined) tasks.push(exporting)
+      if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
+        tasks.push(survey.run())
       isDaemon = true
       tasks.push(...sources.map((source) => watchSource(source, { clock, signal, inbox })))
     } catch (error) {
@@ -184,8 +197,8 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     get hasRun() {
       return reconciler.hasRun()
     },
-    plan: view.plan,
-    missing: view.missing,
+    plan: () => view.snapshot().plan,
+    missing: () => view.snapshot().causes.map(describeCause),
     pause,
     resume,
     leave,

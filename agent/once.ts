@@ -1,17 +1,15 @@
 // A single round of an agent, for `rollcall once`, Lambda and Workers: start an agent, query, plan, dial, and stop it again.
-import { isDown } from '../core/model/dial-errors.ts'
-import { type Config, isController } from '../core/config/config.ts'
+import type { Config } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
-import type { NodeName } from '../core/model/node-name.ts'
 import { describeDuration } from '../core/schema/duration.ts'
 import { backoffMs, systemClock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
-import { createAgent } from './agent.ts'
+import { assembleAgent } from './agent.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './run/resources.ts'
-import { peersOf } from './state/peers.ts'
+import { whyRoundFailed } from './state/verdicts.ts'
 
 /** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
 export const MAX_ROUND_MS = 45_000
@@ -52,27 +50,23 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
 }
 
 async function attemptRound(config: Config, seams: HostSeams & { log: Log }, timeoutMs: number): Promise<Discovery> {
-  const { log, clock = systemClock } = seams
-  const agent = createAgent(config, { ...seams, log: withLastingFaultsAsErrors(log) })
+  const { log } = seams
+  const { agent, view } = assembleAgent(config, { ...seams, log: withLastingFaultsAsErrors(log) })
   try {
     const discovery = await agent.discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery
-    const controlsAll = isController(config)
-    const missing = agent.missing()
-    if (missing.length === 0 && controlsAll) missing.push(...describeUnconnected(agent.plan(), discovery.connected))
-    // The causes in `missing` already name a source that has never responded.
+    const snapshot = view.snapshot()
+    const failure = whyRoundFailed(snapshot)
+    // The failure already names a source that has never responded.
     reportDownSources(discovery, {
       config,
       log,
-      now: clock.now(),
-      plan: agent.plan(),
-      skipsUnknown: missing.length > 0,
+      now: snapshot.at,
+      plan: snapshot.plan,
+      skipsUnknown: failure !== undefined,
     })
-    if (missing.length === 0) return discovery
-    const summary = controlsAll
-      ? 'Not all running nodes are connected to each other.'
-      : 'This node has not joined its cluster.'
-    throw new RollcallError('not_formed', joinMessages([summary, ...missing]))
+    if (failure === undefined) return discovery
+    throw new RollcallError('not_formed', failure)
   } finally {
     await agent.stop()
   }
@@ -115,12 +109,4 @@ function reportDownSources({ errors }: Discovery, { config, log, now, plan, skip
         : `has been down for ${describeDuration(downMs)}`
     log.error({ topology, source, code }, `The ${source} source ${duration}, so it finds no new nodes. ${message}`)
   }
-}
-
-/** Says for each running node that is not connected to all others why it is not. */
-function describeUnconnected(plan: AgentPlan | undefined, connected: readonly NodeName[]): string[] {
-  return peersOf(plan, new Set(connected)).flatMap(({ node, state, lastError }) => {
-    if (state === 'connected' || state === 'leaving' || isDown(lastError?.code)) return []
-    return lastError?.message ?? `${node} is still being dialled.`
-  })
 }

@@ -8,9 +8,10 @@ import { matches } from '../../core/common/glob.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import { basenameOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
 import { forget } from '../../core/plan/node-status.ts'
-import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
+import type { State } from '../../core/plan/state.ts'
 import { type CookieOrigin, withCookieOrigin } from '../config/cookie-origin.ts'
 import type { BootResult, BootRules } from '../distributions/distribution.ts'
+import { isMember, membersOf } from '../state/members.ts'
 import type { Events } from './events.ts'
 
 /** The boot calls since the start of the agent. */
@@ -57,8 +58,7 @@ function rulesFor(topology: TopologyConfig, origin: CookieOrigin, options: BootR
   const admitted = new Set<NodeName>()
   let lastStrangerEventAt = -Infinity
 
-  const basenames = () =>
-    new Set([...configured, ...knownNodes(...Object.values(state()?.topologies ?? {})).map(basenameOf)])
+  const basenames = () => new Set([...configured, ...membersOf(state()).map(basenameOf)])
 
   const hasBasename = (node: NodeName) => [...basenames()].some((pattern) => matches(pattern, basenameOf(node)))
 
@@ -111,7 +111,7 @@ function rulesFor(topology: TopologyConfig, origin: CookieOrigin, options: BootR
     },
 
     withoutEarlierIncarnations(before) {
-      const stale = [...admitted].filter((node) => before !== undefined && isKnown(before, node))
+      const stale = [...admitted].filter((node) => isMember(before, node))
       admitted.clear()
       if (before === undefined || stale.length === 0) return before
       const after = structuredClone(before)

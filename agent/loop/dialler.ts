@@ -6,7 +6,8 @@ import type { DisconnectReason, Plan } from '../../core/plan/types.ts'
 import { type Clock } from '../../runtime/clock.ts'
 import { type DeadlineOptions, withDeadline } from '../../runtime/with-timeout.ts'
 import type { Driver } from '../distributions/driver.ts'
-import { type AgentPlan, type DialFailure, withFailures } from '../state/agent-plan.ts'
+import type { FailedDial } from '../state/facts.ts'
+import { reachOf } from '../state/reach.ts'
 import type { Role } from '../state/role.ts'
 import type { AgentEvent } from './events.ts'
 
@@ -45,11 +46,11 @@ export interface Dialler {
   /** The outcomes of the dials that ended since the last call. */
   takeOutcomes(): DialOutcome[]
   /** The last failure of each peer whose last dial failed. */
-  failures(): ReadonlyMap<NodeName, DialFailure>
+  failures(): ReadonlyMap<NodeName, FailedDial>
   /** How many dials have failed since the start, by error code. */
   readonly failureCounts: () => ReadonlyMap<string, number>
-  /** The plan with its outcomes: a disputed disconnect becomes a hold, and a peer whose dial failed has the error. */
-  withDisputes(plan: Plan): AgentPlan
+  /** When each disputed disconnect is tried again, in ms since the Unix epoch. */
+  disputes(): ReadonlyMap<NodeName, number>
   /** Whether a disconnect is in progress. */
   isDisconnecting(): boolean
 }
@@ -73,7 +74,7 @@ export function createDialler(options: DiallerOptions): Dialler {
   const { driver, role, clock, signal, dialTimeoutMs, emit, causeOf, wake } = options
   const dials = new Set<NodeName>()
   const disconnects = new Set<NodeName>()
-  const failures = new Map<NodeName, DialFailure>()
+  const failures = new Map<NodeName, FailedDial>()
   const failureCounts = new Map<string, number>()
   // Peers whose dial succeeded, but which no list of connections has shown since.
   const unconfirmed = new Set<NodeName>()
@@ -81,7 +82,7 @@ export function createDialler(options: DiallerOptions): Dialler {
   let dialling = new AbortController()
   let outcomes: DialOutcome[] = []
 
-  /** Runs `work` within its time limit. Returns its error, or undefined after a success. */
+  /** Runs `work` within its time limit. Returns its error and what that shows of the peer, or undefined after a success. */
   async function attempt(
     work: (childSignal: AbortSignal) => Promise<void>,
     limits: Pick<DeadlineOptions, 'ms' | 'signal' | 'expected'>,
@@ -90,7 +91,7 @@ export function createDialler(options: DiallerOptions): Dialler {
       await withDeadline(work, { ...limits, clock })
       return undefined
     } catch (error) {
-      return describeError(error)
+      return { ...describeError(error), reach: reachOf(error) }
     }
   }
 
@@ -114,14 +115,15 @@ export function createDialler(options: DiallerOptions): Dialler {
     wake()
   }
 
-  function recordFailure(node: NodeName, thrown: ErrorInfo): void {
-    const before = failures.get(node)
+  function recordFailure(node: NodeName, thrown: ErrorInfo & Pick<FailedDial, 'reach'>): void {
+    const before = failures.get(node)?.error
     const cause = causeOf?.(node)
     const { code, message } = cause ?? thrown
     failureCounts.set(code, (failureCounts.get(code) ?? 0) + 1)
     if (code !== before?.code && cause === undefined) emit({ type: 'dial_failed', node, code, message })
     const at = clock.now()
-    failures.set(node, { code, message, at, attempt: (before?.attempt ?? 0) + 1, since: before?.since ?? at })
+    const error = { code, message, at, attempt: (before?.attempt ?? 0) + 1, since: before?.since ?? at }
+    failures.set(node, { error, reach: cause === undefined ? thrown.reach : reachOf(cause) })
   }
 
   /** Forgets the failures of peers that are connected or no longer in the plan. Notes a failure if a successful dial gave no connection. */
@@ -136,7 +138,7 @@ export function createDialler(options: DiallerOptions): Dialler {
       if (waiting.has(node)) continue
       unconfirmed.delete(node)
       const message = `The connection to ${node} was lost right after a successful dial. Check whether the peer or another agent disconnects it.`
-      recordFailure(node, { code: 'connection_lost', message })
+      recordFailure(node, { code: 'connection_lost', message, reach: 'pending' })
     }
   }
 
@@ -161,13 +163,10 @@ export function createDialler(options: DiallerOptions): Dialler {
     const retryAt = clock.now() + Math.max(DISCONNECT_RETRY.minMs, error?.retryAfterMs ?? waitMs)
     disconnectResults.set(node, { reason, attempts, retryAt, ...(error && { code: error.code }) })
     if (error !== undefined && (error.code !== before?.code || reason !== before.reason)) {
-      emit({ type: disputed ? 'disconnect_disputed' : 'disconnect_failed', node, ...error })
+      const { reach: _reach, ...described } = error
+      emit({ type: disputed ? 'disconnect_disputed' : 'disconnect_failed', node, ...described })
     }
     wake()
-  }
-
-  function isDisputed(node: NodeName): boolean {
-    return disconnectResults.get(node)?.code === 'disputed'
   }
 
   function cancelDials(): void {
@@ -201,16 +200,10 @@ export function createDialler(options: DiallerOptions): Dialler {
     failures: () => failures,
     failureCounts: () => failureCounts,
 
-    withDisputes(plan) {
-      const held = plan.disconnect.flatMap(({ node }) => {
-        const until = isDisputed(node) ? disconnectResults.get(node)?.retryAt : undefined
-        return until === undefined ? [] : [{ node, reason: 'disputed' as const, until }]
-      })
-      const disconnect = plan.disconnect.filter(({ node }) => !isDisputed(node))
-      const explained = withFailures(plan, failures)
-      return { ...explained, disconnect, hold: [...explained.hold, ...held] }
-    },
-
+    disputes: () =>
+      new Map(
+        [...disconnectResults].flatMap(([node, { code, retryAt }]) => (code === 'disputed' ? [[node, retryAt]] : [])),
+      ),
     isDisconnecting: () => disconnects.size > 0,
   }
 }

@@ -20,7 +20,7 @@ import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import type { DialFailure } from '../state/agent-plan.ts'
+import type { FailedDial } from '../state/facts.ts'
 import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
 import type { AgentEvent } from './events.ts'
 
@@ -45,7 +45,7 @@ export interface PairPartition {
   /** Why dials of the peer fail, if it is known to form an unreachable pair with this node. */
   readonly causeOf: (peer: NodeName) => ErrorInfo | undefined
   /** Takes the dials that are failing, and starts the checks if there are any. `members` are all known nodes, and `links` the connected ones. */
-  review(failures: ReadonlyMap<NodeName, DialFailure>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
+  review(failures: ReadonlyMap<NodeName, FailedDial>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
 }
 
 type DatedReport = UnreachableReport & { readonly at: number }
@@ -183,7 +183,7 @@ export function createPairPartition({ self, pairs, clock, signal, emit, wake }: 
       members = [...listed].filter((node) => node !== self)
       aloneSince = members.some((node) => links.has(node)) ? undefined : (aloneSince ?? clock.now())
       if (!isOut) {
-        failing = new Set([...failures].flatMap(([node, { code }]) => (UNRELATED_CODES.has(code) ? [] : [node])))
+        failing = new Set([...failures].flatMap(([node, { error }]) => (UNRELATED_CODES.has(error.code) ? [] : [node])))
       }
       for (const node of failing) if (!members.includes(node)) failing.delete(node)
       if (failing.size > 0 && !isChecking) void runChecks()

@@ -11,16 +11,15 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { longestGrace } from '../../core/plan/node-status.ts'
 import type { plan } from '../../core/plan/plan.ts'
 import { areSourcesTrusted } from '../../core/plan/report.ts'
-import { isKnown, knownNodes, type State } from '../../core/plan/state.ts'
+import type { State } from '../../core/plan/state.ts'
 import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { ConnectionReport, Driver, NodeDriver } from '../distributions/driver.ts'
+import { isMember, membersOf } from '../state/members.ts'
 import { type AgentBootRules, createBootRules } from './boot-rules.ts'
 import type { ConnectionTracker } from './connections.ts'
 import type { Dialler, DialOutcome } from './dialler.ts'
-import type { AgentPlan } from '../state/agent-plan.ts'
 import type { Events } from './events.ts'
-import { type GroupOf, withGroups } from '../state/groups.ts'
 import type { ObservationInbox, QueuedObservation } from './inbox.ts'
 import type { GracefulLeave } from './leave.ts'
 import type { PairPartition } from './pair-partition.ts'
@@ -43,8 +42,6 @@ export interface LoopParts {
   readonly driver: Driver
   /** Undefined at a controller. */
   readonly node: NodeParts | undefined
-  /** Undefined unless the agent is a controller. */
-  readonly groupOf: GroupOf | undefined
   readonly connections: ConnectionTracker
   readonly dialler: Dialler
   readonly readiness: Readiness
@@ -63,8 +60,6 @@ export interface ReconcilerOptions {
   readonly wake: () => void
 }
 
-type GroupedPlan = Plan & Pick<AgentPlan, 'groups'>
-
 /** Makes and applies plans. It owns their state, and the pause switch. */
 export interface Reconciler {
   /** Sets the state of an earlier run, before the first round. */
@@ -72,7 +67,7 @@ export interface Reconciler {
   /** Makes a plan and starts its dials and disconnects. Returns when the next plan is due if nothing changes, in ms since the Unix epoch. */
   reconcile(report: ConnectionReport, outcomes: DialOutcome[], parts: LoopParts): number
   /** Undefined before the first plan. */
-  readonly lastPlan: () => GroupedPlan | undefined
+  readonly lastPlan: () => Plan | undefined
   /** What `plan()` threw in the last round. Undefined if it succeeded. */
   planError(): ErrorInfo | undefined
   /** Whether every source has responded or failed at least once before the last plan. */
@@ -91,7 +86,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   const { plan, names, inbox, clock, emit, wake } = options
   const pending = createPendingSources(config)
   let state: State | undefined
-  let lastPlan: GroupedPlan | undefined
+  let lastPlan: Plan | undefined
   let planError: ErrorInfo | undefined
   let isPaused = false
   // The state of an earlier run may say that this node is leaving, but the node may have restarted since. A source must respond first.
@@ -106,12 +101,12 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     if (planned === undefined) return Infinity
     parts.connections.emitChanges()
     const disconnectAt = isPaused ? Infinity : applyPlan(planned, parts)
-    const applied = publishPlan(planned, parts)
+    parts.driver.track(plannedMembers(planned, pending))
     hasResponse ||= queued.some(({ observation }) => observation.outcome !== 'failed')
-    const leaveAt = isPaused || parts.node === undefined ? Infinity : leaveIfDue(applied, input, parts.node)
-    parts.readiness.update(applied)
-    parts.writer?.offer(applied.state)
-    return Math.min(applied.recheckAt, disconnectAt, leaveAt, parts.readiness.dueAt())
+    const leaveAt = isPaused || parts.node === undefined ? Infinity : leaveIfDue(planned, input, parts.node)
+    const reportAt = parts.readiness.update()
+    parts.writer?.offer(planned.state)
+    return Math.min(planned.recheckAt, disconnectAt, leaveAt, reportAt)
   }
 
   function inputOf(
@@ -166,17 +161,8 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   function applyPlan(planned: Plan, { node, connections, dialler }: LoopParts): number {
     if (!planned.leave) void node?.driver.stay()
     const disconnectAt = dialler.apply(pending.withoutDisconnects(planned), connections.links())
-    const members = knownNodes(...Object.values(planned.state.topologies))
-    node?.pairPartition.review(dialler.failures(), members, connections.links())
+    node?.pairPartition.review(dialler.failures(), membersOf(planned.state), connections.links())
     return disconnectAt
-  }
-
-  /** Tells the driver about the plan. Returns the plan, at a controller with its groups. */
-  function publishPlan(planned: Plan, { driver, groupOf, connections, dialler }: LoopParts): GroupedPlan {
-    const grouping = { topologies: config.topologies, links: connections.links(), failures: dialler.failures() }
-    lastPlan = groupOf === undefined ? planned : withGroups(planned, { ...grouping, groupOf })
-    driver.track(plannedMembers(lastPlan, pending))
-    return lastPlan
   }
 
   /** Takes this node out of the cluster if the plan says so, and returns when it has to leave again. leave.ts explains the protocol. */
@@ -194,7 +180,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     restore: (saved) => void (state = saved),
     lastPlan: () => lastPlan,
     planError: () => planError,
-    isMember: (node) => state !== undefined && isKnown(state, node),
+    isMember: (node) => isMember(state, node),
     isPaused: () => isPaused,
 
     hasRun() {

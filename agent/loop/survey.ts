@@ -5,8 +5,9 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { type AgentPlan, type DialFailure, failuresIn } from '../state/agent-plan.ts'
-import type { GroupOf } from '../state/groups.ts'
+import type { DialFailure } from '../state/agent-plan.ts'
+import type { GroupOf } from '../state/facts.ts'
+import type { Snapshot } from '../state/snapshot.ts'
 import type { Driver } from '../distributions/driver.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 
@@ -35,7 +36,6 @@ export type NodeReport = { readonly node: NodeName; readonly group?: string } & 
 /** What a survey needs from the agent. */
 export interface SurveyOptions {
   driver: Driver
-  left: () => readonly NodeName[]
   /** The groups of a controller. */
   groupOf?: GroupOf | undefined
   /** The topologies whose members are all connected to each other. */
@@ -43,15 +43,13 @@ export interface SurveyOptions {
   clock: Clock
   signal: AbortSignal
   log: Log
-  plan: () => AgentPlan | undefined
-  /** The nodes that this node is connected to. */
-  links: () => ReadonlySet<NodeName>
+  snapshot: () => Snapshot
 }
 
 /** Asks the members for their connections, over this node's existing connections. It opens none. */
 export interface Survey {
   /**
-   * Returns a report that is at most a minute old, or 10 s if it shows a fault. `fresh` bypasses that cache. Concurrent callers share one report.
+   * Returns a report that is at most a minute old, or 10 s if it shows a fault, and that is newer than the last change of a member. `fresh` bypasses that cache. Concurrent callers share one report.
    * Rejects with `survey_unsupported`, or if there is no plan yet or the node does not respond.
    */
   report(options?: { fresh?: boolean }): Promise<MeshReport>
@@ -76,24 +74,20 @@ const TIMEOUT_MS = 10_000
 
 /** Creates the survey of one agent. It asks no node before `report` or `run`. */
 export function createSurvey(options: SurveyOptions): Survey {
-  const { driver, groupOf, topologies, clock, signal, log, plan, links } = options
+  const { driver, groupOf, topologies, clock, signal, log, snapshot } = options
   const { self } = driver
-  const isController = driver.kind === 'cluster'
   let last: MeshReport | undefined
   let lastFingerprint = ''
   let running: Promise<MeshReport> | undefined
 
-  function members(current: AgentPlan, linked: ReadonlySet<NodeName>): Set<NodeName>[] {
-    const meshes = membersOf(current, topologies, linked)
-    // A node that has left may still be listed.
-    const left = options.left().filter((node) => !linked.has(node))
-    for (const mesh of meshes) for (const node of isController ? [self, ...left] : left) mesh.delete(node)
+  /** The sets of nodes that should all be connected to each other. */
+  function meshesOf({ expected }: Snapshot): ReadonlySet<NodeName>[] {
+    const meshes = topologies.flatMap((topology) => expected.get(topology) ?? [])
     if (groupOf === undefined) return meshes
     return meshes.flatMap((mesh) => Array.from(Map.groupBy(mesh, groupOf).values(), (nodes) => new Set(nodes)))
   }
 
-  async function collect(childSignal: AbortSignal): Promise<MeshReport> {
-    const current = plan()
+  async function collect(current: Snapshot, childSignal: AbortSignal): Promise<MeshReport> {
     if (!driver.canSurvey) {
       const message = 'This distribution cannot ask other nodes for their connections.'
       throw new RollcallError('survey_unsupported', message)
@@ -102,44 +96,32 @@ export function createSurvey(options: SurveyOptions): Survey {
       const message = 'No topology has mesh: full. Missing connections are reported only for a full mesh.'
       throw new RollcallError('survey_unsupported', message)
     }
-    if (current === undefined) {
+    if (current.plan === undefined) {
       throw new RollcallError('no_plan_yet', 'The agent has no plan yet, so it does not know the members.')
     }
-    const at = clock.now()
-    const linked = links()
-    const meshes = members(current, linked)
+    const meshes = meshesOf(current)
     const peers = [...new Set(meshes.flatMap((members) => [...members]))]
     const responses = await driver.linksOf(peers, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: childSignal })
     const views = new Map<NodeName, PeerLinks>(peers.map((node, index) => [node, responses[index] ?? []]))
     const { missingConnections, nodes: rows } = compare(meshes, views)
-    const failures = failuresIn(current)
     const nodes = rows.map((row) => {
-      const lastError = 'error' in row && !linked.has(row.node) ? failures.get(row.node) : undefined
+      const lastError = 'error' in row ? current.members.get(row.node)?.lastError : undefined
       return lastError === undefined ? row : { ...row, lastError }
     })
     const isGrouped = groupOf !== undefined && meshes.length > 1
     return {
-      at,
+      at: current.at,
       by: self,
       missingConnections,
       nodes: isGrouped ? nodes.map((row) => ({ ...row, group: groupOf(row.node) })) : nodes,
     }
   }
 
-  /** Identifies a controller's listed, connected and failing nodes. Its report costs no remote call, so it makes a new one when they change. */
-  function fingerprint(): string {
-    const current = isController ? plan() : undefined
-    if (current === undefined) return ''
-    const codes = Array.from(failuresIn(current), ([node, { code }]) => `${node} ${code}`)
-    return JSON.stringify([links(), ...members(current, links()), codes].map((nodes) => [...nodes].sort()))
-  }
-
-  async function refresh(): Promise<MeshReport> {
-    const before = fingerprint()
-    const expected = 'the members to list their connections'
+  async function refresh(current: Snapshot): Promise<MeshReport> {
+    const deadline = { ms: TIMEOUT_MS, signal, clock, expected: 'the members to list their connections' }
     try {
-      last = await withDeadline(collect, { ms: TIMEOUT_MS, signal, clock, expected })
-      lastFingerprint = before
+      last = await withDeadline((childSignal) => collect(current, childSignal), deadline)
+      lastFingerprint = fingerprintOf(current)
       return last
     } finally {
       running = undefined
@@ -147,19 +129,20 @@ export function createSurvey(options: SurveyOptions): Survey {
   }
 
   async function report({ fresh = false } = {}): Promise<MeshReport> {
+    const current = snapshot()
     const isFresh =
       last !== undefined && clock.now() - last.at < (isFullyConnected(last) ? MAX_AGE_MS : MAX_FAULT_AGE_MS)
-    if (last !== undefined && isFresh && !fresh && lastFingerprint === fingerprint()) return last
-    running ??= refresh()
+    if (last !== undefined && isFresh && !fresh && lastFingerprint === fingerprintOf(current)) return last
+    running ??= refresh(current)
     return await running
   }
 
   /** Whether this agent makes the reports. If every agent did, a mesh of 150 nodes would make 22,500 calls a minute. */
   function isCollector(): boolean {
-    const current = plan()
-    if (current === undefined || !driver.canSurvey || topologies.length === 0) return false
-    if (isController) return true
-    return members(current, links()).every((mesh) => [...mesh].every((node) => node >= self || !links().has(node)))
+    const current = snapshot()
+    if (current.plan === undefined || !driver.canSurvey || topologies.length === 0) return false
+    if (current.role.answersForAll) return true
+    return meshesOf(current).every((mesh) => [...mesh].every((node) => node >= self || !current.links.has(node)))
   }
 
   return {
@@ -186,26 +169,15 @@ export function isFullyConnected({ nodes, missingConnections }: MeshReport): boo
   return missingConnections === 0 && nodes.every((row) => 'missing' in row)
 }
 
-/** The members of each topology that should be connected to each other. Leaving and removed nodes should not. */
-function membersOf(
-  { state, leave }: AgentPlan,
-  topologies: readonly string[],
-  linked: ReadonlySet<NodeName>,
-): Set<NodeName>[] {
-  const surveyed = Object.entries(state.topologies).flatMap(([name, each]) => (topologies.includes(name) ? each : []))
-  return surveyed.map((topology) => {
-    const members = new Set(leave ? [] : [state.self])
-    for (const { listed, missing } of Object.values(topology.sources)) {
-      for (const node of listed) members.add(node)
-      // A running node may be missing from the last response: some DNS servers return only eight records.
-      for (const node of Object.keys(missing)) if (linked.has(node)) members.add(node)
-    }
-    for (const { leavingClocks } of Object.values(topology.sources)) {
-      for (const node of Object.keys(leavingClocks)) members.delete(node)
-    }
-    for (const node of topology.removed) members.delete(node)
-    return members
-  })
+/** Identifies what the agent itself knows of the members. A report from before a change would contradict its other reports. */
+function fingerprintOf({ connections, members }: Snapshot): string {
+  const states = Array.from(members.values(), ({ node, isExpected, connected, lastError }) => [
+    node,
+    isExpected,
+    connected.status,
+    lastError?.code,
+  ])
+  return JSON.stringify([connections.status, states])
 }
 
 /** Compares the connections that the members list with those that they should have. */

@@ -2,12 +2,12 @@
 import type { BeamConfig, Config } from '../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../core/config/controller.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
-import { knownNodes, ownEntry, type State } from '../../core/plan/state.ts'
+import { ownEntry, type State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { ControllerSeams } from '../distributions/controller/controller.ts'
 import { createCookies } from '../distributions/controller/cookies.ts'
 import { createSourceOpener, type NamingOptions } from '../distributions/controller/names/named-source.ts'
-import { addressesIn } from '../state/members.ts'
+import { addressesIn, membersOf } from '../state/members.ts'
 import type { openSource } from '../plugins/open.ts'
 
 /** What {@link openControllerParts} needs. */
@@ -30,7 +30,7 @@ export function openControllerParts(
   const stored = ownEntry(state?.topologies ?? {}, name)
   const addresses = addressesIn(state)
   // The state may be older than `hosts`.
-  const known = knownNodes(...Object.values(state?.topologies ?? {})).filter(
+  const known = membersOf(state).filter(
     (node) => whyNotDialable({ node, address: addresses.get(node) }, { ...topology, names: 'erlang' }) === undefined,
   )
   const stateOf = (source: string) => ownEntry(stored?.sources ?? {}, source)

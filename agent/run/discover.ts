@@ -77,7 +77,7 @@ export async function discover(
       return isUntried || reason === 'dialling' || reason === 'round_full'
     })
     // Count a peer as done after its first failure: with several dead peers, one of them is almost always being dialled again.
-    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.at ?? 0) >= startedAt
+    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.error.at ?? 0) >= startedAt
     return [...plan.connect, ...held].some(({ node }) => !hasFailed(node))
   }
 
@@ -92,7 +92,9 @@ export async function discover(
     const error = describeError(thrown)
     errors.push(error, ...[...pending].map(({ topology, id }) => ({ topology, source: id, ...error })))
   }
-  errors.push(...[...dialler.failures()].map(([node, { code, message }]) => ({ node, code, message })))
+  errors.push(
+    ...[...dialler.failures()].map(([node, { error }]) => ({ node, code: error.code, message: error.message })),
+  )
   const lastError = connections.lastError()
   if (lastError !== undefined) errors.push(lastError)
   return { connected: [...connections.links()], errors }

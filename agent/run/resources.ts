@@ -5,6 +5,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { plan } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
+import type { Plan } from '../../core/plan/types.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -13,7 +14,8 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createPairPartition } from '../loop/pair-partition.ts'
 import { createGracefulLeave } from '../loop/leave.ts'
 import { createDialler } from '../loop/dialler.ts'
-import type { AgentPlan } from '../state/agent-plan.ts'
+import type { Snapshot } from '../state/snapshot.ts'
+import type { StatusView } from '../status/view.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import { driverOf } from '../distributions/adapter.ts'
 import type { ClusterDriver, Driver } from '../distributions/driver.ts'
@@ -22,14 +24,15 @@ import type { Role } from '../state/role.ts'
 import { createSelfRemoval } from '../loop/self-removal.ts'
 import type { Events } from '../loop/events.ts'
 import { createConnectionTracker } from '../loop/connections.ts'
-import type { ExportOptions } from '../status/metrics.ts'
+import type { ExportOptions } from '../status/public-view.ts'
 import { createReadiness } from '../loop/readiness.ts'
 import { findSelf, ownNode } from '../config/node-name.ts'
 import type { LoopParts, NodeParts } from '../loop/reconciler.ts'
 import { createSurvey, type Survey } from '../loop/survey.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
 import { addressesIn } from '../state/members.ts'
-import { configuredGroups, type GroupOf } from '../state/groups.ts'
+import { configuredGroups } from '../state/groups.ts'
+import type { GroupOf } from '../state/facts.ts'
 
 /** What a program or a test can replace in an agent. */
 export interface AgentSeams {
@@ -47,14 +50,21 @@ export interface AgentSeams {
   exportMetrics?: (options: ExportOptions) => Promise<void>
 }
 
-/** What a host inside this package can replace too: how a controller opens its connections, or the whole driver. It is not part of the public API. */
-export type HostSeams = AgentSeams & SocketSeam & { driver?: Driver }
+/** What a host inside this package can replace too. It is not part of the public API. */
+export interface HostSeams extends AgentSeams, SocketSeam {
+  /** @default that of the distribution */
+  driver?: Driver
+  /** As `exportMetrics`, with the whole view. @default nothing */
+  exportView?: (view: StatusView, options: Omit<ExportOptions, 'view'>) => Promise<void>
+}
 
 /** The parts of a running agent. */
 export interface AgentResources extends LoopParts {
   /** The log of all parts. It also delivers their events. */
   readonly log: Log
   readonly survey: Survey
+  /** Undefined unless the agent is a controller. */
+  readonly groupOf: GroupOf | undefined
   readonly sources: readonly OpenSource[]
   /** The state of an earlier run. Undefined without a state file. */
   readonly state: State | undefined
@@ -69,7 +79,8 @@ export interface ResourceOptions {
   /** Whether a source lists the node, or listed it before. */
   isMember: (node: NodeName) => boolean
   /** The last plan. */
-  plan: () => AgentPlan | undefined
+  plan: () => Plan | undefined
+  snapshot: () => Snapshot
 }
 
 const CLOSE_TIMEOUT_MS = 5_000
@@ -81,7 +92,7 @@ export async function openResources(
   options: ResourceOptions,
 ): Promise<AgentResources> {
   const { clock = systemClock, loadSource: load, openSocket } = seams
-  const { role, signal, events, wake, isMember, plan } = options
+  const { role, signal, events, wake, isMember, plan, snapshot } = options
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
@@ -157,25 +168,8 @@ export async function openResources(
     groupOf,
     connections,
     dialler,
-    readiness: createReadiness({
-      topologies: config.topologies,
-      clock,
-      connections,
-      isController: role.kind === 'cluster',
-      dialler,
-      emit,
-    }),
-    survey: createSurvey({
-      driver,
-      left: () => Object.keys(connections.last()?.leaveNotices ?? {}),
-      groupOf,
-      topologies: fullMeshes(config.topologies),
-      clock,
-      signal,
-      log,
-      plan,
-      links: connections.links,
-    }),
+    readiness: createReadiness({ snapshot, clock, emit }),
+    survey: createSurvey({ driver, groupOf, topologies: fullMeshes(config.topologies), clock, signal, log, snapshot }),
     sources,
     state:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),

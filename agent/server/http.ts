@@ -11,13 +11,15 @@ import { joinMessages } from '../../core/common/excerpt.ts'
 import { isLoopback, isNodeName } from '../../core/model/node-name.ts'
 import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { METRICS_TYPE } from '../../runtime/exposition.ts'
-import { describeMetrics, type HealthView } from '../status/metrics.ts'
+import { describeMetrics } from '../status/metrics.ts'
+import type { StatusView } from '../status/view.ts'
+import { describeCause, type Snapshot } from '../state/snapshot.ts'
 import { whyOutside } from '../status/node-readiness.ts'
 import { reportsOf } from './reports.ts'
 
 /** What {@link serveHealth} shows, and to whom. */
 export interface HealthOptions {
-  view: HealthView
+  view: StatusView
   signal: AbortSignal
   /** A caller that sends it as a bearer token may read everything, from any address. */
   token?: string | undefined
@@ -38,7 +40,7 @@ export async function serveHealth(
   const { host, port } = addressIn(listen)
   const publicRoutes: Record<string, () => AgentResponse> = {
     '/healthz': () => json(200, { status: 'ok' }),
-    '/readyz': () => readiness(view),
+    '/readyz': () => readiness(view.snapshot()),
     '/readyz/sources': () => sourceReadiness(view),
     '/metrics': () => ({ status: 200, type: METRICS_TYPE, body: describeMetrics(view) }),
   }
@@ -132,15 +134,14 @@ function bind(server: Server, listen: string): Promise<void> {
   })
 }
 
-function readiness(view: HealthView): AgentResponse {
-  const missing = view.missing()
-  if (missing.length === 0) return json(200, { status: 'ready' })
-  const summary = view.isController ? 'The cluster is not formed.' : 'This node is not ready.'
-  return problem(503, 'not_ready', joinMessages([summary, ...missing]), { missing })
+function readiness({ ready, causes, role }: Snapshot): AgentResponse {
+  if (ready.status === 'true') return json(200, { status: 'ready' })
+  const missing = causes.map(describeCause)
+  return problem(503, 'not_ready', joinMessages([role.words.notReady, ...missing]), { missing })
 }
 
-function sourceReadiness(view: HealthView): AgentResponse {
-  if (view.hasListed?.()) return json(200, { status: 'ready' })
+function sourceReadiness(view: StatusView): AgentResponse {
+  if (view.hasListed()) return json(200, { status: 'ready' })
   return problem(
     503,
     'not_ready',
@@ -151,7 +152,7 @@ function sourceReadiness(view: HealthView): AgentResponse {
 /** The readiness of one node, whose name may be URL-encoded. The message of an error can name other nodes, so only some callers get it. */
 async function readinessOf(
   path: string,
-  { view, mayRead }: { view: HealthView; mayRead: boolean },
+  { view, mayRead }: { view: StatusView; mayRead: boolean },
 ): Promise<AgentResponse | undefined> {
   const node = decoded(path)
   if (node === undefined || !isNodeName(node)) return undefined

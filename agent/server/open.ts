@@ -6,11 +6,11 @@ import { describeError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Events } from '../loop/events.ts'
 import type { serveControl } from './control-socket.ts'
-import type { HealthView } from '../status/metrics.ts'
+import type { StatusView } from '../status/view.ts'
 
 /** What the servers show, and until when. */
 export interface AgentServerOptions {
-  readonly view: HealthView
+  readonly view: StatusView
   readonly signal: AbortSignal
   readonly log: Log
   readonly emit: Events['emit']

@@ -1,8 +1,8 @@
 import { describeError } from '../../core/common/error.ts'
 import { type AgentResponse, json, problem } from './respond.ts'
 import type { RecentEvent } from '../loop/events.ts'
-import { STILL_LISTING } from '../loop/readiness.ts'
-import type { HealthView } from '../status/metrics.ts'
+import type { Snapshot } from '../state/snapshot.ts'
+import type { StatusView } from '../status/view.ts'
 import { statusOf } from '../status/status.ts'
 
 /** Handles a GET for one report of the agent. */
@@ -15,28 +15,26 @@ export type ReportHandler = (query: URLSearchParams) => AgentResponse | Promise<
  * - /v1/mesh: the connections of all members, at most a minute old. `fresh` asks the members now.
  * - /v1/events: each event from now on as a line of JSON, until the caller closes the connection.
  */
-export function reportsOf(view: HealthView): Readonly<Record<string, ReportHandler>> {
+export function reportsOf(view: StatusView): Readonly<Record<string, ReportHandler>> {
   return {
-    '/v1/status': () => json(200, statusOf(view)),
-    '/v1/plan': () => planOf(view),
+    '/v1/status': () => json(200, statusOf(view.snapshot(), view.events.recent())),
+    '/v1/plan': () => planOf(view.snapshot()),
     '/v1/mesh': (query) => meshOf(view, query.has('fresh')),
     '/v1/events': () => ({ status: 200, type: 'application/x-ndjson', body: '', rest: linesOf(view.events.stream()) }),
   }
 }
 
-function planOf(view: HealthView): AgentResponse {
-  const plan = view.plan()
-  const error = view.lastError()
+function planOf({ plan, error, links, causes }: Snapshot): AgentResponse {
   if (plan === undefined) {
-    const why = error?.message ?? STILL_LISTING
+    const why = (error ?? causes[0])?.message
     return problem(503, 'no_plan_yet', `There is no plan yet. ${why}`, error && { error })
   }
   // The state is long, and only the next plan needs it.
   const { state: _state, ...shown } = plan
-  return json(200, { ...(error && { error }), links: [...view.links()].sort(), ...shown })
+  return json(200, { ...(error && { error }), links: [...links].sort(), ...shown })
 }
 
-async function meshOf(view: HealthView, fresh: boolean): Promise<AgentResponse> {
+async function meshOf(view: StatusView, fresh: boolean): Promise<AgentResponse> {
   try {
     return json(200, await view.survey.report({ fresh }))
   } catch (error) {

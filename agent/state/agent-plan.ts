@@ -36,18 +36,24 @@ export interface AgentPlan extends Omit<Plan, 'connect' | 'hold'> {
   paused?: true
 }
 
-/** Adds the last dial error of each node to its step. */
-export function withFailures(plan: AgentPlan, failures: ReadonlyMap<NodeName, DialFailure> | undefined): AgentPlan {
+/** Adds what became of a plan's steps: a peer whose dial failed has the error, and a disputed disconnect is a hold until its next attempt. */
+export function withOutcomes(
+  plan: Plan,
+  failures: ReadonlyMap<NodeName, { readonly error: DialFailure }> = new Map(),
+  disputes: ReadonlyMap<NodeName, number> = new Map(),
+): AgentPlan {
   function explain<Step extends { node: NodeName }>(step: Step): Step & { lastError?: DialFailure } {
-    const lastError = failures?.get(step.node)
-    return lastError === undefined ? step : { ...step, lastError }
+    const failure = failures.get(step.node)
+    return failure === undefined ? step : { ...step, lastError: failure.error }
   }
-  return { ...plan, connect: plan.connect.map(explain), hold: plan.hold.map(explain) }
-}
-
-/** The last dial error of each node in a plan. */
-export function failuresIn({ connect, hold }: Pick<AgentPlan, 'connect' | 'hold'>): Map<NodeName, DialFailure> {
-  return new Map(
-    [...connect, ...hold].flatMap(({ node, lastError }) => (lastError ? [[node, lastError] as const] : [])),
-  )
+  const disputed = plan.disconnect.flatMap(({ node }) => {
+    const until = disputes.get(node)
+    return until === undefined ? [] : [{ node, reason: 'disputed' as const, until }]
+  })
+  return {
+    ...plan,
+    connect: plan.connect.map(explain),
+    disconnect: plan.disconnect.filter(({ node }) => !disputes.has(node)),
+    hold: [...plan.hold.map(explain), ...disputed],
+  }
 }

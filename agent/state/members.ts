@@ -1,16 +1,48 @@
+// What the state of a plan says about a node: whether it is listed, a member, or on its way out. snapshot.ts has the definitions that also need the
+// connections.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { State } from '../../core/plan/state.ts'
+import { isKnown, knownNodes, ownEntry, type State, type TopologyState } from '../../core/plan/state.ts'
 
-/** The nodes in the last response of a source, without those that are leaving. */
+/** The **listed** nodes: those in the last response of a source, which no source of the same topology reports as leaving. */
 export function listedNodes(state: State): Set<NodeName> {
   const listed = new Set<NodeName>()
   for (const topology of Object.values(state.topologies)) {
-    const sources = Object.values(topology.sources)
-    const isLeaving = (node: NodeName) => sources.some(({ leavingClocks }) => Object.hasOwn(leavingClocks, node))
-    for (const source of sources) for (const node of source.listed) if (!isLeaving(node)) listed.add(node)
+    for (const source of Object.values(topology.sources)) {
+      for (const node of source.listed) if (!isLeaving(topology, node)) listed.add(node)
+    }
   }
   return listed
+}
+
+/** The **members** of one topology, or of all: the nodes that a source lists or listed, and that the plan has not forgotten. */
+export function membersOf(state: State | undefined, topology?: string): NodeName[] {
+  const { topologies = {} } = state ?? {}
+  return topology === undefined ? knownNodes(...Object.values(topologies)) : knownNodes(ownEntry(topologies, topology))
+}
+
+/** Whether a node is one of {@link membersOf}. */
+export function isMember(state: State | undefined, node: NodeName): boolean {
+  return state !== undefined && isKnown(state, node)
+}
+
+/** Whether a source reports a member as leaving, or its removal is decided. */
+export function isOnItsWayOut(topology: TopologyState, node: NodeName): boolean {
+  return isLeaving(topology, node) || topology.removed.includes(node)
+}
+
+function isLeaving({ sources }: TopologyState, node: NodeName): boolean {
+  return Object.values(sources).some(({ leavingClocks }) => Object.hasOwn(leavingClocks, node))
+}
+
+/** Whether a source listed this node itself earlier, and none does any more. */
+export function isSelfUnlisted(state: State): boolean {
+  const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
+  // A partial response, or a DNS sample, often lacks this node.
+  const areAllDropping = sources.every(
+    ({ listed, missing }) => !listed.includes(state.self) && (missing[state.self]?.misses ?? 1) > 0,
+  )
+  return isMember(state, state.self) && areAllDropping
 }
 
 /** The address of each node for which a source has one. As in the plan, the first source counts. */

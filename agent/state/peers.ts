@@ -1,9 +1,12 @@
-// Derives one state for each peer from the last plan and the connections. Metrics, `status` and the page all use it, so they agree with each other.
+// One state for each peer, from the last plan and the connections. It is what /v1/status shows, so the commands use these functions too.
+import type { HostPort } from '../../core/common/host-port.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
-import { knownNodes, type State } from '../../core/plan/state.ts'
+import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan, DialFailure } from './agent-plan.ts'
+import type { UnnamedAddress } from './facts.ts'
+import { addressesIn, membersOf } from './members.ts'
 
 /**
  * The state of a member other than this node:
@@ -47,6 +50,14 @@ export interface PeerReport {
   removal?: PendingRemoval
   /** The topologies that it belongs to. Absent if there is only one. */
   topologies?: string[]
+  /** Where it is dialled. Absent if that follows from its name. */
+  address?: Readonly<HostPort>
+}
+
+/** Everything that an agent has to connect. A snapshot is one, and so is the status of an agent of any version. */
+export interface Roster {
+  readonly peers: readonly PeerReport[]
+  readonly unnamed?: readonly UnnamedAddress[] | undefined
 }
 
 /** Why a node is being disconnected, or why its removal is on hold. `until` is in ms since the Unix epoch, and absent if it is not known. */
@@ -70,41 +81,42 @@ export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName
     const isAboutDial = reason !== 'policy' && Object.hasOwn(HELD, reason)
     if (!isAboutDial) removals.set(node, { step: 'hold', reason, ...(until !== undefined && { until }) })
   }
-  const { self, topologies } = plan.state
-  const known = new Set(knownNodes(...Object.values(topologies)))
-  known.delete(self)
+  const others = membersOf(plan.state).filter((node) => node !== plan.state.self)
   const memberships = membershipsIn(plan.state)
-  return [...known].sort().map((node) => {
-    const [removal, own] = [removals.get(node), memberships?.get(node)]
-    const about = { node, ...(own && { topologies: own }) }
+  const addresses = addressesIn(plan.state)
+  return others.sort().map((node) => {
+    const [removal, own, address] = [removals.get(node), memberships?.get(node), addresses.get(node)]
+    const about = { node, ...(own && { topologies: own }), ...(address && { address }) }
     if (links.has(node)) return { ...about, state: 'connected', ...(removal && { removal }) }
     return { ...about, state: 'leaving', ...states.get(node) }
   })
 }
 
 /** The topologies of each node. Undefined if there is only one. */
-function membershipsIn({ topologies }: State): Map<NodeName, string[]> | undefined {
-  if (Object.keys(topologies).length < 2) return undefined
+function membershipsIn(state: State): Map<NodeName, string[]> | undefined {
+  const names = Object.keys(state.topologies)
+  if (names.length < 2) return undefined
   const memberships = new Map<NodeName, string[]>()
-  for (const [name, topology] of Object.entries(topologies)) {
-    for (const node of knownNodes(topology)) memberships.set(node, [...(memberships.get(node) ?? []), name])
+  for (const name of names) {
+    for (const node of membersOf(state, name)) memberships.set(node, [...(memberships.get(node) ?? []), name])
   }
   return memberships
 }
 
-/** The peers that belong to a topology. */
-export function peersIn(topology: string, peers: readonly PeerReport[]): PeerReport[] {
-  return peers.filter(({ topologies }) => topologies?.includes(topology) ?? true)
+/** The part of a roster that belongs to one topology. Only a controller has unnamed addresses, and it has one topology. */
+export function rosterOf(topology: string, { peers, unnamed }: Roster): Roster {
+  return { peers: peers.filter(({ topologies }) => topologies?.includes(topology) ?? true), unnamed }
 }
 
-/** Whether a peer is or should be connected. One that has left should not, nor one that a partial mesh reaches through other nodes. */
-export function isExpected({ state }: PeerReport): boolean {
-  return state !== 'not_chosen' && state !== 'leaving'
+/** Whether the plan wants a connection to a peer and has none. It wants none after a leave notice, or where a partial mesh has another path. */
+export function isMissing({ state }: PeerReport): boolean {
+  return state !== 'connected' && state !== 'not_chosen' && state !== 'leaving'
 }
 
-/** Whether a peer should be connected and is not. */
-export function isMissing(peer: PeerReport): boolean {
-  return peer.state !== 'connected' && isExpected(peer)
+/** How many of a roster are connected, of how many that are or should be. Every message takes its counts from here, so they add up. */
+export function countConnected({ peers, unnamed = [] }: Roster): { connected: number; total: number } {
+  const connected = peers.filter(({ state }) => state === 'connected').length
+  return { connected, total: connected + peers.filter(isMissing).length + unnamed.length }
 }
 
 /** Whether a peer is one of two nodes that cannot connect to each other. Its last error names both. */
@@ -112,12 +124,9 @@ export function isInUnreachablePair({ lastError }: PeerReport): boolean {
   return lastError?.code === 'pair_apart'
 }
 
-/** Counts the members in the plan's state by peer state. A state without members has the count 0. */
-export function countPeers(
-  plan: AgentPlan | undefined,
-  links: ReadonlySet<NodeName>,
-): Record<PeerConnectionState, number> {
+/** Counts peers by their state. A state without peers has the count 0. */
+export function countPeers(peers: readonly PeerReport[]): Record<PeerConnectionState, number> {
   const counts = { connected: 0, dialling: 0, backoff: 0, refused: 0, queued: 0, lost: 0, leaving: 0, not_chosen: 0 }
-  for (const { state } of peersOf(plan, links)) counts[state]++
+  for (const { state } of peers) counts[state]++
   return counts
 }

@@ -6,6 +6,8 @@ export interface Role {
   readonly kind: 'node' | 'cluster'
   /** Whether the agent stays ready after it has lost its peers. A controller serves no traffic, so it always reports the current state. */
   readonly mayLatch: boolean
+  /** Whether a member that is running and not connected is a failure of this agent. A sidecar answers only for its own node. */
+  readonly answersForAll: boolean
   /** How many members must be connected for `minPeers`. That applies to each node: if each has one peer, a controller counts two nodes. */
   readonly required: (minPeers: number) => number
   readonly words: {
@@ -21,6 +23,7 @@ export interface Role {
     readonly nodedown: string
     /** What a dial waits for. */
     readonly dial: (node: string) => string
+    /** Why `rollcall once` fails when the agent is not ready. */
     readonly roundFailed: string
   }
 }
@@ -29,6 +32,7 @@ export interface Role {
 export const NODE_ROLE: Role = {
   kind: 'node',
   mayLatch: true,
+  answersForAll: false,
   required: (minPeers) => minPeers,
   words: {
     agent: 'Node',
@@ -48,6 +52,7 @@ export const NODE_ROLE: Role = {
 export const CLUSTER_ROLE: Role = {
   kind: 'cluster',
   mayLatch: false,
+  answersForAll: true,
   required: (minPeers) => minPeers + 1,
   words: {
     agent: 'Controller',
@@ -59,7 +64,7 @@ export const CLUSTER_ROLE: Role = {
     nodeup: 'node connected to all others',
     nodedown: 'node no longer connected to all others',
     dial: (node) => `${node} to join the cluster`,
-    roundFailed: 'Not all listed nodes are connected to each other',
+    roundFailed: 'The cluster is not formed',
   },
 }
 

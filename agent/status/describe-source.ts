@@ -1,5 +1,13 @@
 import type { SourceReport } from '../../core/plan/types.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
+import type { Facts } from '../state/facts.ts'
+
+/** The ids of the sources of each configured topology. */
+export function sourceIdsOf(topologies: Facts['topologies']): Record<string, string[]> {
+  return Object.fromEntries(
+    Object.entries(topologies).map(([name, { sources }]) => [name, sources.map(({ id }) => id)]),
+  )
+}
 
 /** Whether the last lookup of this run succeeded. A report from the state of an earlier run has an outcome, but no time. */
 export function isResponding({ outcome, at }: SourceReport): boolean {

@@ -1,66 +1,13 @@
-// The metrics of an agent, and the view of the agent that they are read from. Everything in this directory only reads: it turns that view into
-// metrics, status documents and sentences for the servers and the command line.
-import type { ErrorInfo } from '../../core/common/error.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
+// The metrics of an agent, for /metrics and OpenTelemetry.
 import type { SourceState } from '../../core/plan/state.ts'
 import type { HoldReason, SourceReport } from '../../core/plan/types.ts'
-import type { Log } from '../../runtime/log.ts'
-import type { UnexpectedNodes } from '../distributions/distribution.ts'
-import type { BootStats } from '../loop/boot-rules.ts'
-import type { AgentPlan, GroupReport } from '../state/agent-plan.ts'
-import type { Events } from '../loop/events.ts'
 import { type Metric, renderMetrics, type Sample } from '../../runtime/exposition.ts'
-import { countPeers, peersOf } from '../state/peers.ts'
-import type { NotReadyCause } from '../loop/readiness.ts'
-import { isResponding } from './describe-source.ts'
-import type { Survey } from '../loop/survey.ts'
 import { VERSION } from '../../runtime/version.ts'
-
-/** The values that the metrics of an agent show. */
-export interface MetricsView {
-  /** The name of this node, or of the controller. */
-  readonly self: NodeName
-  /** Whether this agent is a controller: it is not a node, and connects all nodes to each other. @default false */
-  readonly isController?: boolean
-  /** The ids of the sources of each configured topology. */
-  readonly topologies: Readonly<Record<string, readonly string[]>>
-  plan(): AgentPlan | undefined
-  links(): ReadonlySet<NodeName>
-  /** Whether the last attempt to list the connections succeeded. */
-  isUp(): boolean
-  /** How many dials have failed since the start, by error code. */
-  dialFailures(): ReadonlyMap<string, number>
-  /** The calls of booting nodes. Undefined without `boot`. */
-  bootCalls?(): BootStats | undefined
-  readonly survey: Pick<Survey, 'missingConnections'>
-  readonly events: Pick<Events, 'counts' | 'troubles' | 'recent' | 'stream'>
-}
-
-/** What a metrics exporter is given. */
-export interface ExportOptions {
-  readonly view: MetricsView
-  readonly signal: AbortSignal
-  readonly log: Log
-}
-
-/** What the HTTP endpoints show of an agent. */
-export interface HealthView extends MetricsView {
-  /** Why there is no plan, or why the last plan is out of date: the distribution does not respond, or planning fails. */
-  lastError(): ErrorInfo | undefined
-  /** Why the node is not ready, one sentence for each cause. Empty when the node is ready. */
-  missing(): string[]
-  /** The same as `missing`, as data. */
-  causes?(): NotReadyCause[]
-  /** Whether a source has listed a node since the agent started. */
-  hasListed?(): boolean
-  /** As `confirm` of the distribution. */
-  confirm?(node: NodeName): Promise<void>
-  /** As `oddNodes` of the distribution. Undefined if it does not know them. */
-  oddNodes?(): UnexpectedNodes | undefined
-  readonly survey: Survey
-  /** The current time in ms since the Unix epoch. */
-  now(): number
-}
+import type { AgentPlan, GroupReport } from '../state/agent-plan.ts'
+import { countPeers } from '../state/peers.ts'
+import type { Snapshot } from '../state/snapshot.ts'
+import { isResponding, sourceIdsOf } from './describe-source.ts'
+import type { StatusView } from './view.ts'
 
 // These limits bound the cardinality. A network outage takes all nodes away at once, and each has a series of its own.
 const MAX_OUTSIDE = 100
@@ -92,7 +39,7 @@ const DEPRECATED_NAMES: Readonly<Record<string, string>> = {
 }
 
 /** The metrics of an agent in the text format of Prometheus, some of them also under a deprecated name. */
-export function describeMetrics(view: MetricsView): string {
+export function describeMetrics(view: StatusView): string {
   const metrics = metricsOf(view)
   const deprecated = metrics.flatMap((metric) => {
     const name = DEPRECATED_NAMES[metric.name]
@@ -106,19 +53,20 @@ export function describeMetrics(view: MetricsView): string {
 /**
  * The metrics of an agent. Every gauge exists from the start, and is 0 while its value is unknown: an alert on a missing metric never fires.
  */
-export function metricsOf(view: MetricsView): Metric[] {
-  const plan = view.plan()
-  const boot = view.bootCalls?.()
-  const topologies = Object.entries(view.topologies)
-  // While the distribution does not respond, the connections of the last plan may all be gone.
-  const [current, links] = view.isUp() ? [plan, view.links()] : [undefined, new Set<NodeName>()]
-  const groups = (current?.groups ?? [])
+export function metricsOf(view: StatusView): Metric[] {
+  const snapshot = view.snapshot()
+  const { plan } = snapshot
+  const boot = view.bootCalls()
+  const topologies = Object.entries(sourceIdsOf(snapshot.topologies))
+  // While the connections are unknown, those of the last plan may all be gone.
+  const current = snapshot.connections.status === 'true' ? snapshot : undefined
+  const groups = (current?.plan?.groups ?? [])
     .toSorted((one, other) => unformedFirst(one) - unformedFirst(other))
     .slice(0, MAX_GROUPS)
 
   function perTopology(value: (report: TopologyReport) => number): Sample[] {
     return topologies.map(([topology]) => {
-      const report = current?.topologies[topology]
+      const report = current?.plan?.topologies[topology]
       return [{ topology }, report === undefined ? 0 : value(report)]
     })
   }
@@ -133,42 +81,42 @@ export function metricsOf(view: MetricsView): Metric[] {
   }
 
   const holds = { ...NO_HOLDS }
-  for (const { reason } of current?.hold ?? []) holds[reason]++
+  for (const { reason } of current?.plan?.hold ?? []) holds[reason]++
   return [
     gauge(
       'build_info',
       'Always 1. The labels are the version of rollcall and the name of the node, or of the controller.',
-      [[{ version: VERSION, node: view.self }, 1]],
+      [[{ version: VERSION, node: snapshot.self }, 1]],
     ),
     gauge(
       'distribution_up',
       '1 if the node responds to its agent, else 0. At a controller, 0 while all nodes are unresponsive at once.',
-      [[{}, Number(view.isUp())]],
+      [[{}, Number(current !== undefined)]],
     ),
     gauge(
       'links',
       'Nodes that this node is connected to, members or not. At a controller, the fully connected nodes.',
-      [[{}, links.size]],
+      [[{}, current?.links.size ?? 0]],
     ),
     gauge(
       'peers',
       'Members other than this node, by state. At a controller, all members.',
-      by('state', Object.entries(countPeers(current, links))),
+      by('state', Object.entries(countPeers(current?.peers ?? []))),
     ),
     gauge(
       'mesh_missing_connections',
       'Pairs of members that are not connected to each other, if at least one of the two could be asked. One agent in the cluster counts them once a minute; the others report 0.',
-      [[{}, view.isUp() ? view.survey.missingConnections() : 0]],
+      [[{}, current === undefined ? 0 : view.survey.missingConnections()]],
     ),
     gauge(
       'node_outside_timestamp_seconds',
       `Since when a member cannot be connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
-      view.isController ? outside(plan, view.links()) : [],
+      snapshot.role.answersForAll ? outside(snapshot) : [],
     ),
     gauge(
       'formed',
       '1 if the sources have responded and minPeers members are connected, else 0. Other members may still be missing.',
-      perTopology(({ formed }) => Number(formed)),
+      Array.from(snapshot.formed, ([topology, { status }]) => [{ topology }, Number(status === 'true')]),
     ),
     gauge(
       'group_formed',
@@ -240,10 +188,8 @@ export function metricsOf(view: MetricsView): Metric[] {
 }
 
 /** The nodes that a controller could not connect. Those that have been failing longest come first. */
-function outside(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): Sample[] {
-  const failed = peersOf(plan, links).flatMap(({ node, lastError }) =>
-    lastError === undefined ? [] : [{ node, ...lastError }],
-  )
+function outside({ outsiders }: Snapshot): Sample[] {
+  const failed = outsiders.flatMap(({ name: node, code, since }) => (since === undefined ? [] : { node, code, since }))
   const first = failed.toSorted((one, other) => one.since - other.since).slice(0, MAX_OUTSIDE)
   return first.map(({ node, code, since }) => [{ node, code }, since / 1_000])
 }

@@ -13,7 +13,8 @@ import { systemClock } from '../../runtime/clock.ts'
 import { proxyIn, proxyVariable } from '../../runtime/http/proxy.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { type ExportOptions, metricsOf } from './metrics.ts'
+import { metricsOf } from './metrics.ts'
+import type { StatusView } from './view.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 const INTERVAL_MS = 60_000
@@ -24,10 +25,14 @@ const LAST_EXPORT_MS = 2_000
  * Sends the metrics of an agent to an OpenTelemetry collector until `signal` aborts, and once more then. The standard variables say where and
  * how often: https://opentelemetry.io/docs/specs/otel/protocol/exporter/. Logs when the export starts failing and when it recovers.
  */
-export async function exportMetrics({ view, signal, log }: ExportOptions): Promise<void> {
-  const resource = resourceFromAttributes({ 'service.name': 'rollcall', 'service.instance.id': view.self }).merge(
-    detectResources({ detectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }),
-  )
+export async function exportOverOtlp(
+  view: StatusView,
+  { signal, log }: { signal: AbortSignal; log: Log },
+): Promise<void> {
+  const resource = resourceFromAttributes({
+    'service.name': 'rollcall',
+    'service.instance.id': view.snapshot().self,
+  }).merge(detectResources({ detectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }))
   const exportIntervalMillis = Number(process.env['OTEL_METRIC_EXPORT_INTERVAL']) || INTERVAL_MS
   const reader = new PeriodicExportingMetricReader({ exporter: createExporter(log), exportIntervalMillis })
   const provider = new MeterProvider({ resource, readers: [reader] })

@@ -2,12 +2,12 @@
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { isKnown, type SourceState } from '../../core/plan/state.ts'
-import type { AgentPlan, GroupReport } from '../state/agent-plan.ts'
 import type { RecentEvent } from '../loop/events.ts'
-import type { NotReadyCause } from '../loop/readiness.ts'
-import type { HealthView } from './metrics.ts'
-import { peersOf, type PeerReport } from '../state/peers.ts'
+import type { GroupReport } from '../state/agent-plan.ts'
+import type { UnnamedAddress } from '../state/facts.ts'
+import type { PeerReport } from '../state/peers.ts'
+import { type Condition, describeCause, type NotReadyCause, type Snapshot } from '../state/snapshot.ts'
+import { healthOf } from '../state/verdicts.ts'
 import { VERSION } from '../../runtime/version.ts'
 
 /** What an agent knows about itself, for `rollcall status` and for programs. All times are in ms since the Unix epoch. */
@@ -19,6 +19,8 @@ export interface AgentStatus {
   self: NodeName
   /** This agent is a controller, not a node. It connects all peers to each other, and a connected peer is connected to all others. */
   controller?: true
+  /** Whether nothing needs an operator. It decides the exit code of `rollcall status`. */
+  health: Condition
   /** Why the node or the cluster is not ready, one message for each cause. Empty when the node is ready. */
   missing: string[]
   /** The same as `missing`, with the topology that each cause is about. Absent if there is none. */
@@ -29,7 +31,9 @@ export interface AgentStatus {
   paused?: true
   /** Empty before the first plan. */
   topologies: Record<string, PlanTopologyReport>
-  peers: PeerReport[]
+  peers: readonly PeerReport[]
+  /** At a controller: listed addresses at which it could name no node. Absent if there are none. */
+  unnamed?: readonly UnnamedAddress[]
   /** At a controller: the sets of nodes that it connects to each other. Absent unless there are several. */
   groups?: readonly GroupReport[]
   /** At a controller: visible nodes in the cluster that no source lists. Absent if there are none. */
@@ -42,35 +46,27 @@ export interface AgentStatus {
   events: readonly RecentEvent[]
 }
 
-/** Collects the status of an agent. */
-export function statusOf(view: HealthView): AgentStatus {
-  const [plan, error] = [view.plan(), view.lastError()]
+/** Renders the status of an agent. */
+export function statusOf(snapshot: Snapshot, events: readonly RecentEvent[]): AgentStatus {
+  const { at, self, role, plan, error, causes, peers, unnamed, unlisted, hidden } = snapshot
   const groups = plan?.groups ?? []
-  const causes = view.causes?.() ?? []
-  const { unlisted = [], hidden = [] } = view.oddNodes?.() ?? {}
   return {
-    at: view.now(),
+    at,
     version: VERSION,
-    self: view.self,
-    ...(view.isController && { controller: true }),
-    missing: view.missing(),
+    self,
+    ...(role.kind === 'cluster' && { controller: true }),
+    health: healthOf(snapshot),
+    missing: causes.map(describeCause),
     ...(causes.length > 0 && { causes }),
     ...(error && { error }),
     ...(plan?.paused && { paused: true }),
     topologies: plan?.topologies ?? {},
-    peers: peersOf(plan, view.links()),
+    peers,
+    ...(unnamed.length > 0 && { unnamed }),
     ...(groups.length > 1 && { groups }),
     ...(unlisted.length > 0 && { unlisted }),
     ...(hidden.length > 0 && { hidden }),
-    ...(plan && isSelfUnlisted(plan) && { selfUnlisted: true }),
-    events: view.events.recent(),
+    ...(snapshot.isSelfUnlisted && { selfUnlisted: true }),
+    events,
   }
-}
-
-function isSelfUnlisted({ state, leave }: AgentPlan): boolean {
-  const sources = Object.values(state.topologies).flatMap((topology) => Object.values(topology.sources))
-  // A partial response, or a DNS sample, often lacks this node.
-  const hasDropped = (source: SourceState) =>
-    !source.listed.includes(state.self) && (source.missing[state.self]?.misses ?? 1) > 0
-  return !leave && isKnown(state, state.self) && sources.every(hasDropped)
 }

@@ -1,7 +1,7 @@
 // `rollcall agent`: runs the agent of agent/agent.ts as a process. It adds what a library must not do: V8 flags, signal handlers and a default socket.
 import { resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
-import { createAgent } from '../../agent/agent.ts'
+import { assembleAgent } from '../../agent/agent.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadAgentConfig } from '../shared/load-config.ts'
@@ -27,9 +27,9 @@ export async function agent(options: CommonOptions): Promise<number> {
   const control = findControl(config, options.config, { createsDirectory: true })
   if (control === undefined) log.warn({ type: 'control_failed' }, NO_CONTROL)
   const exports = wantsOtlp(process.env) && {
-    exportMetrics: (await import('../../agent/status/otlp.ts')).exportMetrics,
+    exportView: (await import('../../agent/status/otlp.ts')).exportOverOtlp,
   }
-  const running = createAgent({ ...config, agent: { ...config.agent, control } }, { log, ...exports })
+  const { agent: running } = assembleAgent({ ...config, agent: { ...config.agent, control } }, { log, ...exports })
   try {
     await Promise.race([running.start(), signalled])
     await signalled

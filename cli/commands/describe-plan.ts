@@ -4,7 +4,8 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import type { AgentPlan, DialFailure } from '../../agent/state/agent-plan.ts'
 import { describeTopology } from '../../agent/state/formation.ts'
-import type { PeerReport } from '../../agent/state/peers.ts'
+import type { Roster } from '../../agent/state/peers.ts'
+import type { Role } from '../../agent/state/role.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeReason, type StepReason } from '../../agent/status/plan-reasons.ts'
 import type { KnownLinks } from './known-links.ts'
@@ -13,10 +14,10 @@ import { describeOutcome } from './lookup.ts'
 /** What a plan was made from. */
 export interface PlanSummary {
   readonly self: NodeName
-  readonly isController: boolean
+  readonly role: Role
   readonly now: number
   readonly known: KnownLinks
-  readonly peers: readonly PeerReport[]
+  readonly roster: Roster
   readonly topologies: Record<string, PlanTopology>
   /** The agent's state file, if the plan continues from it. */
   readonly stateFile: string | undefined
@@ -31,12 +32,12 @@ interface Step {
 
 /** Describes a plan for a person: the connections, each topology with its sources, then a line for each step. */
 export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
-  const { self, isController, peers, known, topologies: inputs, stateFile } = summary
+  const { self, role, roster, known, topologies: inputs, stateFile } = summary
   const topologies = Object.entries(inputs).flatMap(([topology, { policy, observations }]) => {
     const formed = plan.topologies[topology]?.formed === true
     const threshold = formed || policy.minPeers === undefined ? '' : `; minPeers is ${policy.minPeers}`
     return [
-      `${topology}  ${describeTopology(topology, { formed, peers, isController })}${threshold}`,
+      `${topology}  ${describeTopology(topology, { formed, roster, role })}${threshold}`,
       ...observations.map((observation) => `  ${describeOutcome(observation)}`),
     ]
   })
@@ -65,10 +66,10 @@ function describeNote({ topology = '', source = '', node = source, message }: Pl
   return node === '' ? note : `${node}: ${note}`
 }
 
-function describeLinks({ isController, known: { links, by, unknown } }: PlanSummary, groups: number): string {
+function describeLinks({ role, known: { links, by, unknown } }: PlanSummary, groups: number): string {
   const among = groups > 1 ? ` within ${groups} groups` : ' to each other'
   const count = `${links.length} ${links.length === 1 ? 'node is' : 'nodes are'}`
-  if (by !== undefined) return `${by} that ${count} connected${isController ? among : ''}`
+  if (by !== undefined) return `${by} that ${count} connected${role.kind === 'cluster' ? among : ''}`
   if (links.length > 0) return `assuming connections to ${links.join()}`
   return `assuming no connections, because ${unknown ?? '--connected lists none'}`
 }
@@ -97,14 +98,14 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
 }
 
 /** Lists the connected nodes that the agent still considers listed, but that this lookup did not return. The list or the config has just changed. */
-function describeNewlyMissing({ disconnect, hold }: AgentPlan, { peers, topologies }: PlanSummary): string[] {
+function describeNewlyMissing({ disconnect, hold }: AgentPlan, { roster, topologies }: PlanSummary): string[] {
   const observations = Object.values(topologies).flatMap((topology) => topology.observations)
   // A partial or truncated response says nothing about the nodes that it lacks.
   if (observations.some(({ outcome, members, most }) => outcome !== 'complete' || members.length === most)) return []
   const explained = new Set(
     [...observations.flatMap(({ members = [] }) => members), ...disconnect, ...hold].map(({ node }) => node),
   )
-  return peers
+  return roster.peers
     .filter(({ node, state }) => state === 'connected' && !explained.has(node))
     .map(({ node }) => line('unlisted', `${node}  connected, but missing from this lookup`))
 }

@@ -4,11 +4,12 @@ import type { Plan, PlanTopology } from '../../core/plan/types.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { knownNodes, ownEntry, type State } from '../../core/plan/state.ts'
-import { createClusterView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
-import type { DialFailure } from '../../agent/state/agent-plan.ts'
+import type { State } from '../../core/plan/state.ts'
+import { meshesOf, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
+import type { FailedDial } from '../../agent/state/facts.ts'
+import { reachOf } from '../../agent/state/reach.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
-import { addressesIn } from '../../agent/state/members.ts'
+import { addressesIn, membersOf } from '../../agent/state/members.ts'
 import { forEachNode } from '../doctor/concurrency.ts'
 import { queryLinks } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
@@ -23,7 +24,7 @@ export interface KnownLinks {
   /** Why nobody could report them. */
   readonly unknown?: string
   /** Why a node refuses or cannot be reached. */
-  readonly failures?: ReadonlyMap<NodeName, DialFailure>
+  readonly failures?: ReadonlyMap<NodeName, FailedDial>
   /** Visible nodes in a controller's cluster that no source lists. */
   readonly unlisted?: readonly NodeName[]
   /** Whether the sources have stopped listing this node. */
@@ -67,7 +68,7 @@ function targetsOf(
   if (before?.self !== config.node) return connect
   const addresses = addressesIn(before)
   const remembered = Object.entries(topologies).flatMap(([name, topology]) =>
-    knownNodes(ownEntry(before.topologies, name))
+    membersOf(before, name)
       .map((node): DialTarget => {
         const address = addresses.get(node)
         return address === undefined ? { node } : { node, address }
@@ -107,14 +108,7 @@ async function queryCluster(
   const failures = failuresOf(errors)
   const [[, first] = []] = errors
   if (seen.length === 0) return { links: [], unknown: `no listed node could be queried: ${first?.message}`, failures }
-  const meshes = Array.from(Map.groupBy(views.keys(), configuredGroups(config)).values(), (group) => {
-    // A node that does not respond still counts as connected if all others report it. The controller counts it too.
-    return { group, mesh: [...createClusterView(seen.filter(([node]) => group.includes(node))).mesh(group)] }
-  })
-  // A single node does not count as connected, unless it is the only node of one of several groups.
-  const links = meshes.flatMap(({ group, mesh }) =>
-    mesh.length > 1 || (group.length === 1 && meshes.length > 1) ? mesh : [],
-  )
+  const links = [...meshesOf(new Map(seen), Map.groupBy(views.keys(), configuredGroups(config))).values()].flat()
   const unlisted = unlistedPeers(
     seen.map(([, view]) => view),
     (node) => views.has(node),
@@ -122,12 +116,15 @@ async function queryCluster(
   return { links, by: 'the nodes say', failures, unlisted }
 }
 
-function failuresOf(errors: readonly (readonly [NodeName, ErrorInfo | undefined])[]): Map<NodeName, DialFailure> {
+function failuresOf(errors: readonly (readonly [NodeName, ErrorInfo | undefined])[]): Map<NodeName, FailedDial> {
   const at = Date.now()
-  const failures = new Map<NodeName, DialFailure>()
+  const failures = new Map<NodeName, FailedDial>()
   for (const [node, error] of errors) {
     if (error === undefined || INCONCLUSIVE.has(error.code)) continue
-    failures.set(node, { code: error.code, message: error.message, at, attempt: 1, since: at })
+    failures.set(node, {
+      error: { code: error.code, message: error.message, at, attempt: 1, since: at },
+      reach: reachOf(error),
+    })
   }
   return failures
 }

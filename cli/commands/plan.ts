@@ -6,9 +6,9 @@ import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
-import { withFailures } from '../../agent/state/agent-plan.ts'
-import { configuredGroups, withGroups } from '../../agent/state/groups.ts'
-import { peersOf } from '../../agent/state/peers.ts'
+import { configuredGroups } from '../../agent/state/groups.ts'
+import { roleOf } from '../../agent/state/role.ts'
+import { snapshotOf } from '../../agent/state/snapshot.ts'
 import { ageState, readState, withoutDials, writeState } from '../../agent/loop/state-file.ts'
 import { queryTopologies, LISTEN_MS } from '../shared/query-sources.ts'
 import { describePlan } from './describe-plan.ts'
@@ -50,15 +50,25 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   const now = Date.now()
   const input = { self: config.node, isController: isController(config), now, links, topologies }
   const made = decide(before && ageState(before, { now, topologies }), input)
-  const grouping = { topologies: config.topologies, groupOf: configuredGroups(config), links: new Set(links) }
-  const own = withFailures(input.isController ? withGroups(made, grouping) : made, failures)
-  const { plan: decided, peers } =
-    usesHistory && agent !== undefined ? withAgentSteps(own, agent) : { plan: own, peers: peersOf(own, new Set(links)) }
+  const role = roleOf(input.isController)
+  const own = snapshotOf({
+    now,
+    self: config.node,
+    role,
+    topologies: Object.fromEntries(selected),
+    plan: made,
+    links: new Set(links),
+    failures,
+    isDryRun: true,
+    groupOf: input.isController ? configuredGroups(config) : undefined,
+  })
+  const shown = { plan: own.plan ?? made, roster: own }
+  const { plan: decided, roster } = usesHistory && agent !== undefined ? withAgentSteps(shown, agent) : shown
   if (options.state !== undefined) await writeState(options.state, decided.state)
 
   const stateFile = agentState && config.agent.state
   if (options.json) printJson(decided)
-  else printLines(describePlan(decided, { ...input, known, peers, stateFile }))
+  else printLines(describePlan(decided, { ...input, role, known, roster, stateFile }))
   const observations = Object.values(topologies).flatMap((each) => each.observations)
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
 }

@@ -1,17 +1,23 @@
 // What `rollcall plan` takes from a running agent. It uses only reports that every released agent has, so that a new version can be tried beside an
 // old agent.
 import type { NodeName } from '../../core/model/node-name.ts'
-import { type AgentPlan, failuresIn } from '../../agent/state/agent-plan.ts'
-import { type PeerReport, peersOf } from '../../agent/state/peers.ts'
+import type { AgentPlan } from '../../agent/state/agent-plan.ts'
+import { type PeerReport, peersOf, type Roster } from '../../agent/state/peers.ts'
+import { reachOf } from '../../agent/state/reach.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { type AgentLocation, readReport } from '../shared/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'
 
 /** The last plan of the running agent, and its view of each peer. */
-export interface RunningAgent {
+export interface RunningAgent extends Roster {
   readonly plan: Omit<AgentPlan, 'state'>
-  readonly peers: readonly PeerReport[]
   readonly known: KnownLinks
+}
+
+/** What `rollcall plan` prints. */
+export interface ShownPlan {
+  readonly plan: AgentPlan
+  readonly roster: Roster
 }
 
 type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { links: NodeName[] }
@@ -24,7 +30,11 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
     readReport<AgentStatus>('/v1/status', location).catch(() => undefined),
   ])
   if (plan === undefined || plan.error !== undefined) return undefined
-  const failures = failuresIn(plan)
+  const failures = new Map(
+    [...plan.connect, ...plan.hold].flatMap(({ node, lastError: error }) =>
+      error ? [[node, { error, reach: reachOf(error) }] as const] : [],
+    ),
+  )
   const unexpected = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
   return {
     plan,
@@ -37,7 +47,7 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
  * Replaces the steps for the nodes that the agent knows with the agent's own. A node that only this lookup lists keeps its step: the config may be
  * newer than the agent.
  */
-export function withAgentSteps(own: AgentPlan, agent: RunningAgent): { plan: AgentPlan; peers: PeerReport[] } {
+export function withAgentSteps({ plan: own }: ShownPlan, agent: RunningAgent): ShownPlan {
   const { plan: running, known } = agent
   const topologies = Object.keys(own.topologies)
   const isElsewhere = (peer: PeerReport) => peer.topologies?.every((name) => !topologies.includes(name)) ?? false
@@ -68,5 +78,5 @@ export function withAgentSteps(own: AgentPlan, agent: RunningAgent): { plan: Age
   const theirs = agent.peers.filter((peer) => !isElsewhere(peer))
   const counted = new Set(theirs.map(({ node }) => node))
   const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node))
-  return { plan, peers: [...theirs, ...ours] }
+  return { plan, roster: { peers: [...theirs, ...ours] } }
 }

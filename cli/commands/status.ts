@@ -2,26 +2,27 @@
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
-import type { NotReadyCause } from '../../agent/loop/readiness.ts'
+import type { NotReadyCause } from '../../agent/state/snapshot.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
 import {
   isInUnreachablePair,
-  isMissing,
+  countConnected,
   type PeerConnectionState,
   type PeerReport,
-  peersIn,
+  rosterOf,
 } from '../../agent/state/peers.ts'
 import type { GroupReport } from '../../agent/state/agent-plan.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import type { MeshReport } from '../../agent/loop/survey.ts'
+import { type Role, roleOf } from '../../agent/state/role.ts'
 import { describeMesh } from './describe-mesh.ts'
 import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { printJson, printLines } from '../shared/print.ts'
-import { readReport } from '../shared/running-agent.ts'
+import { readReport, readStatus } from '../shared/running-agent.ts'
 
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
@@ -44,10 +45,10 @@ export async function status(options: CommonOptions & { mesh?: boolean }): Promi
     else printLines(describeMesh(report))
     return report.missingConnections === 0 ? 0 : 1
   }
-  const agent = await readReport<AgentStatus>('/v1/status', location)
+  const agent = await readStatus(location)
   if (options.json) printJson(agent)
   else printLines(describeStatus(agent))
-  return agent.missing.length === 0 ? 0 : 1
+  return agent.health.status === 'true' ? 0 : 1
 }
 
 /** Describes the status of an agent for a person. */
@@ -65,17 +66,19 @@ export function describeStatus(agent: AgentStatus): string[] {
     ...(agent.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),
     ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, agent)),
     '',
-    ...describePeers(peers, { now: at, isController: agent.controller === true, groups }),
+    ...describePeers(peers, { now: at, role: roleOf(agent.controller), groups }),
     ...describeUnexpectedNodes(agent).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'recent events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
   ]
 }
 
-function describeAgent({ self, controller, version, missing, error, peers }: AgentStatus): string {
-  const state = `${missing.length === 0 ? '' : 'not '}${controller ? 'formed' : 'ready'}`
-  const connections = error === undefined ? describeConnected(peers, controller === true) : 'connections unknown'
-  return `${controller ? 'Controller' : 'Node'} ${self} (${version}): ${state}, ${connections}`
+function describeAgent(agent: AgentStatus): string {
+  const { self, version, missing, error } = agent
+  const role = roleOf(agent.controller)
+  const state = `${missing.length === 0 ? '' : 'not '}${role.words.state}`
+  const connections = error === undefined ? describeConnected(agent, role) : 'connections unknown'
+  return `${role.words.agent} ${self} (${version}): ${state}, ${connections}`
 }
 
 /** Describes an event in one line: `nodeup  b@10.0.0.2: node connected`. */
@@ -85,17 +88,17 @@ export function describeEvent({ type, topology, source, node, message }: Omit<Re
 }
 
 function describeSources(name: string, { formed, guard, sources }: PlanTopologyReport, agent: AgentStatus): string[] {
-  const { at: now, peers, causes = [] } = agent
+  const { at: now, causes = [] } = agent
   // Missing peers already explain why it is not formed. If there are none, show the cause, which may be `minPeers`.
-  const hasMissing = peersIn(name, peers).some(isMissing)
+  const { connected, total } = countConnected(rosterOf(name, agent))
   const entries = Object.entries(sources)
   const width = Math.max('guard'.length, ...entries.map(([id]) => id.length))
   const until = guard?.limited
     ? 'as long as this many are missing'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`
   return [
-    `${name}  ${describeTopology(name, { formed, peers, isController: agent.controller === true })}`,
-    ...(hasMissing ? [] : causes.flatMap(({ topology, message }) => (topology === name ? `  ${message}` : []))),
+    `${name}  ${describeTopology(name, { formed, roster: agent, role: roleOf(agent.controller) })}`,
+    ...(connected < total ? [] : causes.flatMap(({ topology, message }) => (topology === name ? `  ${message}` : []))),
     ...(guard
       ? [
           `  ${'guard'.padEnd(width)}  ${guard.absent} of ${guard.members} nodes are missing at once; mass-removal protection keeps them ${until}`,
@@ -117,7 +120,7 @@ function describeSource(report: SourceReport, now: number): string {
 /** Lists the disconnected peers first, since they are usually why the command was run. */
 function describePeers(
   peers: readonly PeerReport[],
-  { now, isController, groups }: { now: number; isController: boolean; groups: readonly GroupReport[] },
+  { now, role, groups }: { now: number; role: Role; groups: readonly GroupReport[] },
 ): string[] {
   const isSettled = ({ state, removal }: PeerReport) => state === 'connected' && removal === undefined
   const connected = peers.filter(isSettled)
@@ -130,10 +133,9 @@ function describePeers(
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const hidden = peers.length - unchosen - shown.length
   const more = unchosen === 0 ? '' : ` (partial mesh: ${unchosen} more are reached through them)`
-  const [title, none] = isController ? ['nodes', 'no node is known'] : [`peers${more}`, 'no other node is known']
   return [
     ...(groups.length > 0 ? describeGroups(groups) : []),
-    peers.length === 0 ? none : title,
+    peers.length === 0 ? `no ${role.words.peer} is known` : `${role.words.peer}s${more}`,
     ...shown.map((peer) =>
       `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeDialError(peer, now)}`.trimEnd(),
     ),

@@ -10,7 +10,8 @@ import { describeDuration } from '../../core/schema/duration.ts'
 import { requireFree } from '../../agent/server/http.ts'
 import { readState } from '../../agent/loop/state-file.ts'
 import { describeTopology } from '../../agent/state/formation.ts'
-import { isMissing, peersIn } from '../../agent/state/peers.ts'
+import { countConnected, rosterOf } from '../../agent/state/peers.ts'
+import { roleOf } from '../../agent/state/role.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
@@ -40,10 +41,9 @@ export async function checkAgent(
     lacksControl && process.platform !== 'win32'
       ? warned(noControl, 'agent_without_control')
       : passed(`the agent (${version}) is running`),
-    ...missing.map((sentence) => {
-      const what = isController(config) ? 'The cluster is not formed' : 'This node is not ready'
-      return failed(new RollcallError('not_ready', `${what}: ${sentence}`))
-    }),
+    ...missing.map((cause) =>
+      failed(new RollcallError('not_ready', `${roleOf(running.controller).words.notReady}: ${cause}`)),
+    ),
     ...describeCluster(running),
     ...(paused ? [warned('The agent is paused, so no connections change. Run rollcall resume.', 'paused')] : []),
     ...stateFile,
@@ -56,8 +56,9 @@ function describeCluster(running: AgentStatus): CheckResult[] {
   if (error !== undefined) return []
   const formed = Object.entries(topologies).flatMap(([topology, report]) => {
     if (!report.formed) return []
-    const message = `${topology} is ${describeTopology(topology, { formed: true, peers, isController: running.controller === true })}`
-    return peersIn(topology, peers).some(isMissing) ? warned(message, 'not_connected') : passed(message)
+    const message = `${topology} is ${describeTopology(topology, { formed: true, roster: running, role: roleOf(running.controller) })}`
+    const { connected, total } = countConnected(rosterOf(topology, running))
+    return connected < total ? warned(message, 'not_connected') : passed(message)
   })
   const removals = peers.flatMap((peer) => {
     const removal = describeRemoval(peer, at)

@@ -13,11 +13,10 @@ import { describeSources, querySourcesForCheck, planFromScratch } from './source
 import { describeStart, type StartHelp } from './start-help.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
-import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
-import { readReport } from '../shared/running-agent.ts'
+import { readStatus } from '../shared/running-agent.ts'
 
 /** The results of one group of checks. */
 interface CheckGroup {
@@ -62,7 +61,7 @@ export async function* runChecks(
   onProgress('querying the agent')
   const location = { config, file: options.config }
   let cause: unknown
-  const running = await readReport<AgentStatus>('/v1/status', location).catch((error: unknown) => {
+  const running = await readStatus(location).catch((error: unknown) => {
     cause = error
     return undefined
   })

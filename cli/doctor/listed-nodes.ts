@@ -5,7 +5,7 @@ import { AnyCodeError, describeError, RollcallError } from '../../core/common/er
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
-import { createClusterView, type LinkView, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
+import { meshesOf, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
@@ -86,9 +86,10 @@ export async function checkListedNodes(
     hidden: seen.flatMap(({ node, isHidden }) => (isHidden ? [node] : [])),
   })
   const boots = seen.flatMap(({ node, boot }) => (boot === undefined ? [] : [[node, boot] as const]))
-  const meshes = [...Map.groupBy(seen, ({ node }) => groupOf(node))].flatMap(([group, own]) =>
-    describeMesh(own, groups.size > 1 ? `${group}: ` : ''),
-  )
+  const meshes = [...meshesOf(new Map(seen.map((view) => [view.node, view])), groups)].flatMap(([group, mesh]) => {
+    const reachable = seen.flatMap(({ node }) => (groupOf(node) === group ? node : []))
+    return describeMesh(reachable, mesh, groups.size > 1 ? `${group}: ` : '')
+  })
   const [name] = wireNames(self, { isDefault: isDefaultName })
   return {
     results: [
@@ -120,14 +121,14 @@ function minorityNames(nodes: readonly NodeName[]): { isLong: boolean; names: re
 }
 
 /** Says which of the reachable nodes are connected to each other, and what an agent would do. */
-function describeMesh(seen: readonly (LinkView & { node: NodeName })[], prefix: string): CheckResult[] {
-  if (seen.length < 2) return []
-  const mesh = [...createClusterView(seen.map((view) => [view.node, view])).mesh()]
-  const outside = seen.flatMap(({ node }) => (mesh.includes(node) ? [] : [node]))
-  if (outside.length === 0) return [passed(`${prefix}the ${seen.length} reachable nodes are connected to each other`)]
+function describeMesh(reachable: readonly NodeName[], mesh: readonly NodeName[], prefix: string): CheckResult[] {
+  const { length } = reachable
+  if (length < 2) return []
+  const outside = reachable.filter((node) => !mesh.includes(node))
+  if (outside.length === 0) return [passed(`${prefix}the ${length} reachable nodes are connected to each other`)]
   const [found, rest] =
-    mesh.length < 2
-      ? [`None of the ${seen.length} reachable nodes is connected to all others`, 'them']
-      : [`${mesh.length} of ${seen.length} reachable nodes are connected to each other`, listNames(outside)]
+    mesh.length === 0
+      ? [`None of the ${length} reachable nodes is connected to all others`, 'them']
+      : [`${length - outside.length} of ${length} reachable nodes are connected to each other`, listNames(outside)]
   return [warned(`${prefix}${found}. Start rollcall agent to connect ${rest}.`, 'not_connected')]
 }

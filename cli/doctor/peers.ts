@@ -3,9 +3,9 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { isKnown } from '../../core/plan/state.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, nameKindMismatch } from '../../agent/distributions/erlang/diagnosis.ts'
+import { isMember } from '../../agent/state/members.ts'
 import { forEachNode } from './concurrency.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
 import { doctorIdentity, STEP_MS } from './node.ts'
@@ -19,7 +19,7 @@ export async function checkPeers(
   { links, ...context }: CheckContext & { links: readonly NodeName[] | undefined },
 ): Promise<CheckResult[]> {
   const { config } = context
-  const connected = (links ?? []).filter((node) => isKnown(state, node))
+  const connected = (links ?? []).filter((node) => isMember(state, node))
   const connectedResults = connected.map((node) => passed(`${node} is connected`))
   if (connect.length === 0 && connected.length === 0) return [passed('there is no other node to check')]
   const { distribution } = config

@@ -4,8 +4,11 @@ import { get, type IncomingMessage, type RequestOptions } from 'node:http'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { Config } from '../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { addressOf } from '../../agent/server/control-client.ts'
+import { isNot, TRUE } from '../../agent/state/snapshot.ts'
+import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from './find-control.ts'
 
 // Longer than the 10 s that the nodes have to list their connections for /v1/mesh. The other reports respond immediately.
@@ -56,6 +59,16 @@ export function isStaleSocket(error: unknown): boolean {
 export async function readReport<Report>(path: string, address: AgentLocation): Promise<Report> {
   const response = await requestReport(path, address)
   return JSON.parse(Buffer.concat(await response.toArray()).toString()) as Report
+}
+
+/** Reads the status of an agent of any version. */
+export async function readStatus(location: AgentLocation): Promise<AgentStatus> {
+  const status = await readReport<Omit<AgentStatus, 'health'> & Partial<AgentStatus>>('/v1/status', location)
+  // Agents before 0.3.0 report no health.
+  return {
+    ...status,
+    health: status.health ?? (status.missing.length === 0 ? TRUE : isNot('not_ready', joinMessages(status.missing))),
+  }
 }
 
 /** The address at which a program on this machine reaches a server that listens on `listen` (`host:port`). */

@@ -3,6 +3,7 @@ import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../agent/agent.ts'
 import { describeStatus } from '../../cli/commands/status.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
+import { CLUSTER_ROLE } from '../../agent/state/role.ts'
 import { statusOf } from '../../agent/status/status.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { configOf, createFakeLog, createFakeMesh, createFakeView, listing } from '../support/fakes.ts'
@@ -57,8 +58,8 @@ test('a controller cannot leave, and says what to do instead', async (t) => {
 })
 
 test('the status of a controller is about its cluster', () => {
-  const view = createFakeView({ self: SELF, isController: true, missing: () => ['web: 1 of 3 members'] })
-  const status = statusOf(view)
+  const view = createFakeView({ self: SELF, role: CLUSTER_ROLE })
+  const status = statusOf(view.snapshot(), [])
   assert.equal(status.controller, true)
   const peers = [
     { node: B, state: 'connected' },

@@ -7,7 +7,7 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import type { AxeResults } from 'axe-core'
 import type { Browser, Page } from 'puppeteer-core'
-import type { HealthView } from '../../agent/status/metrics.ts'
+import type { StatusView } from '../../agent/status/view.ts'
 import { serveHealth } from '../../agent/server/http.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { getRequestListener } from '@hono/node-server'
@@ -39,7 +39,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await Promise.all(servers.map((stop) => stop()))
   })
 
-  async function showAgent(view: HealthView, host = '127.0.0.1'): Promise<string> {
+  async function showAgent(view: StatusView, host = '127.0.0.1'): Promise<string> {
     const ended = new AbortController()
     servers.push(() => ended.abort())
     const { url } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: TOKEN })
@@ -175,7 +175,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   it('shows markup in names, errors and events as text, and runs none of it', async (t) => {
     const evil = '"><img src=x onerror="window.hit=1"><script>window.hit=1</script>@h'
     const view = viewOf({ count: 3, broken: true })
-    const at = view.now()
+    const at = view.now
     const report = {
       at,
       by: evil,
@@ -192,7 +192,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
       await showAgent({
         ...view,
         self: evil,
-        missing: () => [evil],
+        outFor: [evil],
         survey: { ...view.survey, report: async () => report },
         events: { ...view.events, recent: () => [{ type: 'dial_failed', node: evil, message: evil, at }] },
         plan: () => ({
@@ -210,10 +210,9 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
 
   it('refreshes itself, and keeps what the reader has opened', async (t) => {
     const view = viewOf({ count: 150 })
-    let missing: string[] = []
-    const page = await open(t, await showAgent({ ...view, missing: () => missing }))
+    const page = await open(t, await showAgent(view))
     await page.click('summary')
-    missing = ['web: no member is connected']
+    view.outFor = ['web: no member is connected']
     await page.waitForFunction('document.querySelector("main").innerText.includes("no member is connected")')
     assert.equal(await page.evaluate('document.querySelector("details").open'), true)
     assert.match(await page.title(), /^✕ /)

@@ -5,7 +5,12 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { defaultPolicy, type Policy } from '../../core/model/policy.ts'
 import type { Distribution } from '../../agent/distributions/distribution.ts'
 import { createEvents } from '../../agent/loop/events.ts'
-import type { HealthView } from '../../agent/status/metrics.ts'
+import type { AgentPlan } from '../../agent/state/agent-plan.ts'
+import type { Facts } from '../../agent/state/facts.ts'
+import { reachOf } from '../../agent/state/reach.ts'
+import { NODE_ROLE } from '../../agent/state/role.ts'
+import { snapshotOf } from '../../agent/state/snapshot.ts'
+import type { StatusView } from '../../agent/status/view.ts'
 import type { MeshReport, Survey } from '../../agent/loop/survey.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -131,20 +136,40 @@ export function createFakeSurvey(report: MeshReport): Survey {
   }
 }
 
-/** An agent as its HTTP server sees it. By default it has just started and has no problem. */
-export function createFakeView(given: Partial<HealthView> = {}): HealthView {
+/** A view whose snapshot is the real one of the facts in its fields. A test can copy it with other facts. */
+export interface FakeView extends StatusView, Omit<Facts, 'plan'> {
+  /** The errors in its steps are the failed dials. */
+  plan(): AgentPlan | undefined
+}
+
+/** The configured topologies with these sources, by topology. */
+export function topologiesOf(sources: Record<string, readonly string[]>): Facts['topologies'] {
+  const topologyOf = (ids) => ({ policy: defaultPolicy, sources: ids.map((id) => ({ id })) })
+  return Object.fromEntries(Object.entries(sources).map(([name, ids]) => [name, topologyOf(ids)]))
+}
+
+/** The view of a sidecar. By default it has no plan and no connection, and is ready as soon as it has a plan. */
+export function createFakeView(given: Partial<FakeView> = {}): FakeView {
   return {
+    now: 2_000,
     self: 'a@10.0.0.1',
-    topologies: { web: ['dns', 'ec2'] },
+    role: NODE_ROLE,
+    topologies: topologiesOf({ web: ['dns', 'ec2'] }),
     plan: () => undefined,
-    links: () => new Set(),
-    isUp: () => true,
+    links: new Set(),
+    wasFormed: new Set(['web']),
+    snapshot() {
+      const plan = this.plan()
+      const failed = [...(plan?.connect ?? []), ...(plan?.hold ?? [])].filter(({ lastError }) => lastError)
+      const failures = new Map(failed.map(({ node, lastError: error }) => [node, { error, reach: reachOf(error) }]))
+      return snapshotOf({ ...this, plan, failures })
+    },
     dialFailures: () => new Map(),
+    bootCalls: () => undefined,
+    hasListed: () => false,
+    confirm: async () => undefined,
     events: createEvents(createFakeLog),
-    lastError: () => undefined,
-    missing: () => [],
     survey: createFakeSurvey({ at: 0, by: 'a@10.0.0.1', missingConnections: 0, nodes: [] }),
-    now: () => 2_000,
     ...given,
   }
 }

@@ -1,16 +1,16 @@
 import { explainStep } from '../../agent/distributions/erlang/preflight.ts'
 import { createEvents } from '../../agent/loop/events.ts'
-import type { HealthView } from '../../agent/status/metrics.ts'
+import { CLUSTER_ROLE } from '../../agent/state/role.ts'
 import type { MeshReport, NodeReport } from '../../agent/loop/survey.ts'
 import { type Observation, up } from '../../core/model/member.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { defaultPolicy } from '../../core/model/policy.ts'
-import { createFakeLog, createFakeSurvey, createFakeView } from './fakes.ts'
+import { createFakeLog, createFakeSurvey, createFakeView, type FakeView, topologiesOf } from './fakes.ts'
 
 const NOW = 1_700_000_000_000
 
 /** An agent in a mesh of `count` nodes, as its page sees it. Broken: nodes are not connected, one refuses, one hangs, and a source fails. */
-export function viewOf({ count, broken = false }: { count: number; broken?: boolean }): HealthView {
+export function viewOf({ count, broken = false }: { count: number; broken?: boolean }): FakeView {
   const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`)
   const [self = '', ...others] = nodes
   const lost = new Set(broken ? others.filter((_, index) => index % 7 === 1) : [])
@@ -68,16 +68,14 @@ export function viewOf({ count, broken = false }: { count: number; broken?: bool
     events.emit({ type: 'dial_failed', node, ...(errors[index % 2] ?? { code: '', message: '' }) })
   }
   const survey = createFakeSurvey(reportOf(nodes, { lost, broken, at: NOW + at - 8_000 }))
-  const missing = () => (broken && count < 5 ? ['shop: 1 of 2 other members are connected, expected at least 2'] : [])
   return createFakeView({
     self,
-    topologies: { shop: ['dns', 'consul'] },
+    topologies: topologiesOf({ shop: ['dns', 'consul'] }),
     plan: () => shown,
-    links: () => links,
+    links,
     events,
     survey,
-    missing,
-    now: () => NOW + at,
+    now: NOW + at,
   })
 }
 
@@ -90,7 +88,7 @@ export function controllerOf({
   count: number
   down?: number[]
   apart?: number[]
-}): HealthView {
+}): FakeView {
   const self = 'rollcall@ops'
   const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`)
   const [dead = [], outside = []] = [down, [...down, ...apart]].map((indexes) =>
@@ -121,14 +119,13 @@ export function controllerOf({
   })
   return createFakeView({
     self,
-    isController: true,
-    topologies: { shop: ['dns'] },
+    role: CLUSTER_ROLE,
+    topologies: topologiesOf({ shop: ['dns'] }),
     plan: () => ({ ...decided, connect: [], hold }),
-    links: () => links,
+    links,
     events,
     survey: createFakeSurvey({ at: NOW, by: self, missingConnections: outside.length * links.size, nodes: rows }),
-    missing: () => (count === 0 ? ['shop: no source lists a node'] : []),
-    now: () => NOW + 2_000,
+    now: NOW + 2_000,
   })
 }
 

@@ -92,3 +92,17 @@ export function unlistedPeers(nodes: Iterable<LinkView>, isListed: (node: NodeNa
   for (const { links } of nodes) for (const [peer, type] of links) if (type === 'visible') visible.add(peer)
   return [...visible].filter((node) => !isListed(node)).sort()
 }
+
+/**
+ * The mesh of each group, as a controller would find it, for the commands that ask the nodes themselves. `groups` has the listed nodes, and `views`
+ * those that responded. Where several respond and none is connected, the mesh is empty: a controller has yet to pick the node that the others join.
+ */
+export function meshesOf(views: Views, groups: ReadonlyMap<string, readonly NodeName[]>): Map<string, NodeName[]> {
+  return new Map(
+    Array.from(groups, ([group, nodes]) => {
+      const own = [...views].filter(([node]) => nodes.includes(node))
+      const mesh = [...createClusterView(own).mesh(nodes)]
+      return [group, mesh.length === 1 && own.length > 1 ? [] : mesh]
+    }),
+  )
+}

@@ -1,4 +1,4 @@
-// The status page of an agent. It is rendered on the server (status.ts) from the same view as /v1/status. Its script only polls for the changes
+// The status page of an agent. It is rendered on the server (status.ts) from the document of /v1/status. Its script only polls for the changes
 // (changes.ts). The frame, the script and the styles are shared with the discovery function, in runtime/page.
 import { setTimeout } from 'node:timers/promises'
 import { describeError } from '../../../core/common/error.ts'
@@ -6,8 +6,10 @@ import { ASSETS } from '../../../runtime/page/assets.ts'
 import { html } from '../../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../../runtime/page/page.ts'
 import { type AgentResponse, json } from '../respond.ts'
-import type { HealthView } from '../../status/metrics.ts'
+import type { StatusView } from '../../status/view.ts'
 import type { MeshReport, Survey } from '../../loop/survey.ts'
+import { sourceIdsOf } from '../../status/describe-source.ts'
+import { statusOf } from '../../status/status.ts'
 import { createHistory } from './changes.ts'
 import { drawMesh } from './mesh.ts'
 import { renderStatus } from './status.ts'
@@ -27,7 +29,7 @@ const history = createHistory()
  */
 export async function servePage(
   path: string,
-  view: HealthView,
+  view: StatusView,
   reader: PageReader,
   query: URLSearchParams = new URLSearchParams(),
 ): Promise<AgentResponse | undefined> {
@@ -35,12 +37,18 @@ export async function servePage(
   if (asset !== undefined) return { status: 200, ...asset, headers: { 'X-Content-Type-Options': 'nosniff' } }
   if (path !== '/') return undefined
   if (reader === 'admitted') {
-    const report = view.plan()?.leave
+    const report = view.snapshot().plan?.leave
       ? 'This node is out of the cluster, so it cannot ask the members.'
       : await meshOf(view.survey)
     const mesh = typeof report === 'string' ? report : drawMesh(report)
-    const content = renderStatus({ view, mesh, search: query.get('q') ?? '', now: view.now() })
-    const page = pageResponse(200, `${view.missing().length === 0 ? '' : '✕ '}${view.self}`, content)
+    const snapshot = view.snapshot()
+    const status = statusOf(snapshot, view.events.recent())
+    const content = renderStatus(status, {
+      sources: sourceIdsOf(snapshot.topologies),
+      mesh,
+      search: query.get('q') ?? '',
+    })
+    const page = pageResponse(200, `${status.health.status === 'true' ? '' : '✕ '}${status.self}`, content)
     const base = query.get('have')
     if (base === null) return page
     const { version, changes } = history(page.body, base)

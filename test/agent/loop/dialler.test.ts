@@ -65,6 +65,6 @@ test('a dial that succeeded without a connection counts as one failure, however 
   await clock.advance(1)
   const waiting = { ...planOf(clock.now()), hold: [{ node: B, reason: 'backoff' as const }] }
   for (let plans = 0; plans < 3; plans++) dialler.apply(waiting, new Set())
-  const { code, attempt } = dialler.failures().get(B) ?? {}
+  const { code, attempt } = dialler.failures().get(B)?.error ?? {}
   assert.deepEqual([code, attempt], ['connection_lost', 1])
 })

@@ -6,7 +6,7 @@ import { createManualClock } from '../../support/manual-clock.ts'
 
 const DEAD = 'dead@h'
 const MEMBERS = ['a@h', 'b@h', 'c@h', 'd@h', 'e@h', 'f@h', 'g@h', DEAD]
-const FAILURE = { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }
+const FAILURE = { error: { code: 'connect_refused', message: '', at: 0, attempt: 1, since: 0 }, reach: 'refuses' }
 
 /** Starts the protocol at a node whose dials of `others` fail. If there is a relay, each of them replies with the members that it cannot reach. */
 async function watch(

@@ -8,7 +8,7 @@ import { up } from '../../../core/model/member.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import type { PlanTopology } from '../../../core/plan/types.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
-import { complete, createFakeLog, createFakeMesh } from '../../support/fakes.ts'
+import { complete, createFakeLog, createFakeMesh, createFakeView } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const [A, B, C, D, SHELL] = ['a@h', 'b@h', 'c@h', 'd@h', 'shell@h'] as const
@@ -50,15 +50,14 @@ function setUp(
     },
   }
   const { signal } = ended
+  const facts = { self, role: roleOf(isController), plan: () => decided, links: mesh.links }
   const survey = createSurvey({
     driver: driverOf(distribution, roleOf(isController)),
-    left: () => [],
     topologies: Object.keys(topologies),
     clock,
     signal,
     log: createFakeLog(),
-    plan: () => decided,
-    links: () => mesh.links,
+    snapshot: () => createFakeView({ ...facts, now: clock.now() }).snapshot(),
   })
   return { survey, clock, asked, away, mesh }
 }
@@ -171,7 +170,6 @@ test('a report with a missing connection is only good for 10 s', async (t) => {
 test('without a way to ask other nodes there is an error, and no report', async () => {
   const { signal } = new AbortController()
   const distribution = createFakeMesh(A)
-  const plan = () => undefined
   const clock = createManualClock()
   const survey = createSurvey({
     driver: driverOf(distribution, NODE_ROLE),
@@ -179,20 +177,19 @@ test('without a way to ask other nodes there is an error, and no report', async 
     clock,
     signal,
     log: createFakeLog(),
-    plan,
-    links: () => distribution.links,
+    snapshot: () => createFakeView().snapshot(),
   })
   await assert.rejects(survey.report(), { code: 'survey_unsupported' })
   assert.equal(survey.last(), undefined)
   assert.equal(survey.missingConnections(), 0)
 })
 
-test('only a controller makes a new report as soon as its mesh has lost a node', async (t) => {
+test('an agent makes a new report as soon as it has lost a member', async (t) => {
   for (const isController of [true, false]) {
     const { survey, mesh } = setUp(t, { self: 'z@h', isController, views: { [A]: [B], [B]: [A] } })
     const first = await survey.report()
     assert.equal(await survey.report(), first)
     mesh.links.delete(B)
-    assert.equal((await survey.report()) !== first, isController)
+    assert.notEqual(await survey.report(), first)
   }
 })

@@ -4,13 +4,13 @@ import { request } from 'node:http'
 import { connect } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { type TestContext, test } from 'node:test'
-import type { HealthView } from '../../../agent/status/metrics.ts'
+import { CLUSTER_ROLE } from '../../../agent/state/role.ts'
 import { serveHealth } from '../../../agent/server/http.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { type Plan } from '../../../core/plan/types.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
-import { complete, createFakeSurvey, createFakeView } from '../../support/fakes.ts'
+import { complete, createFakeSurvey, createFakeView, type FakeView } from '../../support/fakes.ts'
 
 const SELF = 'a@10.0.0.1'
 const TOKEN = 'the token of this test'.replaceAll(' ', '-')
@@ -24,12 +24,12 @@ function planOf(): Plan {
 
 async function setUp(
   t: TestContext,
-  { host = '127.0.0.1', token, ...given }: Partial<HealthView> & { host?: string; token?: string } = {},
+  { host = '127.0.0.1', token, ...given }: Partial<FakeView> & { host?: string; token?: string } = {},
 ) {
   const ended = new AbortController()
   t.after(() => ended.abort())
   const known = planOf()
-  const view = createFakeView({ plan: () => known, links: () => new Set([D, B]), ...given })
+  const view = createFakeView({ plan: () => known, links: new Set([D, B]), ...given })
   const { url, closed } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token })
   return { url, closed, ended }
 }
@@ -65,7 +65,7 @@ function ask(
 }
 
 test('healthz is 200 while the process runs', async (t) => {
-  const { url } = await setUp(t, { plan: () => undefined, missing: () => ['topology: web'] })
+  const { url } = await setUp(t, { plan: () => undefined })
   assert.deepEqual(await ask(`${url}/healthz`), { status: 200, type: 'application/json', body: '{"status":"ok"}' })
 })
 
@@ -75,7 +75,7 @@ test('readyz is 200 when nothing is missing', async (t) => {
 })
 
 test('readyz is 503 and says what is missing', async (t) => {
-  const { url } = await setUp(t, { missing: () => ['topology: web', 'topology: jobs'] })
+  const { url } = await setUp(t, { outFor: ['topology: web', 'topology: jobs'] })
   const { status, type, body } = await ask(`${url}/readyz`)
   assert.equal(status, 503)
   assert.equal(type, 'application/problem+json')
@@ -97,7 +97,7 @@ test('readyz with a node says whether it is in the cluster, and if not, why', as
     { node: C, reason: 'backoff' as const, lastError },
     { node: D, reason: 'leaving' as const },
   ]
-  const { url } = await setUp(t, { isController: true, plan: () => ({ ...known, connect: [], hold }) })
+  const { url } = await setUp(t, { role: CLUSTER_ROLE, plan: () => ({ ...known, connect: [], hold }) })
   async function readiness(path: string, origin?: string) {
     const { status, body } = await ask(`${url}/readyz/${path}`, { ...(origin && { origin }) })
     const { code, detail } = JSON.parse(body)
@@ -117,7 +117,7 @@ test('readyz with a node says whether it is in the cluster, and if not, why', as
 })
 
 test('at a sidecar, readyz with the name of its node is the readiness of that node', async (t) => {
-  const { url } = await setUp(t, { missing: () => ['web: 0 of 2'] })
+  const { url } = await setUp(t, { outFor: ['web: 0 of 2'] })
   assert.match((await ask(`${url}/readyz/${SELF}`)).body, /"status":503,"code":"not_ready",.*web: 0 of 2/)
   assert.equal((await ask(`${url}/readyz/${B}`)).status, 200)
   const leaving = { ...planOf(), disconnect: [{ node: B, reason: 'leaving' as const }] }
@@ -128,6 +128,12 @@ test('at a sidecar, readyz with the name of its node is the readiness of that no
   assert.match((await ask(`${gone.url}/readyz/${C}`)).body, /"code":"leaving"/)
   const young = await setUp(t, { plan: () => undefined })
   assert.match((await ask(`${young.url}/readyz/${B}`)).body, /"code":"no_plan_yet"/)
+})
+
+test('while the node does not respond, no peer is ready, whatever the last list says', async (t) => {
+  const { url } = await setUp(t, { linksError: { code: 'not_registered', message: 'The node is down.' } })
+  const { status, body } = await ask(`${url}/readyz/${B}`)
+  assert.deepEqual([status, JSON.parse(body).code], [503, 'not_registered'])
 })
 
 test('/v1/plan gives the plan without its state, and the connections beside it', async (t) => {
@@ -171,7 +177,7 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
   assert.match(JSON.parse(body).detail, /not listed the connections yet/)
 
   const error = { code: 'epmd_unreachable', message: 'Cannot reach epmd at 127.0.0.1 (ECONNREFUSED).' }
-  const { url } = await setUp(t, { plan: () => undefined, lastError: () => error })
+  const { url } = await setUp(t, { plan: () => undefined, linksError: error })
   const told = JSON.parse((await ask(`${url}/v1/plan`)).body)
   assert.deepEqual([told.code, told.error], ['no_plan_yet', error])
   assert.ok(told.detail.includes(error.message), told.detail)
@@ -179,7 +185,7 @@ test('before the first plan /v1/plan says why there is none', async (t) => {
 
 test('an outdated plan says why it is outdated', async (t) => {
   const error = { code: 'closed', message: 'The node closed the connection.' }
-  const { url } = await setUp(t, { lastError: () => error })
+  const { url } = await setUp(t, { linksError: error })
   const { status, body } = await ask(`${url}/v1/plan`)
   assert.deepEqual([status, JSON.parse(body).error], [200, error])
 })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { servePage } from '../../../agent/server/page/route.ts'
+import { CLUSTER_ROLE } from '../../../agent/state/role.ts'
 import { createHistory, type PageChanges } from '../../../agent/server/page/changes.ts'
 import { controllerOf, viewOf } from '../../support/page-views.ts'
 
@@ -36,7 +37,7 @@ test('the page of an agent tells whether its node is in the cluster, and which p
 
 test('the page of a controller is about the cluster, with each node once', async () => {
   const view = viewOf({ count: 5, broken: true })
-  const page = await read({ ...view, self: 'rollcall@ops', isController: true })
+  const page = await read({ ...view, self: 'rollcall@ops', role: CLUSTER_ROLE })
   for (const part of [
     'The cluster is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (cookie_rejected).',
     'Nodes connected</dt>',
@@ -44,12 +45,12 @@ test('the page of a controller is about the cluster, with each node once', async
   ])
     assert.ok(page.includes(part), part)
   assert.doesNotMatch(page, /This node|Peers/)
-  const unformed = await read({ ...view, isController: true, missing: () => ['shop: 1 of 5 members are connected'] })
+  const unformed = await read({ ...view, role: CLUSTER_ROLE, outFor: ['shop: 1 of 5 members are connected'] })
   assert.match(unformed, /The cluster is not formed\./)
 })
 
 test('the page does not count connections while the node does not respond', async () => {
-  const page = await read({ ...viewOf({ count: 5 }), isUp: () => false, missing: () => ['not_registered: it is down'] })
+  const page = await read({ ...viewOf({ count: 5 }), linksError: { code: 'not_registered', message: 'it is down' } })
   assert.match(page, /Peers connected<\/dt><dd class="bad">unknown/)
   assert.match(page, /last known: formed, 4 of 4 peers connected/)
 })
@@ -74,9 +75,9 @@ test('a peer that is reached through other nodes counts as no fault', async () =
   const view = viewOf({ count: 15 })
   const shown = view.plan()
   assert.ok(shown !== undefined)
-  const [near, far] = [[...view.links()].slice(0, 5), [...view.links()].slice(5)]
+  const [near, far] = [[...view.links].slice(0, 5), [...view.links].slice(5)]
   const hold = far.map((node) => ({ node, reason: 'not_chosen' as const }))
-  const body = await read({ ...view, links: () => new Set(near), plan: () => ({ ...shown, connect: [], hold }) })
+  const body = await read({ ...view, links: new Set(near), plan: () => ({ ...shown, connect: [], hold }) })
   assert.match(body, /This node is ready: 5 of 5 peers connected\./)
 })
 

@@ -7,7 +7,8 @@ import { ageState } from '../../../agent/loop/state-file.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { renderMetrics } from '../../../runtime/exposition.ts'
 import { describeMetrics, metricsOf } from '../../../agent/status/metrics.ts'
-import { countPeers } from '../../../agent/state/peers.ts'
+import { countPeers, peersOf } from '../../../agent/state/peers.ts'
+import { roleOf } from '../../../agent/state/role.ts'
 import { VERSION } from '../../../runtime/version.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { type PlanInput } from '../../../core/plan/types.ts'
@@ -32,7 +33,7 @@ function valuesOf(text: string, name: string): string[] {
 }
 
 test('every gauge exists before the first plan, with 0 for each configured topology and source', () => {
-  const text = describeMetrics(createFakeView({ isUp: () => false }))
+  const text = describeMetrics(createFakeView({ links: undefined }))
   const each = ['dns', 'ec2'].map((source) => `{topology="web",source="${source}"} 0`)
   for (const name of ['up', 'doubted', 'members', 'asked_timestamp_seconds', 'answered_timestamp_seconds']) {
     assert.deepEqual([name, valuesOf(text, `source_${name}`)], [name, each])
@@ -52,7 +53,7 @@ test('every gauge exists before the first plan, with 0 for each configured topol
 test('the metrics show the plan, its sources and the connections', () => {
   const decided = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C])]))
   const dialFailures = () => new Map([['cookie_rejected', 3]])
-  const text = describeMetrics(createFakeView({ plan: () => decided, links: () => new Set([B, D]), dialFailures }))
+  const text = describeMetrics(createFakeView({ plan: () => decided, links: new Set([B, D]), dialFailures }))
   assert.deepEqual(valuesOf(text, 'links'), [' 2'])
   assert.deepEqual(valuesOf(text, 'distribution_up'), [' 1'])
   assert.deepEqual(valuesOf(text, 'dial_failures_total'), ['{code="cookie_rejected"} 3'])
@@ -82,7 +83,7 @@ test('a controller has a metric for each listed node that it could not connect, 
       const lastError = { code: 'not_registered', message: '', at: 2_000, attempt: 3, since }
       return failed.includes(dial.node) ? { ...dial, lastError } : dial
     })
-    const view = { isController, plan: () => ({ ...decided, connect }), links: () => new Set([B]) }
+    const view = { role: roleOf(isController), plan: () => ({ ...decided, connect }), links: new Set([B]) }
     return valuesOf(describeMetrics(createFakeView(view)), 'node_outside_timestamp_seconds')
   }
   const [first, second] = [`{node="${C}",code="not_registered"} 0.5`, `{node="${D}",code="not_registered"} 1.5`]
@@ -134,7 +135,9 @@ test('after a restart a source is not up before its first lookup, and keeps the 
 test('while the node does not respond, no metric claims that it is connected', () => {
   const decided = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B]), complete('ec2', 1_000, [B])]))
   const valuesWith = (isUp: boolean) => {
-    const text = describeMetrics(createFakeView({ plan: () => decided, links: () => new Set([B]), isUp: () => isUp }))
+    const text = describeMetrics(
+      createFakeView({ plan: () => decided, links: new Set([B]), linksError: isUp ? undefined : failed.error }),
+    )
     return ['formed', 'links', 'peers', 'source_up'].map((name) => valuesOf(text, name)[0]?.at(-1)).join()
   }
   assert.deepEqual([valuesWith(true), valuesWith(false)], ['1,1,1,1', '0,0,0,1'])
@@ -155,7 +158,7 @@ test('mesh_missing_connections is what the survey found', () => {
 test('each member except this node has one state', () => {
   const policy = { dialsPerRound: 2 }
   const decided: AgentPlan = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C, D, E])], policy))
-  const first = countPeers(decided, new Set([B, 'stranger@h']))
+  const first = countPeers(peersOf(decided, new Set([B, 'stranger@h'])))
   assert.deepEqual(first, {
     connected: 1,
     dialling: 2,
@@ -169,10 +172,10 @@ test('each member except this node has one state', () => {
   const [one, ...others] = decided.connect
   assert.ok(one !== undefined)
   const lastError = { code: 'not_allowed', message: '', at: 1, attempt: 1, since: 0 }
-  const refused = countPeers({ ...decided, connect: [{ ...one, lastError }, ...others] }, new Set([B]))
+  const refused = countPeers(peersOf({ ...decided, connect: [{ ...one, lastError }, ...others] }, new Set([B])))
   assert.deepEqual(refused, { ...first, dialling: 1, refused: 1 })
   const leaving = plan(decided.state, { ...inputOf([]), leaving: true })
-  assert.deepEqual(countPeers(leaving, new Set([B])), { ...first, dialling: 0, queued: 0, leaving: 3 })
+  assert.deepEqual(countPeers(peersOf(leaving, new Set([B]))), { ...first, dialling: 0, queued: 0, leaving: 3 })
 })
 
 test('rollcall_trouble counts a problem from its event to the event that ends it, once for each source', () => {

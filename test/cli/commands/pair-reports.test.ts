@@ -10,7 +10,7 @@ import { createFakeLog } from '../../support/fakes.ts'
 const view = controllerOf({ count: 30, down: Array.from({ length: 20 }, (_, index) => index + 1), apart: [29] })
 
 test('status names a pair that cannot connect, however many other peers are missing', () => {
-  assert.match(describeStatus({ ...statusOf(view), events: [] }).join(), /0\.39 and shop@10\.0\.0\.10 cannot connect/)
+  assert.match(describeStatus(statusOf(view.snapshot(), [])).join(), /0\.39 and shop@10\.0\.0\.10 cannot connect/)
 })
 
 test('doctor names a pair that the agent knows, also if it cannot reach the peer itself', async () => {
@@ -23,7 +23,7 @@ test('doctor names a pair that the agent knows, also if it cannot reach the peer
   const place = { file: 'test', env: {} }
   const config = { ...parseConfig(raw, place), node: self }
   const lastError = { code: 'pair_apart', message: `${self} and ${node}`, at: 0, attempt: 1, since: 0 }
-  const running = { ...statusOf(view), peers: [{ node, state: 'backoff' as const, lastError }] }
+  const running = { ...statusOf(view.snapshot(), []), peers: [{ node, state: 'backoff' as const, lastError }] }
   const { state } = view.plan() ?? assert.fail()
   const [result] = await checkPeers(
     { connect: [{ node, attempt: 1, reason: 'new' }], state },

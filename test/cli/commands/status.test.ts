@@ -108,15 +108,16 @@ test('a person sees the peers without a connection first, and how long ago every
 
 test('the status says why the plan is out of date', () => {
   const lastError = { code: 'plan_failed', message: 'No plan.' }
-  const shown = (given: typeof lastError | undefined) => statusOf({ ...viewOf({ count: 3 }), lastError: () => given })
+  const shown = (given: typeof lastError | undefined) =>
+    statusOf({ ...viewOf({ count: 3 }), planError: given }.snapshot(), [])
   assert.deepEqual(shown(lastError).error, lastError)
   assert.ok(!('error' in shown(undefined)))
 })
 
 test('a topology named like an error code does not hide that error, and old connections are not counted', () => {
   const error = { code: 'timeout', message: 'the node hangs' }
-  const view = { ...viewOf({ count: 3 }), lastError: () => error, missing: () => ['timeout: the node hangs'] }
-  const status = statusOf({ ...view, causes: () => [{ message: 'timeout: the node hangs' }] })
+  const view = { ...viewOf({ count: 3 }), linksError: error }
+  const status = statusOf(view.snapshot(), [])
   const lines = describeStatus({ ...status, topologies: { timeout: { formed: true, sources: {} } } })
   assert.match(lines.join('\n'), /^.*not ready, connections unknown\n {2}timeout: the node hangs\n\n.*last known state/)
 })
@@ -124,7 +125,7 @@ test('a topology named like an error code does not hide that error, and old conn
 test('each topology counts its own peers, and says why it is not formed if none is missing', () => {
   const topologies = { web: { formed: false, sources: {} }, jobs: { formed: false, sources: {} } }
   const lines = describeStatus({
-    ...statusOf(viewOf({ count: 1 })),
+    ...statusOf(viewOf({ count: 1 }).snapshot(), []),
     missing: ['web: expected at least 2', 'jobs: none is connected'],
     causes: [
       { topology: 'web', message: 'expected at least 2' },

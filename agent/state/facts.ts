@@ -1,0 +1,72 @@
+// The input of `snapshot`: what an agent has observed and decided, without any conclusion. A running agent collects it from its parts (run/view.ts),
+// and `plan` and `doctor` from their own queries.
+import type { ErrorInfo } from '../../core/common/error.ts'
+import type { TopologyConfig } from '../../core/config/config.ts'
+import type { Observation } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Plan } from '../../core/plan/types.ts'
+import type { DialFailure } from './agent-plan.ts'
+import type { Reach } from './reach.ts'
+import type { Role } from './role.ts'
+
+/** What is known at one moment. An absent field means that there is nothing of its kind. */
+export interface Facts {
+  /** In ms since the Unix epoch, as are all times here. */
+  readonly now: number
+  readonly self: NodeName
+  readonly role: Role
+  readonly topologies: Readonly<Record<string, Pick<TopologyConfig, 'policy' | 'sources'>>>
+  /** The last result of `plan()`, unchanged, and what it has thrown since. */
+  readonly plan: Plan | undefined
+  readonly planError?: ErrorInfo | undefined
+  readonly isPaused?: boolean
+  /** The last list of connections. Undefined before the first one. */
+  readonly links: ReadonlySet<NodeName> | undefined
+  /** Why the last attempt to list them failed, or why its result may be stale. */
+  readonly linksError?: ErrorInfo | undefined
+  /** The peers whose last dial failed. */
+  readonly failures?: ReadonlyMap<NodeName, FailedDial> | undefined
+  /** Set if no node is dialled again, as in `rollcall plan`. Each node that is not connected then counts as failing. */
+  readonly isDryRun?: boolean
+  /** When each disputed disconnect is tried again. */
+  readonly disputes?: ReadonlyMap<NodeName, number> | undefined
+  /** The topologies that have been formed since the node last started. */
+  readonly wasFormed?: ReadonlySet<string> | undefined
+  /** Why this node stays out of its cluster, one message for each peer that it cannot connect to. */
+  readonly outFor?: readonly string[] | undefined
+  /** Only at a controller. */
+  readonly groupOf?: GroupOf | undefined
+  readonly unnamed?: readonly UnnamedAddress[] | undefined
+  /** Visible nodes in the cluster that no source lists, and listed nodes that run with `-hidden`. */
+  readonly unlisted?: readonly NodeName[] | undefined
+  readonly hidden?: readonly NodeName[] | undefined
+}
+
+/** The name of a node's group. */
+export type GroupOf = (node: NodeName) => string
+
+/** The last dial of a peer, and what it shows. */
+export interface FailedDial {
+  readonly error: DialFailure
+  readonly reach: Reach
+}
+
+/**
+ * A listed address at which a controller has found no node that it could name, and why. It counts like a member that is not connected, so a verdict
+ * is the same whether or not the source has a `basename`.
+ */
+export interface UnnamedAddress extends Readonly<ErrorInfo> {
+  readonly host: string
+  readonly reach: Reach
+  /** Since when the address has been like this. */
+  readonly since: number
+}
+
+/** The observation of a controller's source that lists only addresses. */
+export type ScannedObservation = Observation & { readonly unnamed?: readonly UnnamedAddress[] }
+
+/** The unnamed addresses in the last observation of each source. Several sources can list one address. */
+export function unnamedIn(observations: Iterable<ScannedObservation>): UnnamedAddress[] {
+  const all = [...observations].flatMap(({ unnamed = [] }) => unnamed)
+  return [...new Map(all.map((address) => [address.host, address])).values()]
+}

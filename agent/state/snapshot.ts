@@ -1,0 +1,251 @@
+// The snapshot: everything that an agent says about its cluster, concluded once from its facts. `status`, the page, the readiness routes, the metrics,
+// the survey, the events, `once`, `doctor` and `plan` all render it, so they cannot disagree. This directory is pure, so reading changes nothing.
+//
+// | Term          | A node or agent is so when                                                                                      |
+// |---------------|-----------------------------------------------------------------------------------------------------------------|
+// | listed        | It is in the last response of a source, and none reports it as leaving (members.ts)                             |
+// | member        | It is or was listed, and the plan has not forgotten it (members.ts)                                             |
+// | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
+// | connected     | It is in the last list of connections. At a controller, that is the mesh of its group                           |
+// | formed        | The sources have responded and `minPeers` members are connected, in each group if there are groups              |
+// | ready         | Every topology is formed, or was and is latched, and the node has not left                                      |
+// | all connected | Every expected member is connected, and no listed address is unnamed                                            |
+//
+// Invariant: while the connections cannot be listed, the last four are `unknown`, and no reader reports `unknown` as fine. verdicts.ts has what the
+// commands and routes make of them.
+import type { ErrorInfo } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import { type AgentPlan, withOutcomes } from './agent-plan.ts'
+import type { Facts, UnnamedAddress } from './facts.ts'
+import { describeConnected, whyNotFormed } from './formation.ts'
+import { judgeGroups } from './groups.ts'
+import { isOnItsWayOut, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
+import { isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
+import type { Reach } from './reach.ts'
+import type { Role } from './role.ts'
+
+/** Whether something holds, and the cause unless it is known to. */
+export type Condition = { readonly status: 'true' } | ({ readonly status: 'false' | 'unknown' } & Readonly<ErrorInfo>)
+
+/** A member other than this node. */
+export interface MemberView extends PeerReport {
+  readonly isListed: boolean
+  readonly isExpected: boolean
+  readonly connected: Condition
+  readonly reach: Reach
+}
+
+/** An expected member that is not connected, or an unnamed address. */
+export interface Outsider extends Readonly<ErrorInfo> {
+  /** The node's name, or the address. */
+  readonly name: string
+  readonly reach: Reach
+  /** When it first failed. Absent if it has not failed yet. */
+  readonly since?: number
+}
+
+/** One reason why an agent is not ready. It has a `topology` if that topology is not formed. */
+export interface NotReadyCause {
+  readonly topology?: string
+  readonly message: string
+}
+
+/** The state of an agent at one moment. Fields other than conditions keep their last known values while `connections` is `unknown`. */
+export interface Snapshot extends Roster {
+  /** In ms since the Unix epoch. */
+  readonly at: number
+  readonly self: NodeName
+  readonly role: Role
+  readonly topologies: Facts['topologies']
+  /** Undefined before the first plan. */
+  readonly plan: AgentPlan | undefined
+  /** Why there is no plan, or why the last plan is out of date. */
+  readonly error: ErrorInfo | undefined
+  /** Whether `links` is up to date. */
+  readonly connections: Condition
+  /** The connected nodes, members or not. */
+  readonly links: ReadonlySet<NodeName>
+  /** The same members as `peers`, by name. */
+  readonly members: ReadonlyMap<NodeName, MemberView>
+  /** The expected members of each topology, with this node itself while it should be in the cluster. */
+  readonly expected: ReadonlyMap<string, ReadonlySet<NodeName>>
+  readonly unnamed: readonly UnnamedAddress[]
+  readonly outsiders: readonly Outsider[]
+  /** Nodes that an operator should know about: see {@link Facts}. */
+  readonly unlisted: readonly NodeName[]
+  readonly hidden: readonly NodeName[]
+  readonly isSelfUnlisted: boolean
+  readonly formed: ReadonlyMap<string, Condition>
+  readonly ready: Condition
+  /** Empty when `ready` holds. */
+  readonly causes: readonly NotReadyCause[]
+  readonly allConnected: Condition
+}
+
+/** The condition that holds. */
+export const TRUE: Condition = { status: 'true' }
+
+const NO_PLAN = { code: 'no_plan_yet', message: 'The agent has not listed the connections yet.' }
+const HAS_LEFT = { code: 'leaving', message: 'This node has left its cluster, or is about to.' }
+
+/** Concludes the state of an agent from its facts. */
+export function snapshotOf(facts: Facts): Snapshot {
+  const { now, self, role, topologies, links = new Set<NodeName>(), unnamed = [], unlisted = [], hidden = [] } = facts
+  const connections = unknownIf(facts.linksError ?? (facts.links === undefined ? NO_PLAN : undefined)) ?? TRUE
+  const decided = facts.plan && withOutcomes(facts.plan, facts.failures, facts.disputes)
+  const peers = peersOf(decided, links)
+  const roster = { peers, unnamed }
+  const expected = expectedMembers(peers, facts)
+  const members = viewMembers(peers, { expected, connections, facts })
+  const plan = decided && withGroups({ ...decided, ...(facts.isPaused && { paused: true }) }, members, facts)
+  const error = facts.linksError ?? facts.planError
+  // A failure to plan leaves the connections as they are, so it makes only a first plan unknown.
+  const unknown = plan === undefined ? unknownIf(error ?? NO_PLAN) : unknownIf(facts.linksError)
+  const formed = new Map(
+    Object.keys(topologies).map((name) => [name, unknown ?? judgeFormed(name, { plan, roster, facts })]),
+  )
+  const causes = unknown === undefined ? whyNotReady(formed, facts) : [describeUnknown(unknown)]
+  const outsiders = outsidersOf(members, unnamed)
+  return {
+    at: now,
+    self,
+    role,
+    topologies,
+    plan,
+    error,
+    connections,
+    links,
+    ...roster,
+    members,
+    expected,
+    outsiders,
+    unlisted,
+    hidden,
+    isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),
+    formed,
+    ready: unknown ?? (causes.length === 0 ? TRUE : isNot('not_ready', joinMessages(causes.map(describeCause)))),
+    causes,
+    allConnected: unknown ?? unknownIf(error) ?? judgeAllConnected(outsiders, { roster, facts }),
+  }
+}
+
+/** A cause as one message: `web: 0 of 2 other members are connected …`. */
+export function describeCause({ topology, message }: NotReadyCause): string {
+  return topology === undefined ? message : `${topology}: ${message}`
+}
+
+/** The condition that is known not to hold. */
+export function isNot(code: string, message: string): Condition {
+  return { status: 'false', code, message }
+}
+
+function unknownIf(error: ErrorInfo | undefined): (Condition & ErrorInfo) | undefined {
+  return error && { status: 'unknown', code: error.code, message: error.message }
+}
+
+function describeUnknown({ code, message }: ErrorInfo): NotReadyCause {
+  return { message: code === NO_PLAN.code ? message : `${code}: ${message}` }
+}
+
+function expectedMembers(peers: readonly PeerReport[], { plan, role, self }: Facts): Snapshot['expected'] {
+  if (plan === undefined) return new Map()
+  // The plan dials no node with a leave notice, and in a partial mesh only the chosen ones.
+  const wanted = new Set(peers.flatMap((peer) => (peer.state === 'connected' || isMissing(peer) ? peer.node : [])))
+  const own = role.kind === 'node' && !plan.leave ? [self] : []
+  return new Map(
+    Object.entries(plan.state.topologies).map(([name, topology]) => {
+      const candidates = [...own, ...membersOf(plan.state, name).filter((node) => wanted.has(node))]
+      return [name, new Set(candidates.filter((node) => !isOnItsWayOut(topology, node)))]
+    }),
+  )
+}
+
+function viewMembers(
+  peers: readonly PeerReport[],
+  { expected, connections, facts }: Pick<Snapshot, 'expected' | 'connections'> & { facts: Facts },
+): Snapshot['members'] {
+  const listed = facts.plan && listedNodes(facts.plan.state)
+  const expectedSets = [...expected.values()]
+  return new Map(
+    peers.map((peer) => {
+      const { node, state } = peer
+      const view: MemberView = {
+        ...peer,
+        isListed: listed?.has(node) ?? false,
+        isExpected: expectedSets.some((nodes) => nodes.has(node)),
+        connected: connections.status === 'true' ? judgeConnected(peer) : connections,
+        reach: state === 'connected' ? 'responds' : (facts.failures?.get(node)?.reach ?? 'pending'),
+      }
+      return [node, view]
+    }),
+  )
+}
+
+function judgeConnected(peer: PeerReport): Condition {
+  return peer.state === 'connected' ? TRUE : { status: 'false', ...whyNotConnected(peer) }
+}
+
+function whyNotConnected({ node, state, lastError }: PeerReport): ErrorInfo {
+  if (lastError !== undefined) return { code: lastError.code, message: lastError.message }
+  if (state === 'leaving') return { code: 'leaving', message: `${node} is leaving the cluster.` }
+  const reasons: Partial<Record<PeerReport['state'], string>> = {
+    lost: 'has lost its connection, and policy.reconnect is false',
+    not_chosen: 'needs no direct connection in this partial mesh',
+  }
+  return { code: 'not_connected', message: `${node} ${reasons[state] ?? 'is still being dialled'}.` }
+}
+
+function outsidersOf(members: Snapshot['members'], unnamed: readonly UnnamedAddress[]): Outsider[] {
+  const missing = [...members.values()].filter(({ isExpected, state }) => isExpected && state !== 'connected')
+  return [
+    ...missing.map((member): Outsider => {
+      const { node, reach, lastError } = member
+      return { name: node, reach, ...whyNotConnected(member), ...(lastError && { since: lastError.since }) }
+    }),
+    ...unnamed.map(({ host, ...address }) => ({ name: host, ...address })),
+  ]
+}
+
+/** At a controller, returns the plan with its groups and the `formed` that follows from them. */
+function withGroups(plan: AgentPlan, members: Snapshot['members'], facts: Facts): AgentPlan {
+  const { groupOf } = facts
+  const [[topology, report] = []] = Object.entries(plan.topologies)
+  if (groupOf === undefined || topology === undefined || report === undefined) return plan
+  const wanted = [...members.values()].flatMap(({ node, isExpected, isListed }) => (isExpected && isListed ? node : []))
+  const minPeers = ownEntry(facts.topologies, topology)?.policy.minPeers
+  const { groups, formed } = judgeGroups(report, { wanted, groupOf, minPeers }, facts)
+  return { ...plan, topologies: { [topology]: { ...report, formed } }, groups }
+}
+
+function judgeFormed(
+  topology: string,
+  { plan, roster, facts }: { plan: AgentPlan | undefined; roster: Roster; facts: Facts },
+): Condition {
+  const report = ownEntry(plan?.topologies ?? {}, topology) ?? { formed: false, sources: {} }
+  if (report.formed) return TRUE
+  const { role, topologies } = facts
+  const minPeers = ownEntry(topologies, topology)?.policy.minPeers
+  const state = { roster: rosterOf(topology, roster), groups: plan?.groups ?? [], role, minPeers }
+  return isNot('not_formed', whyNotFormed(report, state))
+}
+
+function whyNotReady(formed: Snapshot['formed'], facts: Facts): NotReadyCause[] {
+  const { role, topologies, plan, wasFormed, outFor = [] } = facts
+  if (outFor.length > 0) return outFor.map((message) => ({ message }))
+  if (plan?.leave) return [{ message: HAS_LEFT.message }]
+  const isLatched = (topology: string) =>
+    role.mayLatch && ownEntry(topologies, topology)?.policy.readiness === 'latched' && wasFormed?.has(topology)
+  return [...formed].flatMap(([topology, condition]) =>
+    condition.status === 'true' || isLatched(topology) ? [] : [{ topology, message: condition.message }],
+  )
+}
+
+function judgeAllConnected(
+  outsiders: readonly Outsider[],
+  { roster, facts }: { roster: Roster; facts: Facts },
+): Condition {
+  if (facts.plan?.leave) return isNot(HAS_LEFT.code, HAS_LEFT.message)
+  return outsiders.length === 0 ? TRUE : isNot('not_connected', describeConnected(roster, facts.role))
+}

@@ -1,0 +1,41 @@
+// What the commands and routes conclude from a snapshot. Each verdict is stricter than the one before it, except for stopped nodes:
+//
+// - /readyz is `ready`. It is about `minPeers` only, because one bad pod must not make the others unready.
+// - `status` and the page's headline are `healthOf`: ready, and at a controller no running node is refused.
+// - `once` is `whyRoundFailed`: at a controller, every running node is connected.
+import { joinMessages } from '../../core/common/excerpt.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { type Condition, describeCause, isNot, type Snapshot, TRUE } from './snapshot.ts'
+import { isAbsent } from './reach.ts'
+
+/** Whether nothing needs an operator: the verdict of `status` and of the page. */
+export function healthOf({ ready }: Snapshot): Condition {
+  return ready
+}
+
+/** Whether a node is in the cluster, for /readyz/NODE. A sidecar knows only whether its own node is connected to it. */
+export function readinessOfNode(snapshot: Snapshot, node: NodeName): Condition {
+  const { self, role, plan, ready, members } = snapshot
+  if (node === self && role.kind === 'node') {
+    return ready.status === 'true'
+      ? TRUE
+      : { ...ready, code: 'not_ready', message: `${node} is not ready. ${missingOf(snapshot)}` }
+  }
+  if (plan === undefined) return { status: 'unknown', code: 'no_plan_yet', message: missingOf(snapshot) }
+  const member = members.get(node)
+  if (member === undefined) return isNot('not_listed', `${node} is not listed by any source.`)
+  return member.removal?.reason === 'leaving' ? isNot('leaving', `${node} is leaving the cluster.`) : member.connected
+}
+
+/** Why a single round has failed, for `rollcall once`, Lambda and Workers. Undefined if it has not. */
+export function whyRoundFailed(snapshot: Snapshot): string | undefined {
+  const { role, ready, outsiders } = snapshot
+  if (ready.status !== 'true') return `${role.words.roundFailed}. ${missingOf(snapshot)}`
+  const running = role.answersForAll ? outsiders.filter(({ reach }) => !isAbsent(reach)) : []
+  if (running.length === 0) return undefined
+  return joinMessages(['Not all running nodes are connected to each other.', ...running.map(({ message }) => message)])
+}
+
+function missingOf({ causes }: Snapshot): string {
+  return joinMessages(causes.map(describeCause))
+}
