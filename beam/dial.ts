@@ -70,7 +70,11 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
       timeoutMs: stepTimeoutMs,
       openSocket,
     }))
-  const socket = await connectTo({ host, port }, { peer, certifiedHost: hostOf(peer) }, options)
+  const socket = await connectTo({ host, port }, { peer, certifiedHost: hostOf(peer) }, options).catch(
+    (error: unknown) => {
+      throw options.port === undefined ? markRegistered(error) : error
+    },
+  )
   const reader = createFrameReader(socket)
   try {
     options.onHandshake?.(socket)
@@ -134,6 +138,16 @@ async function connectTo(
 /** The error for a peer whose distribution port cannot be reached. */
 export function portUnreachable(peer: NodeName, port: number, cause: unknown): RollcallError {
   return failure('port_unreachable', peer, port, cause)
+}
+
+/**
+ * Notes in a `port_unreachable` error that the peer's epmd lists it. The peer is running then, which a closed or silent port alone does not show.
+ * Returns any other error unchanged.
+ */
+export function markRegistered(error: unknown): unknown {
+  if (!(error instanceof RollcallError) || error.code !== 'port_unreachable') return error
+  const message = `${error.message} Its epmd lists it, so it is running.`
+  return Object.assign(new RollcallError(error.code, message, { cause: error.cause }), { isRegistered: true })
 }
 
 function failure(code: 'port_unreachable' | 'tls_failed', peer: NodeName, port: number, cause: unknown): RollcallError {

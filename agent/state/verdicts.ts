@@ -4,13 +4,26 @@
 // - `status` and the page's headline are `healthOf`: ready, and at a controller no running node is refused.
 // - `once` is `whyRoundFailed`: at a controller, every running node is connected.
 import { joinMessages } from '../../core/common/excerpt.ts'
+import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { listWithCodes } from './formation.ts'
 import { type Condition, describeCause, isNot, type Snapshot, TRUE } from './snapshot.ts'
 import { isAbsent } from './reach.ts'
 
 /** Whether nothing needs an operator: the verdict of `status` and of the page. */
-export function healthOf({ ready }: Snapshot): Condition {
-  return ready
+export function healthOf({ role, ready, error, outsiders }: Snapshot): Condition {
+  if (ready.status !== 'true') return ready
+  if (error !== undefined)
+    return { status: 'unknown', code: error.code, message: `The plan is out of date: ${error.message}` }
+  return role.answersForAll ? judgeRefusals(outsiders.filter(({ reach }) => reach === 'refuses')) : TRUE
+}
+
+/** Holds unless there is a running node that cannot be connected: `2 running nodes refuse the connection: …`. */
+export function judgeRefusals(running: readonly { name: string; code: string }[]): Condition {
+  if (running.length === 0) return TRUE
+  const [nodes, refuse] = running.length === 1 ? ['node', 'refuses'] : ['nodes', 'refuse']
+  const what = running.every(({ code }) => needsOperator(code)) ? `${refuse} the connection` : 'cannot be connected'
+  return isNot('not_connected', `${running.length} running ${nodes} ${what}: ${listWithCodes(running)}.`)
 }
 
 /** Whether a node is in the cluster, for /readyz/NODE. A sidecar knows only whether its own node is connected to it. */

@@ -33,8 +33,8 @@ const RANKS: Partial<Record<PeerConnectionState, number>> = { refused: 1, connec
 const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
 
 /**
- * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 if this node is not ready (for a
- * controller: if the cluster is not formed), or with `mesh` if a connection is missing.
+ * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 unless the agent is healthy (see
+ * agent/state/verdicts.ts), or with `mesh` if a connection is missing.
  */
 export async function status(options: CommonOptions & { mesh?: boolean }): Promise<number> {
   const config = await loadControlConfig(options)
@@ -53,14 +53,14 @@ export async function status(options: CommonOptions & { mesh?: boolean }): Promi
 
 /** Describes the status of an agent for a person. */
 export function describeStatus(agent: AgentStatus): string[] {
-  const { at, paused, topologies, peers, groups = [], events } = agent
+  const { at, health, paused, topologies, peers, groups = [], events } = agent
   const { causes = agent.missing.map((message): NotReadyCause => ({ message })) } = agent
   const ago = (then: number) => `${describeDuration(at - then)} ago`
   return [
     describeAgent(agent),
     // The lines of a topology below say why it is not formed.
     ...causes.flatMap(({ topology, message }) => (topology === undefined ? `  ${message}` : [])),
-    ...(agent.error !== undefined && causes.length === 0 ? [`  ${agent.error.code}: ${agent.error.message}`] : []),
+    ...(health.status !== 'true' && causes.length === 0 ? [`  ${health.message}`] : []),
     ...(paused ? ['paused: no connections change until you run rollcall resume'] : []),
     '',
     ...(agent.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),

@@ -3,7 +3,7 @@ import { constants, existsSync } from 'node:fs'
 import { access, lstat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isController } from '../../core/config/config.ts'
-import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { AnyCodeError, type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
@@ -34,7 +34,7 @@ export async function checkAgent(
     const port = listen === undefined ? [] : await attempt(() => checkPort(listen))
     return [...socket, ...port, ...stateFile]
   }
-  const { version, missing, paused } = running
+  const { version, health, missing, paused } = running
   const lacksControl = control === undefined || !existsSync(control)
   const noControl = `The agent responds on ${listen}, but has no control socket here. Run this command as the agent's user, with the same --config.`
   return [
@@ -44,6 +44,9 @@ export async function checkAgent(
     ...missing.map((cause) =>
       failed(new RollcallError('not_ready', `${roleOf(running.controller).words.notReady}: ${cause}`)),
     ),
+    ...(health.status !== 'true' && missing.length === 0
+      ? [failed(new AnyCodeError(health.code, health.message))]
+      : []),
     ...describeCluster(running),
     ...(paused ? [warned('The agent is paused, so no connections change. Run rollcall resume.', 'paused')] : []),
     ...stateFile,

@@ -7,7 +7,8 @@ import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { addressOf } from '../../agent/server/control-client.ts'
-import { isNot, TRUE } from '../../agent/state/snapshot.ts'
+import { type Condition, isNot } from '../../agent/state/snapshot.ts'
+import { judgeRefusals } from '../../agent/state/verdicts.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from './find-control.ts'
 
@@ -64,11 +65,15 @@ export async function readReport<Report>(path: string, address: AgentLocation): 
 /** Reads the status of an agent of any version. */
 export async function readStatus(location: AgentLocation): Promise<AgentStatus> {
   const status = await readReport<Omit<AgentStatus, 'health'> & Partial<AgentStatus>>('/v1/status', location)
-  // Agents before 0.3.0 report no health.
-  return {
-    ...status,
-    health: status.health ?? (status.missing.length === 0 ? TRUE : isNot('not_ready', joinMessages(status.missing))),
-  }
+  return { ...status, health: status.health ?? healthOfOlder(status) }
+}
+
+/** Agents before 0.3.0 report no health, and tell only a refusal from other failures. */
+function healthOfOlder({ missing, error, controller, peers }: Omit<AgentStatus, 'health'>): Condition {
+  if (error !== undefined) return { ...error, status: 'unknown' }
+  if (missing.length > 0) return isNot('not_ready', joinMessages(missing))
+  const refused = controller ? peers.filter(({ state }) => state === 'refused') : []
+  return judgeRefusals(refused.map(({ node, lastError }) => ({ name: node, code: lastError?.code ?? '' })))
 }
 
 /** The address at which a program on this machine reaches a server that listens on `listen` (`host:port`). */

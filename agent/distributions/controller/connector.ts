@@ -7,11 +7,13 @@ import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
+import { markRegistered } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
+import { reachOf } from '../../state/reach.ts'
 import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
 import { retryAfterCollision } from './collisions.ts'
@@ -79,21 +81,24 @@ export function createConnector(
 
   async function watch(...[node, { address, ...options }]: Parameters<Connector['watch']>): Promise<WatchedNode> {
     const { host = hostOf(node), port = config.port } = address ?? {}
-    const connection = await dial(node, { host, port, signal: options.signal }).catch((error: unknown) => {
-      const { code, message } = describeError(error)
-      if (code === 'name_in_use' && !taken.has(node)) emitEvent(log, { type: 'agent_replaced', node, code }, message)
-      if (code === 'name_in_use') taken.add(node)
-      throw error
-    })
-    givenUp.delete(node)
-    taken.delete(node)
-    connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
+    const usesEpmd = (discoversNames ? config.port : port) === undefined
     const isRegistered = async () =>
-      (discoversNames ? config.port : port) === undefined &&
+      usesEpmd &&
       (await lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS }).then(
         Boolean,
         () => false,
       ))
+    const connection = await dial(node, { host, port, signal: options.signal }).catch(async (error: unknown) => {
+      const { code, message } = describeError(error)
+      if (code === 'name_in_use' && !taken.has(node)) emitEvent(log, { type: 'agent_replaced', node, code }, message)
+      if (code === 'name_in_use') taken.add(node)
+      // The port came from an earlier scan, so only epmd can tell a firewall from a host that is off.
+      const isUnexplained = code === 'port_unreachable' && port !== undefined && reachOf(error) === 'silent'
+      throw isUnexplained && (await isRegistered()) ? markRegistered(error) : error
+    })
+    givenUp.delete(node)
+    taken.delete(node)
+    connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
     const watched = await watchNode(connection, { ...options, clock, isRegistered })
     if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
     return watched

@@ -9,6 +9,7 @@ import { AnyCodeError, describeError, RollcallError } from '../../../core/common
 import { joinMessages } from '../../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import { readList } from '../../../core/model/parse-name.ts'
+import { markRegistered } from '../../../beam/dial.ts'
 import { epmdPortIn, lookUpPort } from '../../../beam/epmd/client.ts'
 import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
@@ -111,7 +112,8 @@ export function createDiagnosis(
       signal.throwIfAborted()
       // The node itself was refused before the agent, so the message names both.
       const isRefused = error instanceof RollcallError && error.code === 'not_allowed'
-      return asSeenByAgent(isRefused ? notAllowed(peer, [self, local.name]) : error)
+      if (isRefused) return asSeenByAgent(notAllowed(peer, [self, local.name]))
+      return asSeenByAgent(configuredPort === undefined ? markRegistered(error) : error)
     }
     const others = "the node's route to the peer (DNS, firewall, TLS), per-node cookies, and net_kernel:allow/1"
     const check = fault === undefined ? others : `the peer's certificate, which has ${fault}. Then check ${others}`

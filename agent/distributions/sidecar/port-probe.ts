@@ -5,7 +5,7 @@ import { connect, isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, isLoopback, type NodeName } from '../../../core/model/node-name.ts'
-import { portUnreachable } from '../../../beam/dial.ts'
+import { markRegistered, portUnreachable } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
 import { established } from '../../../beam/socket.ts'
 
@@ -44,7 +44,7 @@ export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Pr
   } catch (error) {
     signal.throwIfAborted()
     // Any other failure is quick, so the node can go ahead and dial.
-    if (isTimeout(error) && !(await hasCustomEpmd())) throw error
+    if (isTimeout(error) && !(await hasCustomEpmd())) throw port === undefined ? markRegistered(error) : error
   }
 }
 

@@ -25,6 +25,8 @@ const LABELS = {
   cluster: { peers: 'Nodes', connected: 'Nodes connected' },
 }
 
+const PAUSED = html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`
+
 /** What the status page of an agent shows besides its status. */
 export interface StatusOptions {
   /** The ids of the sources of each configured topology. */
@@ -78,18 +80,18 @@ function fact(term: string, value: string | number, isBad: boolean): Html {
 
 /** The headline of the page. */
 function describeHealth(status: AgentStatus): Html {
-  const { missing, error, paused, groups = [] } = status
+  const { health, missing, paused, groups = [] } = status
   const role = roleOf(status.controller)
   if (missing.length > 0) {
     return html`<p class="bad">${role.words.notReady}.</p><ul class="causes">${missing.map((cause) => html`<li>${cause}</li>`)}</ul>`
   }
-  if (error !== undefined) return html`<p class="bad">The plan is out of date: ${error.message}</p>`
-  if (paused) {
-    return html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`
-  }
+  if (health.status === 'unknown') return html`<p class="bad">${health.message}</p>`
   const state = groups.length > 0 ? `There are ${groups.length} groups, each a cluster of its own` : role.words.ready
+  const summary = `${state}: ${describeConnected(status, role)}.`
+  if (health.status === 'false') return html`<p class="bad">${health.message}</p><p>${summary}</p>${paused && PAUSED}`
+  if (paused) return PAUSED
   const { connected, total } = countConnected(status)
-  return html`<p class="${connected < total ? 'wait' : 'ok'}">${state}: ${describeConnected(status, role)}.</p>`
+  return html`<p class="${connected < total ? 'wait' : 'ok'}">${summary}</p>`
 }
 
 function listSources(topology: string, ids: readonly string[], status: AgentStatus): Html {
