@@ -19,7 +19,7 @@ export interface MeshReport {
   readonly by: NodeName
   /** How many pairs of members are not connected, although they share a topology. */
   readonly missingConnections: number
-  /** All members, sorted by name. */
+  /** All expected members, sorted by name. */
   readonly nodes: readonly NodeReport[]
 }
 
@@ -50,7 +50,7 @@ export interface SurveyOptions {
 export interface Survey {
   /**
    * Returns a report that is at most a minute old, or 10 s if it shows a fault, and that is newer than the last change of a member. `fresh` bypasses that cache. Concurrent callers share one report.
-   * Rejects with `survey_unsupported`, or if there is no plan yet or the node does not respond.
+   * Rejects with `survey_unsupported`, or if there is no plan yet, or the node has left or does not respond.
    */
   report(options?: { fresh?: boolean }): Promise<MeshReport>
   /** The last report. Undefined if there is none. */
@@ -99,6 +99,8 @@ export function createSurvey(options: SurveyOptions): Survey {
     if (current.plan === undefined) {
       throw new RollcallError('no_plan_yet', 'The agent has no plan yet, so it does not know the members.')
     }
+    if (current.plan.leave)
+      throw new RollcallError('leaving', 'This node is out of the cluster, so it cannot ask the members.')
     const meshes = meshesOf(current)
     const peers = [...new Set(meshes.flatMap((members) => [...members]))]
     const responses = await driver.linksOf(peers, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: childSignal })
@@ -164,20 +166,20 @@ export function createSurvey(options: SurveyOptions): Survey {
   }
 }
 
-/** Whether every member responded, and is connected to every other one that it should be connected to. */
+/** Whether there is an expected member, every one responded, and each is connected to all that it should be connected to. */
 export function isFullyConnected({ nodes, missingConnections }: MeshReport): boolean {
-  return missingConnections === 0 && nodes.every((row) => 'missing' in row)
+  return nodes.length > 0 && missingConnections === 0 && nodes.every((row) => 'missing' in row)
 }
 
 /** Identifies what the agent itself knows of the members. A report from before a change would contradict its other reports. */
-function fingerprintOf({ connections, members }: Snapshot): string {
+function fingerprintOf({ connections, plan, members }: Snapshot): string {
   const states = Array.from(members.values(), ({ node, isExpected, connected, lastError }) => [
     node,
     isExpected,
     connected.status,
     lastError?.code,
   ])
-  return JSON.stringify([connections.status, states])
+  return JSON.stringify([connections.status, plan?.leave, states])
 }
 
 /** Compares the connections that the members list with those that they should have. */

@@ -16,7 +16,7 @@ import type { GroupReport } from '../../agent/state/agent-plan.ts'
 import { describeGroup } from '../../agent/status/describe-group.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import type { MeshReport } from '../../agent/loop/survey.ts'
+import { isFullyConnected, type MeshReport } from '../../agent/loop/survey.ts'
 import { type Role, roleOf } from '../../agent/state/role.ts'
 import { describeMesh } from './describe-mesh.ts'
 import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
@@ -34,7 +34,7 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
 
 /**
  * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 unless the agent is healthy (see
- * agent/state/verdicts.ts), or with `mesh` if a connection is missing.
+ * agent/state/verdicts.ts), or with `mesh` unless every expected member responded and has all its connections.
  */
 export async function status(options: CommonOptions & { mesh?: boolean }): Promise<number> {
   const config = await loadControlConfig(options)
@@ -43,7 +43,7 @@ export async function status(options: CommonOptions & { mesh?: boolean }): Promi
     const report = await readReport<MeshReport>('/v1/mesh?fresh', location)
     if (options.json) printJson(report)
     else printLines(describeMesh(report))
-    return report.missingConnections === 0 ? 0 : 1
+    return isFullyConnected(report) ? 0 : 1
   }
   const agent = await readStatus(location)
   if (options.json) printJson(agent)

@@ -1,7 +1,8 @@
 // Which nodes a controller reports to the agent's loop as connected: those in the mesh of their group. The mesh changes from moment to moment during
 // joins and netsplits, and the loop would take each change for a lost or a new connection. So this module waits for the mesh to settle first.
-import { AnyCodeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
+import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import type { ClusterDriver } from '../driver.ts'
 import type { PeerLinks } from '../erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import type { NodeAddress } from './connector.ts'
@@ -17,8 +18,8 @@ export interface ConnectedNodes {
   readonly confirm: (node: NodeName) => Promise<void>
   /** Why the last `list` may be stale. Undefined if it is up to date. */
   readonly staleness: () => ErrorInfo | undefined
-  /** The connections that a node has reported. */
-  readonly linksOf: (node: NodeName) => PeerLinks
+  /** Asks these nodes for their connections. A node without a hidden connection, such as a JavaScript node, is asked through one of its peers. */
+  readonly linksOf: ClusterDriver['linksOf']
   /** `list` has no node of a mesh that is not known yet. Waits until that does not apply to this node. */
   readonly untilListable: (node: NodeName) => Promise<void>
 }
@@ -71,6 +72,16 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
     if (taken !== undefined) throw new AnyCodeError(taken.code, taken.message)
   }
 
+  /** The connections that a watched node has reported, once it has shown that it still responds. */
+  async function ownLinksOf(node: NodeName, timeoutMs: number): Promise<PeerLinks> {
+    const watched = views.get(node)
+    if (watched === undefined) return { code: 'not_connected', message: `The controller is not connected to ${node}.` }
+    return await watched.refresh(timeoutMs).then(
+      () => [...watched.links.keys()].filter((peer) => !haveStrayLink(views, node, peer)),
+      () => describeError(notResponding(node)),
+    )
+  }
+
   return {
     async list() {
       await (opened ??= openKnown())
@@ -108,10 +119,20 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
       return { code: 'no_node_answers', message }
     },
 
-    linksOf(node) {
-      const links = views.get(node)?.links
-      if (links === undefined) return { code: 'not_connected', message: `The controller is not connected to ${node}.` }
-      return [...links.keys()].filter((peer) => !haveStrayLink(views, node, peer))
+    async linksOf(asked, limits) {
+      const unwatched = asked.filter((node) => !views.has(node))
+      const results = new Map(
+        await Promise.all(asked.map(async (node) => [node, await ownLinksOf(node, limits.timeoutMs)] as const)),
+      )
+      const relays = asked.filter((node) => Array.isArray(results.get(node))).flatMap((node) => views.get(node) ?? [])
+      const byRelay = Map.groupBy(unwatched, (node) => relays.find(({ links }) => links.has(node)))
+      const relayed = Array.from(byRelay, async ([relay, peers]) => {
+        // If the relay fails, its peers keep the error that they could not be asked.
+        const found = await relay?.askPeers(peers, limits).catch(() => undefined)
+        for (const [peer, links] of found ?? []) results.set(peer, links)
+      })
+      await Promise.all(relayed)
+      return [...results.values()]
     },
 
     async untilListable(node) {

@@ -129,7 +129,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     canSurvey: true,
     confirm: connected.confirm,
     disconnect: removals.remove,
-    linksOf: async (asked) => asked.map(connected.linksOf),
+    linksOf: connected.linksOf,
     creationOf: (node) => views.get(node)?.creation,
     cookieLabelOf: (node) => cookies.labelOf(node),
 

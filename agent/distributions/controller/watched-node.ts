@@ -9,7 +9,7 @@ import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
-import { namesOf } from '../erlang/peer-links.ts'
+import { askForLinks, namesOf, type PeerLinks } from '../erlang/peer-links.ts'
 import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
 import { startHeartbeat } from './heartbeat.ts'
 import type { JoinView } from './plan-joins.ts'
@@ -35,6 +35,11 @@ export interface WatchedNode extends JoinView {
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
   /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within `timeoutMs`. */
   refresh(timeoutMs: number): Promise<void>
+  /** Makes the node ask these peers, to which it is connected, for their connections. */
+  askPeers(
+    peers: readonly NodeName[],
+    limits: { timeoutMs: number; signal: AbortSignal },
+  ): Promise<Map<NodeName, PeerLinks>>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
   requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */
@@ -129,6 +134,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       await leaveMesh(connection, { members, clock, signal: callSignal, syncMs })
     },
     refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
+    askPeers: (peers, limits) => askForLinks(connection, peers, limits),
     async requireResponse(callSignal) {
       // The request of net_adm:ping/1. A node whose net_kernel is blocked accepts no connection.
       const ping = tuple(atom('is_auth'), atom(connection.self.name))

@@ -15,7 +15,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { NodeDistribution } from '../distribution.ts'
-import { namesOf, notConnectedError, type PeerLinks } from '../erlang/peer-links.ts'
+import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
@@ -151,13 +151,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     // erpc would connect to a node that is not connected, so ask only the nodes in a fresh list.
     const linked = new Set(await list())
     const asked = nodes.filter((node) => linked.has(node))
-    const args = [asked.map(atom), atom('erlang'), atom('nodes'), [atom('connected')], timeoutMs]
-    const results = asked.length === 0 ? [] : await run(['erpc', 'multicall'], args, signal)
-    if (!Array.isArray(results) || results.length !== asked.length) {
-      const message = `Expected ${asked.length} results from erpc:multicall on ${self}, got ${showTerm(results)}.`
-      throw new RollcallError('list_malformed', message)
-    }
-    const byNode = new Map(asked.map((node, index) => [node, readLinks(node, results[index])]))
+    const byNode = await askForLinks(await sidecar.connection(), asked, { timeoutMs, signal })
     return nodes.map((node) => byNode.get(node) ?? notConnectedError(self, node))
   }
 
@@ -224,13 +218,4 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     life: sidecar.creation,
     close: () => sidecar.close(),
   }
-}
-
-/** Reads one result of erpc:multicall/5. */
-function readLinks(node: NodeName, result: Term | undefined): PeerLinks {
-  const [outcome, value] = isTuple(result, 2) ? result.elements : []
-  if (isAtom(outcome, 'ok')) return namesOf(value)
-  const code = isTuple(value, 2) && isAtom(value.elements[1], 'timeout') ? 'rpc_timeout' : 'rpc_failed'
-  const got = result === undefined ? 'nothing' : showTerm(result)
-  return { code, message: `Cannot list the connections of ${node}: erpc returned ${got}.` }
 }

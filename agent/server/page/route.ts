@@ -37,9 +37,7 @@ export async function servePage(
   if (asset !== undefined) return { status: 200, ...asset, headers: { 'X-Content-Type-Options': 'nosniff' } }
   if (path !== '/') return undefined
   if (reader === 'admitted') {
-    const report = view.snapshot().plan?.leave
-      ? 'This node is out of the cluster, so it cannot ask the members.'
-      : await meshOf(view.survey)
+    const report = await meshOf(view.survey)
     const mesh = typeof report === 'string' ? report : drawMesh(report)
     const snapshot = view.snapshot()
     const status = statusOf(snapshot, view.events.recent())
