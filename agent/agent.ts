@@ -158,7 +158,12 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     if (reconciler.isPaused()) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
     const opened = await open()
     wake()
-    const round = { plan: reconciler.lastPlan, deliver: inbox.deliver, nextRound: loop.nextRound }
+    const round = {
+      plan: reconciler.lastPlan,
+      unnamed: reconciler.unnamed,
+      deliver: inbox.deliver,
+      nextRound: loop.nextRound,
+    }
     return await discover(opened, { timeoutMs, clock, signal, ...round })
   }
 

@@ -2,11 +2,12 @@
 // backpressure keeps a source that floods from filling the queue.
 import type { Observation } from '../../core/model/member.ts'
 import type { OpenSource } from '../plugins/open.ts'
+import type { ScannedObservation } from '../state/facts.ts'
 
 /** An observation that waits for the next plan. */
 export interface QueuedObservation {
   readonly topology: string
-  readonly observation: Observation
+  readonly observation: ScannedObservation
   /** Lets its source continue. */
   readonly acknowledge: () => void
 }

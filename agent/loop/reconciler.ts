@@ -15,6 +15,7 @@ import type { State } from '../../core/plan/state.ts'
 import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { ConnectionReport, Driver, NodeDriver } from '../distributions/driver.ts'
+import { type ScannedObservation, type UnnamedAddress, unnamedIn } from '../state/facts.ts'
 import { isMember, membersOf } from '../state/members.ts'
 import { type AgentBootRules, createBootRules } from './boot-rules.ts'
 import type { ConnectionTracker } from './connections.ts'
@@ -70,6 +71,8 @@ export interface Reconciler {
   readonly lastPlan: () => Plan | undefined
   /** What `plan()` threw in the last round. Undefined if it succeeded. */
   planError(): ErrorInfo | undefined
+  /** The listed addresses without a member, as of the last plan. */
+  readonly unnamed: () => UnnamedAddress[]
   /** Whether every source has responded or failed at least once before the last plan. */
   hasRun(): boolean
   /** Whether a source lists the node, or listed it before. */
@@ -89,6 +92,8 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   let lastPlan: Plan | undefined
   let planError: ErrorInfo | undefined
   let isPaused = false
+  /** The last observation of each source that has unnamed addresses. Only a controller has any, and it has one topology. */
+  const scanned = new Map<string, ScannedObservation>()
   // The state of an earlier run may say that this node is leaving, but the node may have restarted since. A source must respond first.
   let hasResponse = false
   const bootRules = createBootRules(config, { state: () => state, isPaused: () => isPaused, emit, now: clock.now })
@@ -152,7 +157,12 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     if (planError !== undefined) emit({ type: 'plan_recovered', message: 'planning works again' })
     planError = undefined
     state = lastPlan.state
-    for (const { topology, observation } of queued) pending.delete(topology, observation.source)
+    for (const { topology, observation } of queued) {
+      pending.delete(topology, observation.source)
+      if (observation.unnamed !== undefined) scanned.set(observation.source, observation)
+      // A failure, such as the end of a stream, does not show that they are gone.
+      else if (observation.outcome !== 'failed' || observation.members !== undefined) scanned.delete(observation.source)
+    }
     for (const event of lastPlan.events) emit(event)
     return lastPlan
   }
@@ -180,6 +190,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     restore: (saved) => void (state = saved),
     lastPlan: () => lastPlan,
     planError: () => planError,
+    unnamed: () => unnamedIn(scanned.values()),
     isMember: (node) => isMember(state, node),
     isPaused: () => isPaused,
 

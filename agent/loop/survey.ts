@@ -6,7 +6,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { DialFailure } from '../state/agent-plan.ts'
-import type { GroupOf } from '../state/facts.ts'
+import type { GroupOf, UnnamedAddress } from '../state/facts.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 import type { Driver } from '../distributions/driver.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
@@ -21,6 +21,8 @@ export interface MeshReport {
   readonly missingConnections: number
   /** All expected members, sorted by name. */
   readonly nodes: readonly NodeReport[]
+  /** At a controller: listed addresses at which it could name no node. Absent if there are none. */
+  readonly unnamed?: readonly UnnamedAddress[]
 }
 
 /** The members that a node is not connected to, or why the node did not list its connections. `group` is set if a controller has several. */
@@ -116,6 +118,7 @@ export function createSurvey(options: SurveyOptions): Survey {
       by: self,
       missingConnections,
       nodes: isGrouped ? nodes.map((row) => ({ ...row, group: groupOf(row.node) })) : nodes,
+      ...(current.unnamed.length > 0 && { unnamed: current.unnamed }),
     }
   }
 
@@ -167,19 +170,19 @@ export function createSurvey(options: SurveyOptions): Survey {
 }
 
 /** Whether there is an expected member, every one responded, and each is connected to all that it should be connected to. */
-export function isFullyConnected({ nodes, missingConnections }: MeshReport): boolean {
-  return nodes.length > 0 && missingConnections === 0 && nodes.every((row) => 'missing' in row)
+export function isFullyConnected({ nodes, unnamed = [], missingConnections }: MeshReport): boolean {
+  return nodes.length > 0 && unnamed.length === 0 && missingConnections === 0 && nodes.every((row) => 'missing' in row)
 }
 
 /** Identifies what the agent itself knows of the members. A report from before a change would contradict its other reports. */
-function fingerprintOf({ connections, plan, members }: Snapshot): string {
+function fingerprintOf({ connections, plan, members, unnamed }: Snapshot): string {
   const states = Array.from(members.values(), ({ node, isExpected, connected, lastError }) => [
     node,
     isExpected,
     connected.status,
     lastError?.code,
   ])
-  return JSON.stringify([connections.status, plan?.leave, states])
+  return JSON.stringify([connections.status, plan?.leave, states, unnamed])
 }
 
 /** Compares the connections that the members list with those that they should have. */

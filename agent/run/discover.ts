@@ -8,9 +8,10 @@ import type { Plan } from '../../core/plan/types.ts'
 import { type Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { OpenSource } from '../plugins/open.ts'
+import type { UnnamedAddress } from '../state/facts.ts'
 import type { AgentResources } from './resources.ts'
 
-/** One failure of a round: a lookup failed, a dial failed, or the distribution could not be reached. */
+/** One failure of a round: a lookup failed, a dial failed, a listed address has no member, or the distribution could not be reached. */
 export interface AgentFailure {
   topology?: string
   source?: string
@@ -35,6 +36,7 @@ export interface DiscoverOptions {
   clock: Clock
   signal: AbortSignal
   plan: () => Plan | undefined
+  unnamed: () => readonly UnnamedAddress[]
   /** Hands an observation to the next plan, and resolves after that plan. */
   deliver: (source: OpenSource, observation: Observation) => Promise<void>
   /** Resolves at the end of the next round of the loop. */
@@ -95,6 +97,7 @@ export async function discover(
   errors.push(
     ...[...dialler.failures()].map(([node, { error }]) => ({ node, code: error.code, message: error.message })),
   )
+  errors.push(...options.unnamed().map(({ code, message }) => ({ code, message })))
   const lastError = connections.lastError()
   if (lastError !== undefined) errors.push(lastError)
   return { connected: [...connections.links()], errors }

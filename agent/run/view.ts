@@ -44,6 +44,7 @@ export function createView(
       wasFormed: readiness?.wasFormed(),
       outFor: node?.pairPartition.reasons(),
       groupOf,
+      unnamed: reconciler.unnamed(),
       unlisted: report?.unlisted,
       hidden: report?.hidden,
     }

@@ -1,7 +1,7 @@
 // One state for each peer, from the last plan and the connections. It is what /v1/status shows, so the commands use these functions too.
 import type { HostPort } from '../../core/common/host-port.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
+import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan, DialFailure } from './agent-plan.ts'
@@ -106,6 +106,11 @@ function membershipsIn(state: State): Map<NodeName, string[]> | undefined {
 /** The part of a roster that belongs to one topology. Only a controller has unnamed addresses, and it has one topology. */
 export function rosterOf(topology: string, { peers, unnamed }: Roster): Roster {
   return { peers: peers.filter(({ topologies }) => topologies?.includes(topology) ?? true), unnamed }
+}
+
+/** The peers that run at an address. */
+export function peersAt(host: string, peers: readonly PeerReport[]): PeerReport[] {
+  return peers.filter(({ node, address }) => (address?.host ?? hostOf(node)) === host)
 }
 
 /** Whether the plan wants a connection to a peer and has none. It wants none after a leave notice, or where a partial mesh has another path. */

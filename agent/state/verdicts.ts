@@ -5,7 +5,7 @@
 // - `once` is `whyRoundFailed`: at a controller, every running node is connected.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
+import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { listWithCodes } from './formation.ts'
 import { type Condition, describeCause, isNot, type Snapshot, TRUE } from './snapshot.ts'
 import { isAbsent } from './reach.ts'
@@ -36,7 +36,13 @@ export function readinessOfNode(snapshot: Snapshot, node: NodeName): Condition {
   }
   if (plan === undefined) return { status: 'unknown', code: 'no_plan_yet', message: missingOf(snapshot) }
   const member = members.get(node)
-  if (member === undefined) return isNot('not_listed', `${node} is not listed by any source.`)
+  if (member === undefined) {
+    const { code, message } = snapshot.unnamed.find(({ host }) => host === hostOf(node)) ?? {
+      code: 'not_listed',
+      message: `${node} is not listed by any source.`,
+    }
+    return isNot(code, message)
+  }
   return member.removal?.reason === 'leaving' ? isNot('leaving', `${node} is leaving the cluster.`) : member.connected
 }
 

@@ -18,16 +18,20 @@ export interface MeshFaults {
   readonly gaps: ReadonlyMap<NodeName, number>
 }
 
-/** Splits a controller's report into one for each group. Any other report is one group without a name. */
-export function splitByGroup(report: MeshReport): { group: string | undefined; report: MeshReport }[] {
-  if (report.nodes[0]?.group === undefined) return [{ group: undefined, report }]
-  return Array.from(
+/** Splits a controller's report into one for each group, and one without a name for its unnamed addresses. Any other report is one group without a name. */
+export function splitByGroup(whole: MeshReport): { group: string | undefined; report: MeshReport }[] {
+  if (whole.nodes[0]?.group === undefined) return [{ group: undefined, report: whole }]
+  const { unnamed, ...report } = whole
+  const groups = Array.from(
     Map.groupBy(report.nodes, ({ group }) => group),
     ([group, nodes]) => ({
       group,
       report: { ...report, nodes, missingConnections: countMissing(nodes) },
     }),
   )
+  return unnamed === undefined
+    ? groups
+    : [...groups, { group: undefined, report: { ...whole, nodes: [], missingConnections: 0 } }]
 }
 
 /** Finds the causes of the missing connections in the report of one group. */
@@ -55,12 +59,14 @@ export function faultsOf({ nodes, by }: MeshReport): MeshFaults {
 /** Says what is wrong with a mesh: `3 nodes do not respond. The other 47 members are connected to each other`. */
 export function summarizeMesh(report: MeshReport, { silent, refusing, alone, gaps }: MeshFaults): string {
   const { length } = report.nodes
-  if (length === 0) return 'No source lists a node'
+  const unnamed = report.unnamed?.length ?? 0
+  if (length + unnamed === 0) return 'No source lists a node'
   if (isFullyConnected(report))
     return length === 1 ? 'The mesh has one member' : `All ${length} members are connected to each other`
   const pairs = Math.ceil([...gaps.values()].reduce((sum, count) => sum + count, 0) / 2)
-  const others = `${gaps.size < length ? 'the other ' : ''}${gaps.size} members`
+  const others = `${gaps.size < length + unnamed ? 'the other ' : ''}${gaps.size} members`
   const sentences = [
+    unnamed > 0 && `${unnamed} listed ${unnamed === 1 ? 'address has' : 'addresses have'} no member`,
     refusing.size > 0 && `${refusing.size} ${refusing.size === 1 ? 'node refuses' : 'nodes refuse'} the connection`,
     silent.size > 0 && `${silent.size} ${silent.size === 1 ? 'node does' : 'nodes do'} not respond`,
     alone.size > 0 && `${alone.size} ${alone.size === 1 ? 'node is' : 'nodes are'} connected to no other`,

@@ -19,7 +19,7 @@ export function describeMesh(cluster: MeshReport): string[] {
 }
 
 function describeOneMesh(report: MeshReport): [summary: string, ...lines: string[]] {
-  const { nodes } = report
+  const { nodes, unnamed = [] } = report
   const faults = faultsOf(report)
   const lines = nodes.flatMap((row) => {
     if ('error' in row) return [`${row.node}  ${(row.lastError ?? row.error).message}`]
@@ -28,7 +28,12 @@ function describeOneMesh(report: MeshReport): [summary: string, ...lines: string
     return missing.length === 0 ? [] : [`${row.node}  is not connected to ${listSome(missing)}`]
   })
   const matrix = nodes.length === 0 || nodes.length > MAX_MATRIX_NODES ? [] : drawMatrix(report)
-  return [summarizeMesh(report, faults), ...matrix, ...lines]
+  return [
+    summarizeMesh(report, faults),
+    ...matrix,
+    ...lines,
+    ...unnamed.map(({ host, message }) => `${host}  ${message}`),
+  ]
 }
 
 /** Lists at most ten names, and says how many more there are. */

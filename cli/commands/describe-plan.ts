@@ -88,6 +88,7 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
     ...plan.connect.map((step) => describeStep('connect', step)),
     ...plan.disconnect.map((step) => describeStep('disconnect', step)),
     ...plan.hold.map((step) => describeStep('hold', step)),
+    ...(summary.roster.unnamed ?? []).map(({ host, message }) => line('unnamed', `${host}  ${message}`)),
     ...(plan.leave
       ? [line('leave', `${self}  was asked to leave, is kept out of the cluster, or is no longer listed`)]
       : []),

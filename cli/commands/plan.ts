@@ -6,6 +6,7 @@ import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
+import { unnamedIn } from '../../agent/state/facts.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { roleOf } from '../../agent/state/role.ts'
 import { snapshotOf } from '../../agent/state/snapshot.ts'
@@ -50,6 +51,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   const now = Date.now()
   const input = { self: config.node, isController: isController(config), now, links, topologies }
   const made = decide(before && ageState(before, { now, topologies }), input)
+  const observations = Object.values(topologies).flatMap((each) => each.observations)
   const role = roleOf(input.isController)
   const own = snapshotOf({
     now,
@@ -60,6 +62,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
     links: new Set(links),
     failures,
     isDryRun: true,
+    unnamed: unnamedIn(observations),
     groupOf: input.isController ? configuredGroups(config) : undefined,
   })
   const shown = { plan: own.plan ?? made, roster: own }
@@ -69,7 +72,6 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   const stateFile = agentState && config.agent.state
   if (options.json) printJson(decided)
   else printLines(describePlan(decided, { ...input, role, known, roster, stateFile }))
-  const observations = Object.values(topologies).flatMap((each) => each.observations)
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
 }
 

@@ -2,7 +2,7 @@
 // old agent.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { AgentPlan } from '../../agent/state/agent-plan.ts'
-import { type PeerReport, peersOf, type Roster } from '../../agent/state/peers.ts'
+import { type PeerReport, peersAt, peersOf, type Roster } from '../../agent/state/peers.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { type AgentLocation, readReport } from '../shared/running-agent.ts'
@@ -39,6 +39,7 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
   return {
     plan,
     peers: status?.peers ?? [],
+    unnamed: status?.unnamed,
     known: { links: plan.links, by: 'its agent says', failures, ...unexpected },
   }
 }
@@ -47,7 +48,7 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
  * Replaces the steps for the nodes that the agent knows with the agent's own. A node that only this lookup lists keeps its step: the config may be
  * newer than the agent.
  */
-export function withAgentSteps({ plan: own }: ShownPlan, agent: RunningAgent): ShownPlan {
+export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningAgent): ShownPlan {
   const { plan: running, known } = agent
   const topologies = Object.keys(own.topologies)
   const isElsewhere = (peer: PeerReport) => peer.topologies?.every((name) => !topologies.includes(name)) ?? false
@@ -78,5 +79,10 @@ export function withAgentSteps({ plan: own }: ShownPlan, agent: RunningAgent): S
   const theirs = agent.peers.filter((peer) => !isElsewhere(peer))
   const counted = new Set(theirs.map(({ node }) => node))
   const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node))
-  return { plan, roster: { peers: [...theirs, ...ours] } }
+  const peers = [...theirs, ...ours]
+  // The agent may know the node at an address where this lookup could name none.
+  const unnamed = roster.unnamed?.filter(
+    ({ host }) => peersAt(host, peers).length === 0 || agent.unnamed?.some((each) => each.host === host),
+  )
+  return { plan, roster: { peers, unnamed } }
 }

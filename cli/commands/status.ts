@@ -67,6 +67,7 @@ export function describeStatus(agent: AgentStatus): string[] {
     ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, agent)),
     '',
     ...describePeers(peers, { now: at, role: roleOf(agent.controller), groups }),
+    ...describeUnnamed(agent),
     ...describeUnexpectedNodes(agent).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'recent events']),
     ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
@@ -140,6 +141,16 @@ function describePeers(
       `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeDialError(peer, now)}`.trimEnd(),
     ),
     ...(hidden === 0 ? [] : [`  and ${hidden} more: --json lists them`]),
+  ]
+}
+
+function describeUnnamed({ unnamed = [] }: AgentStatus): string[] {
+  if (unnamed.length === 0) return []
+  const more = unnamed.length - MAX_OTHERS
+  return [
+    'addresses without a member',
+    ...unnamed.slice(0, MAX_OTHERS).map(({ host, message }) => `  ${host}  ${message}`),
+    ...(more > 0 ? [`  and ${more} more: --json lists them`] : []),
   ]
 }
 

@@ -13,6 +13,7 @@ import { describeSources, querySourcesForCheck, planFromScratch } from './source
 import { describeStart, type StartHelp } from './start-help.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
+import { unnamedIn } from '../../agent/state/facts.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -104,8 +105,9 @@ async function* runControllerChecks(
   const decided = planFromScratch(topologies, { config: context.config, links: [] })
   yield { group: 'sources', results: describeSources(topologies, decided) }
 
+  const unnamed = unnamedIn(Object.values(topologies).flatMap(({ observations }) => observations))
   onProgress(`querying ${decided.connect.length} nodes, for at most a minute`)
-  yield { group: 'nodes', ...(await checkListedNodes(decided.connect, context)) }
+  yield { group: 'nodes', ...(await checkListedNodes({ connect: decided.connect, unnamed }, context)) }
 }
 
 function describeConfig(config: Config & { node: NodeName }, file: string): CheckResult[] {

@@ -1,12 +1,14 @@
 // The `nodes` checks of doctor, for a controller: whether each listed node can be reached, and whether the nodes are connected to each other.
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { meshesOf, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
+import type { UnnamedAddress } from '../../agent/state/facts.ts'
+import { peersAt } from '../../agent/state/peers.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { checkBoot } from './boot.ts'
@@ -28,16 +30,25 @@ const UNNAMED = new Set(['epmd_unreachable', 'not_registered'])
 const UNNAMED_ADVICE = 'It may also be running without a name, as with RELEASE_DISTRIBUTION=none or iex without --name.'
 
 // Starting the node differently does not fix a firewall or a hung node.
-const SLOW = new Set(['port_unreachable', 'handshake_timeout', 'rpc_timeout'])
+const HANGING = new Set(['handshake_timeout', 'rpc_timeout'])
+const SLOW = new Set(['port_unreachable', ...HANGING])
 
 /** Checks each node that a controller connects: its epmd, its port, its cookie, and whether it is connected. */
 export async function checkListedNodes(
-  connect: Plan['connect'],
+  { connect, unnamed }: { connect: Plan['connect']; unnamed: readonly UnnamedAddress[] },
   { config, env, running, beam }: CheckContext & { readonly beam: BeamConfig },
 ): Promise<ListedNodes> {
-  if (connect.length === 0) return { results: [passed('there is no node to check')], start: undefined }
+  // The running agent may know a node that this lookup could not name, such as one with the previous cookie. It is checked by that name.
+  const knownAt = ({ host }: UnnamedAddress) =>
+    peersAt(host, running?.peers ?? []).filter(({ node }) => !connect.some((each) => each.node === node))
+  const targets = [...connect, ...unnamed.flatMap(knownAt)]
+  const nameless = unnamed
+    .filter((address) => knownAt(address).length === 0)
+    .map((address) => describeUnreachable(address.host, address))
+  if (targets.length === 0)
+    return { results: nameless.length > 0 ? nameless : [passed('there is no node to check')], start: undefined }
   const { node: self, isDefaultName = false } = config
-  const views = await viewNodes(connect, { beam, self, isDefaultName, env, checksBoot: true })
+  const views = await viewNodes(targets, { beam, self, isDefaultName, env, checksBoot: true })
   const peers = new Map(running?.peers.map((peer) => [peer.node, peer]))
   const groupOf = configuredGroups(config)
   const groups = Map.groupBy(views.keys(), groupOf)
@@ -46,7 +57,9 @@ export async function checkListedNodes(
 
   function check(node: NodeName, view: NodeView): CheckResult {
     const { state, lastError } = peers.get(node) ?? {}
-    if (state === 'connected') return passed(`${node} is connected`)
+    // The agent's connection to a node outlives a node that hangs.
+    const hangs = 'error' in view && HANGING.has(describeError(view.error).code)
+    if (state === 'connected' && running?.error === undefined && !hangs) return passed(`${node} is connected`)
     const minority = minorityByGroup.get(groupOf(node))
     if (minority?.names.includes(node)) {
       unready.push(node)
@@ -60,7 +73,7 @@ export async function checkListedNodes(
       if (code === 'name_in_use') return passed(`${node} accepts only the controller's name, which is connected`)
       if (code === 'timeout') return warned(`${node} ${message}`, code)
       if (!SLOW.has(code)) unready.push(node)
-      return failed(new AnyCodeError(code, UNNAMED.has(code) ? joinMessages([message, UNNAMED_ADVICE]) : message), node)
+      return describeUnreachable(node, { code, message })
     }
     if (running === undefined) return passed(`${accepts}: OTP ${view.release ?? 'unknown'}`)
     if (lastError === undefined) {
@@ -94,6 +107,7 @@ export async function checkListedNodes(
   return {
     results: [
       ...results,
+      ...nameless,
       ...(running === undefined ? meshes : []),
       ...odds.map(({ message, code }) => warned(message, code)),
       ...checkRings(
@@ -109,6 +123,10 @@ export async function checkListedNodes(
       isLong: minorityByGroup.get(groupOf(unready[0] ?? self))?.isLong ?? true,
     }),
   }
+}
+
+function describeUnreachable(name: string, { code, message }: ErrorInfo): CheckResult {
+  return failed(new AnyCodeError(code, UNNAMED.has(code) ? joinMessages([message, UNNAMED_ADVICE]) : message), name)
 }
 
 /** Whether most names are long, and the nodes with the other kind of name. They cannot connect to the others. */

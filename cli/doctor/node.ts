@@ -145,10 +145,10 @@ async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContex
   }
 }
 
-/** The connections as the running agent saw them last. */
+/** The connections as the running agent sees them, if it knows them. */
 function linksOf(running: CheckContext['running']): Pick<LocalNodeChecks, 'links'> {
-  const links = running?.peers.flatMap(({ node, state }) => (state === 'connected' ? [node] : []))
-  return links === undefined ? {} : { links }
+  if (running === undefined || running.error !== undefined) return {}
+  return { links: running.peers.flatMap(({ node, state }) => (state === 'connected' ? [node] : [])) }
 }
 
 /** The connections of the node, except those to its agent and to this check. */

@@ -52,7 +52,7 @@ export function summarizeGroup({ group, report, faults }: DrawnGroup): Html {
 
 /** Puts each drawing below its summary, and the age of the report below all. */
 export function describeDrawn({ report, groups }: DrawnMesh, { self, now }: { self: string; now: number }): Html {
-  if (report.nodes.length === 0)
+  if (report.nodes.length === 0 && report.unnamed === undefined)
     return html`<p class="wait">No source lists a node. <code>rollcall look</code> prints each source's response.</p>`
   return html`${groups.map(
     (each) => html`${summarizeGroup(each)}

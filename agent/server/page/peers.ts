@@ -1,6 +1,7 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
+import type { UnnamedAddress } from '../../state/facts.ts'
 import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../state/peers.ts'
 import { describeRemoval } from '../../status/plan-reasons.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
@@ -26,6 +27,14 @@ export function listPairs(peers: readonly PeerReport[], now: number): Html | und
   return html`<section data-key="pairs"><h2>Unreachable pairs</h2>
 <ul class="rows">${apart.slice(0, MAX_OPEN).map((peer) => html`<li data-key="${peer.node}"><b class="bad">${peer.node}</b>${describeAbsence(peer, now)}<p>${peer.lastError?.message}</p></li>`)}</ul>
 ${apart.length > MAX_OPEN && html`<p class="soft">${apart.length - MAX_OPEN} more: search for a name and <code>pair_apart</code>.</p>`}</section>`
+}
+
+/** Names the listed addresses without a member, each with its cause. Undefined if there is none. */
+export function listUnnamed(unnamed: readonly UnnamedAddress[] = []): Html | undefined {
+  if (unnamed.length === 0) return undefined
+  return html`<section data-key="unnamed"><h2>Addresses without a member</h2>
+<ul class="rows">${unnamed.slice(0, MAX_OPEN).map(({ host, reach, message }) => html`<li data-key="${host}"><b class="${reach === 'refuses' ? 'bad' : 'wait'}">${host}</b><p>${message}</p></li>`)}</ul>
+${unnamed.length > MAX_OPEN && html`<p class="soft">${unnamed.length - MAX_OPEN} more: <code>rollcall status --json</code> lists them.</p>`}</section>`
 }
 
 /** Names the connected peers that are missing from their sources, or reported as leaving. Undefined if there is none. */
@@ -57,7 +66,7 @@ export function listFound(
 
 /** Lists the members other than this node by their state, with the error of the last dial. */
 export function listPeers(peers: readonly PeerReport[], now: number): Html {
-  if (peers.length === 0) return html`<p class="soft">The sources list no node to connect to.</p>`
+  if (peers.length === 0) return html`<p class="soft">No node is known yet.</p>`
   return html`${GROUPS.map(([condition, kind, title]) => {
     const group = peers.filter(({ state }) => state === condition)
     if (group.length === 0) return undefined

@@ -13,7 +13,7 @@ import { describeLookup, isResponding } from '../../status/describe-source.ts'
 import type { AgentStatus } from '../../status/status.ts'
 import { isFullyConnected } from '../../loop/survey.ts'
 import { describeDrawn, type DrawnMesh, summarizeGroup } from './mesh.ts'
-import { listFound, listPairs, listPeers, listRemovals } from './peers.ts'
+import { listFound, listPairs, listPeers, listRemovals, listUnnamed } from './peers.ts'
 
 // The page covers the last few minutes. The log has the rest.
 const MAX_EVENTS = 20
@@ -44,7 +44,7 @@ export function renderStatus(status: AgentStatus, options: StatusOptions): Html 
   const labels = LABELS[roleOf(status.controller).kind]
   return html`${summarize(status, options)}
 <div class="columns"><div>
-${listPairs(peers, now)}${listRemovals(peers, now)}
+${listPairs(peers, now)}${listUnnamed(status.unnamed)}${listRemovals(peers, now)}
 <section data-key="peers"><h2>${labels.peers}</h2>${searchField('Search by name or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
 <section data-key="mesh"><h2>Mesh</h2>${typeof mesh === 'string' ? html`<p class="soft">${mesh}</p>` : describeDrawn(mesh, { self, now })}</section>
 </div><div>

@@ -2,7 +2,8 @@
 import { listNames } from '../../../../core/common/excerpt.ts'
 import { byName, type Member } from '../../../../core/model/member.ts'
 import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
-import type { HostedNode, HostScan } from './host-scan.ts'
+import type { UnnamedAddress } from '../../../state/facts.ts'
+import type { HostedNode, HostScan, ScanProblem } from './host-scan.ts'
 import { suggestPatterns } from './pattern-hint.ts'
 
 /** An address that a source lists. */
@@ -18,6 +19,8 @@ export interface NamedMembers {
   readonly warnings: readonly { readonly type: 'node_ignored' | 'similar_basenames'; readonly message: string }[]
   /** A warning that names the addresses at which no member was found. Undefined if each has one. */
   readonly emptyAddressWarning: string | undefined
+  /** The addresses that lack a member, which no member's own dial would show. */
+  readonly unnamed: readonly UnnamedAddress[]
 }
 
 /** What is known about the addresses of one source. */
@@ -58,6 +61,8 @@ export function createDirectory({
   const scans = new Map<string, HostScan>()
   /** The basenames of the members. */
   const basenames = new Map<string, { hadPeers: boolean; replacedAt: number }>()
+  /** The unnamed addresses of the last list. */
+  let unnamed: readonly UnnamedAddress[] = []
 
   const isMember = ({ node }: HostedNode) => basenames.has(basenameOf(node))
   const hasMember = ({ nodes }: HostScan) => nodes.some((each) => each.state !== 'stopped' && isMember(each))
@@ -86,10 +91,50 @@ export function createDirectory({
     const empty = addresses.filter(
       ({ host, status }) => status === 'up' && scans.get(host)?.nodes.some(isMember) === false,
     )
-    const [epmdError = ''] = empty.flatMap(({ host }) => scans.get(host)?.epmdError ?? [])
+    const [hostError = ''] = empty.flatMap(({ host }) => scans.get(host)?.hostError?.message ?? [])
     return empty.length === 0
       ? undefined
-      : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${epmdError}`.trimEnd()
+      : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${hostError}`.trimEnd()
+  }
+
+  /** What keeps a node at this address out of the members, or why it has none. Undefined if its members tell the whole story. */
+  function problemAt(host: string): ScanProblem | undefined {
+    const scan = scans.get(host)
+    if (scan === undefined)
+      return { code: 'not_connected', message: `${host} has not been scanned yet.`, reach: 'pending' }
+    const members = scan.nodes.filter((each) => each.state !== 'stopped' && isMember(each))
+    if (members.length > 0) {
+      // Beside a member, a node counts only if its basename shows that it belongs to the cluster. It may be another program, such as RabbitMQ.
+      const isFurtherMember = (basename: string) =>
+        (!isSplit || basenames.has(basename)) && !members.some(({ node }) => basenameOf(node) === basename)
+      return scan.problems.find(({ basename }) => basename !== undefined && isFurtherMember(basename))
+    }
+    const refusing = scan.nodes.filter(({ state, hasCookie }) => state === 'running' && hasCookie === false)
+    const [message] = describeRefusals(
+      refusing.map(({ node }) => node),
+      cookieOrigin,
+    )
+    const running: ScanProblem | undefined =
+      message === undefined ? scan.problems[0] : { code: 'cookie_rejected', message, reach: 'refuses' }
+    // A stopped member is dialled, which reports it.
+    if (running !== undefined || scan.nodes.some(isMember)) return running
+    const advice = 'Check that the node is running, has a name, and is not hidden.'
+    return (
+      scan.hostError ?? { code: 'not_registered', message: `No node was found at ${host}. ${advice}`, reach: 'stopped' }
+    )
+  }
+
+  /** `duplicates` has the addresses whose node has the name of a member elsewhere. */
+  function findUnnamed(addresses: readonly ListedAddress[], duplicates: ReadonlyMap<string, string>): UnnamedAddress[] {
+    const before = new Map(unnamed.map(({ host, since }) => [host, since]))
+    return addresses.flatMap(({ host, status }) => {
+      const duplicate = duplicates.get(host)
+      const problem: ScanProblem | undefined =
+        duplicate === undefined ? problemAt(host) : { code: 'wrong_node', message: duplicate, reach: 'refuses' }
+      if (status !== 'up' || problem === undefined) return []
+      const { code, message, reach } = problem
+      return { host, code, message, reach, since: before.get(host) ?? now() }
+    })
   }
 
   /** The basenames that have only ever had one node. */
@@ -127,9 +172,10 @@ export function createDirectory({
     list(addresses) {
       const ignored: string[] = []
       const refusing: NodeName[] = []
+      const duplicates = new Map<string, string>()
       const claims = addresses.flatMap(({ host, status }) => {
         const scan = scans.get(host)
-        ignored.push(...(scan?.problems ?? []))
+        ignored.push(...(scan?.problems.map(({ message }) => message) ?? []))
         return (
           scan?.nodes.map((hosted) => ({ hosted, host, status: status === 'up' ? statusOf(hosted, scan) : status })) ??
           []
@@ -146,7 +192,9 @@ export function createDirectory({
         } else if (first === undefined) {
           members.set(node, { node, status, ...(id && { id }), ...(port && { address: { host, port } }) })
         } else if (state === 'running' && status === 'up' && first.id !== id) {
-          ignored.push(`Both ${first.address?.host} and ${host} have a node named ${node}. Rename one of them.`)
+          const message = `Both ${first.address?.host} and ${host} have a node named ${node}. Rename one of them.`
+          ignored.push(message)
+          duplicates.set(host, message)
         }
       }
       ignored.push(...describeRefusals(refusing, cookieOrigin))
@@ -156,7 +204,8 @@ export function createDirectory({
         ...ignored.sort().map((message) => ({ type: 'node_ignored' as const, message })),
         ...hints.map((message) => ({ type: 'similar_basenames' as const, message })),
       ]
-      return { members: sorted, warnings, emptyAddressWarning: describeEmptyAddresses(addresses) }
+      unnamed = findUnnamed(addresses, duplicates)
+      return { members: sorted, warnings, emptyAddressWarning: describeEmptyAddresses(addresses), unnamed }
     },
 
     dropReplaced() {

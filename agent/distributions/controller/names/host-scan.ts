@@ -2,7 +2,7 @@
 //
 // Invariant: a timeout never makes a node missing. A node counts as stopped only when another node has its port, or when that port is closed and epmd
 // does not list it. So an epmd that is unreachable, or that has just restarted, never removes a healthy node.
-import { describeError } from '../../../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../../../core/common/error.ts'
 import { excerpt } from '../../../../core/common/excerpt.ts'
 import { type Dialable, whyNotDialable } from '../../../../core/model/allowlist.ts'
 import {
@@ -15,9 +15,11 @@ import {
   parseIpv4,
   parseIpv6,
 } from '../../../../core/model/node-name.ts'
+import { markRegistered } from '../../../../beam/dial.ts'
 import { registeredNames } from '../../../../beam/epmd/client.ts'
 import { type Introduction, isVisible } from '../../../../beam/handshake-message.ts'
 import type { SocketSeam } from '../../../../beam/open-socket.ts'
+import { type Reach, reachOf } from '../../../state/reach.ts'
 import { isRefusal } from '../connector.ts'
 import { type NameProbe, PROBE_TIMEOUT_MS } from './name-probe.ts'
 
@@ -37,15 +39,22 @@ export interface HostedNode {
   readonly backoff?: ProbeBackoff | undefined
 }
 
+/** Why a scan found no node at a port or an address, with the code that a dial by name would have had. */
+export interface ScanProblem extends Readonly<ErrorInfo> {
+  readonly reach: Reach
+  /** The name under which epmd lists the port, if the node there did not send its own. */
+  readonly basename?: string | undefined
+}
+
 /** The result of a scan, and the input of the next one. */
 export interface HostScan {
   readonly nodes: readonly HostedNode[]
-  /** Why something at this address cannot be a member, one message each. */
-  readonly problems: readonly string[]
-  /** Why epmd did not respond. */
-  readonly epmdError?: string | undefined
+  /** Why something at this address cannot be a member, one for each port. */
+  readonly problems: readonly ScanProblem[]
+  /** Why epmd did not respond or, without epmd, the port of all nodes. */
+  readonly hostError?: ScanProblem | undefined
   /** The ports at which a handshake failed. */
-  readonly failed: ReadonlyMap<number, ProbeBackoff & { readonly problem: string }>
+  readonly failed: ReadonlyMap<number, ProbeBackoff & { readonly problem: ScanProblem }>
 }
 
 /** The backoff for a probe that writes to a node's log. */
@@ -84,9 +93,10 @@ const MAX_NODES = 64
 export async function scanHost(host: string, before: HostScan, options: ScanOptions): Promise<HostScan> {
   const { probe, isWanted, isConnected, needsProof, cookie, now, signal } = options
   const { registered, epmdError } = await listRegistered(host, options)
+  let hostError = epmdError
   const found = new Map<NodeName, HostedNode>()
-  const problems: string[] = []
-  const failed = new Map<number, ProbeBackoff & { problem: string }>()
+  const problems: ScanProblem[] = []
+  const failed = new Map<number, ProbeBackoff & { problem: ScanProblem }>()
   /** The ports that gave a clear result. */
   const portStates = new Map<number, 'closed' | 'open'>()
 
@@ -111,8 +121,8 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     const peer = await probe({ host, port }, { needsProof: mustProve, signal })
     portStates.set(port, 'open')
     if (!isCandidate(peer)) return
-    const problem = whyUnusable(peer.name, host, options.dialable)
-    if (problem !== undefined) return void problems.push(problem)
+    const message = whyUnusable(peer.name, host, options.dialable)
+    if (message !== undefined) return void problems.push({ code: 'wrong_node', message, reach: 'refuses' })
     const { seenAt = now(), hasCookie, backoff } = earlier(peer) ?? {}
     const proof = {
       hasCookie: peer.hasCookie ?? hasCookie,
@@ -126,11 +136,17 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     if (before.nodes.some((each) => each.port === port && each.state !== 'stopped' && isConnected(each))) return
     if (failure !== undefined && isWaiting(failure)) return void failed.set(port, failure)
     await ask(port).catch((error: unknown) => {
-      const { code, message } = describeError(error)
       if (isRefusal(error)) portStates.set(port, 'closed')
-      const problem = `The node on port ${port} of ${host} did not send its name. ${message}`
-      if (code !== 'port_unreachable') failed.set(port, { ...nextBackoff(failure), problem })
-      else if (registered?.some((each) => each.port === port)) problems.push(problem)
+      const basename = registered?.find((each) => each.port === port)?.name
+      const cause = problemOf(basename === undefined ? error : markRegistered(error))
+      const problem = {
+        ...cause,
+        basename,
+        message: `The node on port ${port} of ${host} did not send its name. ${cause.message}`,
+      }
+      if (cause.code !== 'port_unreachable') failed.set(port, { ...nextBackoff(failure), problem })
+      else if (basename !== undefined) problems.push(problem)
+      else hostError ??= cause
     })
   }
 
@@ -150,21 +166,27 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
   await Promise.all(Array.from(new Set([...listed, ...remembered]), scanPort))
   const others = before.nodes.filter(({ node }) => !found.has(node)).map((each) => ({ ...each, state: stateOf(each) }))
   problems.push(...Array.from(failed.values(), ({ problem }) => problem))
-  return { nodes: [...found.values(), ...others], problems: problems.sort(), epmdError, failed }
+  problems.sort((one, other) => (one.message < other.message ? -1 : 1))
+  return { nodes: [...found.values(), ...others], problems, hostError, failed }
 }
 
 async function listRegistered(
   host: string,
   { ports, isWanted, signal, openSocket }: ScanOptions,
-): Promise<{ registered?: { name: string; port: number }[]; epmdError?: string }> {
+): Promise<{ registered?: { name: string; port: number }[]; epmdError?: ScanProblem }> {
   if ('node' in ports) return {}
   try {
     const all = await registeredNames({ host, port: ports.epmd, signal, openSocket, timeoutMs: PROBE_TIMEOUT_MS })
     const usable = all.filter(({ name, port }) => isWanted(name) && port > 0 && port <= 65_535)
     return { registered: usable.slice(0, MAX_NODES) }
   } catch (error) {
-    return { epmdError: describeError(error).message }
+    return { epmdError: problemOf(error) }
   }
+}
+
+function problemOf(error: unknown): ScanProblem {
+  const { code, message } = describeError(error)
+  return { code, message, reach: reachOf(error) }
 }
 
 /** Why the other nodes must not be told to dial this name. Undefined if they may. */

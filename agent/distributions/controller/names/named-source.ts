@@ -19,6 +19,7 @@ import { withTimeout } from '../../../../runtime/with-timeout.ts'
 import { emitEvent } from '../../../../runtime/emit-event.ts'
 import { describeCookieOrigin } from '../../../config/cookie-origin.ts'
 import { type OpenSource, type OpenSourceOptions, openSource } from '../../../plugins/open.ts'
+import type { ScannedObservation } from '../../../state/facts.ts'
 import { epmdOf } from '../../erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
 import type { Cookies } from '../cookies.ts'
@@ -149,9 +150,9 @@ async function openNamedSource(
   /** The source's observation with the current names. Its time always advances, because the plan ignores one that is not newer than the last. */
   function observe(
     given: Observation,
-    { members: named, warnings, emptyAddressWarning }: NamedMembers,
+    { members: named, warnings, emptyAddressWarning, unnamed }: NamedMembers,
     at: number,
-  ): Observation {
+  ): ScannedObservation {
     // A single lookup prints its notices itself.
     const unreported = opening.listenMs === undefined ? warnings.filter(({ message }) => !reported.has(message)) : []
     for (const { type, message } of unreported) emitEvent(log, { type, source: config.id }, message)
@@ -159,7 +160,8 @@ async function openNamedSource(
     lastAt = Math.max(at, lastAt + 1)
     const { most, holdsMs, ...rest } = given
     const members = mergeMembers([others, named])
-    if (rest.outcome === 'failed') return { ...given, at: lastAt, ...(members.length > 0 && { members }) }
+    const scanned = { at: lastAt, ...(unnamed.length > 0 && { unnamed }) }
+    if (rest.outcome === 'failed') return { ...given, ...scanned, ...(members.length > 0 && { members }) }
     directory.dropReplaced()
     const notices = [...noticesOf(rest, rest.members.length)]
     if (emptyAddressWarning !== undefined)
@@ -168,7 +170,7 @@ async function openNamedSource(
       notices.push({ kind: 'warning', code: type, message })
     return {
       ...rest,
-      at: lastAt,
+      ...scanned,
       members,
       ...(holdsMs !== undefined && { holdsMs: Math.max(0, holdsMs - (lastAt - given.at)) }),
       // `most` counts addresses, and the plan compares it with the number of members.
