@@ -9,6 +9,8 @@ import { assembleAgent } from './agent.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './run/resources.ts'
+import { listWithCodes } from './state/formation.ts'
+import type { Snapshot } from './state/snapshot.ts'
 import { whyRoundFailed } from './state/verdicts.ts'
 
 /** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
@@ -65,11 +67,22 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
       plan: snapshot.plan,
       skipsUnknown: failure !== undefined,
     })
-    if (failure === undefined) return discovery
-    throw new RollcallError('not_formed', failure)
+    if (failure !== undefined) throw new RollcallError('not_formed', failure)
+    reportSilentNodes(snapshot, log)
+    return discovery
   } finally {
     await agent.stop()
   }
+}
+
+/** A host that is off must not fail each round. But a firewall looks the same, so the round must not pass over it in silence. */
+function reportSilentNodes({ outsiders }: Snapshot, log: Log): void {
+  const silent = outsiders.filter(({ reach }) => reach === 'silent')
+  if (silent.length === 0) return
+  log.warn(
+    { code: 'not_connected' },
+    `No reply from ${listWithCodes(silent)}. Unless the host is off, a firewall keeps its node out of the cluster.`,
+  )
 }
 
 /** Cron jobs log only errors, so that a mail means that someone has to act. */

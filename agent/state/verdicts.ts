@@ -1,12 +1,12 @@
-// What the commands and routes conclude from a snapshot. Each verdict is stricter than the one before it, except for stopped nodes:
+// What the commands and routes conclude from a snapshot. They differ on purpose:
 //
 // - /readyz is `ready`. It is about `minPeers` only, because one bad pod must not make the others unready.
-// - `status` and the page's headline are `healthOf`: ready, and at a controller no running node is refused.
-// - `once` is `whyRoundFailed`: at a controller, every running node is connected.
+// - `status` and the page's headline are `healthOf`: ready, and at a controller no node is known to run and stay outside.
+// - `once` is `whyRoundFailed`: ready and, at a controller, every running node is connected. A stopped node is no failure there.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
-import { listWithCodes } from './formation.ts'
+import { describeSilentSources, firstMessages, listWithCodes } from './formation.ts'
 import { type Condition, describeCause, isNot, type Snapshot, TRUE } from './snapshot.ts'
 import { isAbsent } from './reach.ts'
 
@@ -48,11 +48,32 @@ export function readinessOfNode(snapshot: Snapshot, node: NodeName): Condition {
 
 /** Why a single round has failed, for `rollcall once`, Lambda and Workers. Undefined if it has not. */
 export function whyRoundFailed(snapshot: Snapshot): string | undefined {
-  const { role, ready, outsiders } = snapshot
-  if (ready.status !== 'true') return `${role.words.roundFailed}. ${missingOf(snapshot)}`
-  const running = role.answersForAll ? outsiders.filter(({ reach }) => !isAbsent(reach)) : []
+  const { role, ready, allConnected, outsiders } = snapshot
+  if (ready.status !== 'true' && !lacksOnlyStoppedNodes(snapshot))
+    return `${role.words.roundFailed}. ${missingOf(snapshot)}`
+  if (!role.answersForAll || allConnected.status === 'true') return undefined
+  if (allConnected.status === 'unknown') return `Cannot tell whether the nodes are connected. ${allConnected.message}`
+  const running = outsiders.filter(({ reach }) => !isAbsent(reach)).map(({ message }) => message)
   if (running.length === 0) return undefined
-  return joinMessages(['Not all running nodes are connected to each other.', ...running.map(({ message }) => message)])
+  return joinMessages([
+    `Not all running nodes are connected to each other: ${allConnected.message}`,
+    ...firstMessages(running),
+  ])
+}
+
+/**
+ * Whether a controller's cluster is not formed only because nodes are known to have stopped, as one of two may have. That is not so if no node runs,
+ * or if the config demands `minPeers`. A node on its own is never excused: its peers may only be listed under wrong names.
+ */
+function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, links, outsiders }: Snapshot): boolean {
+  return (
+    role.answersForAll &&
+    allConnected.status === 'false' &&
+    links.size > 0 &&
+    outsiders.every(({ reach }) => reach === 'stopped') &&
+    Object.values(topologies).every(({ policy }) => policy.minPeers === undefined) &&
+    Object.values(plan?.topologies ?? {}).every((report) => describeSilentSources(report).length === 0)
+  )
 }
 
 function missingOf({ causes }: Snapshot): string {
