@@ -1,8 +1,10 @@
 // `rollcall look`: one lookup in each source of a topology. It shows what discovery returns, without planning or connecting anything.
 import { durationProblem, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
-import { noticesOf, remarksOf } from '../../core/model/notice.ts'
+import { isErlangName } from '../../core/model/node-name.ts'
+import { type Notice, noticesOf, remarksOf } from '../../core/model/notice.ts'
 import { readConfigForSources } from '../../agent/config/read.ts'
 import { querySources } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
@@ -32,11 +34,29 @@ export async function look(options: CommonOptions & { for: string }, topology?: 
 
 function withNotices(observation: Observation): Observation {
   if (observation.outcome === 'failed') return observation
-  return { ...observation, ...remarksOf(noticesOf(observation, observation.members.length)) }
+  return {
+    ...observation,
+    ...remarksOf([...noticesOf(observation, observation.members.length), ...checkNames(observation)]),
+  }
+}
+
+/** Warns about the names that no Erlang node can have. They are still listed, because another distribution may use them. */
+function checkNames({ members = [] }: Observation): Notice[] {
+  const names = members.flatMap(({ node }) => (isErlangName(node) ? [] : node))
+  if (names.length === 0) return []
+  const found = `Not an Erlang node name, because of a port or a special character: ${listNames(names)}.`
+  return [
+    {
+      kind: 'warning',
+      code: 'members_skipped',
+      message: `${found} An agent for Erlang nodes skips it. Correct the name at the source.`,
+    },
+  ]
 }
 
 function describeObservation(observation: Observation): string[] {
-  return [describeOutcome(observation), ...(observation.members ?? []).map(describeMember)]
+  const warnings = checkNames(observation).map(({ message }) => `warning: ${message}`)
+  return [describeOutcome(observation), ...(observation.members ?? []).map(describeMember), ...warnings]
 }
 
 /** Describes an observation in one line: `dns  complete, 3 members`. */
