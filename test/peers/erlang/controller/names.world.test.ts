@@ -1,80 +1,14 @@
 // A controller whose source lists only addresses, with real nodes on hosts of their own and a real name server.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
-import { promisify } from 'node:util'
+import { test } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { temporaryDirectory } from '../../../support/cli-process.ts'
-import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
-import { defaultRelease as otp } from '../../../support/otp.ts'
-import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
-import { startNamed } from '../../dns/named.ts'
-import { callFlags, EPMD_PORT, PATIENT_S } from '../boot/boot-lab.ts'
-import { type Peer, type PeerOptions, startEpmd } from '../erlang.ts'
-import { COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
-
-const options = { skip: missingPrograms('erl', 'named', 'nsupdate', 'nft') || missingNamespaces(), timeout: 300_000 }
-const run = promisify(execFile)
-
-/** Host 0 has the controller and the name server, which lists the hosts 1 to `count`. */
-async function openLab(t: TestContext, count: number) {
-  const network = createNetwork(count + 1)
-  const { hosts } = network
-  const [{ enter }, ...listed] = hosts
-  const directory = await temporaryDirectory()
-  const epmds = await Promise.all(listed.map((host) => startEpmd({ port: EPMD_PORT, enter: host.enter })))
-  const named = await startNamed({
-    zones: { test: listed.map(({ address }) => `app A ${address}`) },
-    host: hosts[0],
-    port: 53,
-  })
-  const mesh = await openControlledMesh({ otp, epmd: { port: EPMD_PORT, pid: 0, stop: async () => undefined } })
-  t.after(async () => {
-    await mesh.end()
-    await Promise.all([named, ...epmds].map((each) => each.stop()))
-    await directory.remove()
-    network.remove()
-  })
-
-  const configOf = ({ basename = undefined as string | undefined, beam = {}, agent = {} } = {}) => ({
-    name: 'remsh-rollcall@one',
-    enter,
-    beam,
-    agent: { listen: '127.0.0.1:8788', ...agent },
-    topology: { sources: [{ dns: { query: 'app.test', server: named.server, basename } }] },
-  })
-  const on = (number: number, command: string[]) => {
-    const [program, ...args] = [...hosts[number].enter, ...command]
-    return run(program, args)
-  }
-
-  return {
-    hosts,
-    named,
-    directory: directory.path,
-    on,
-    untilFullMesh: (peers: readonly Peer[]) => mesh.untilFullMesh(peers),
-    control: (given?: Parameters<typeof configOf>[0]) => mesh.control(configOf(given)),
-    run: (args: string[], given?: Parameters<typeof configOf>[0]) => mesh.run(args, configOf(given)),
-    /** Starts a node on a host. A name without `@` gets the host's address. */
-    start(number: number, name: string, { flags = [], ...rest }: Partial<PeerOptions> = {}): Promise<Peer> {
-      const { address, enter: own } = hosts[number]
-      return mesh.start(name.includes('@') ? name : `${name}@${address}`, {
-        enter: own,
-        flags: ['+S', '1', ...flags],
-        ...rest,
-      })
-    },
-    /** The status and the body of a response of the controller. */
-    async get(path: string): Promise<string> {
-      const script = `fetch('http://127.0.0.1:8788${path}').then(async (r) => console.log(r.status, await r.text()))`
-      return (await on(0, [process.execPath, '-e', script])).stdout
-    },
-  }
-}
+import { callFlags, PATIENT_S } from '../boot/boot-lab.ts'
+import type { Peer } from '../erlang.ts'
+import { COOKIE, seen } from './controller-mesh.ts'
+import { LAB_TEST as options, openLab } from './names-lab.ts'
 
 const peersOf = (peer: Peer) => peer.evaluate('nodes()')
 
