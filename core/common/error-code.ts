@@ -36,6 +36,7 @@ export type ErrorCode =
   | 'not_joined'
   | 'not_listed'
   | 'address_without_node'
+  | 'members_skipped'
   | 'leaving'
   | 'own_name'
   // The agent and its node

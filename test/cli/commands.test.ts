@@ -63,6 +63,42 @@ test('look ends with 3 only if no source lists a node', async (t) => {
   assert.match(text, /of-1 {2}complete, 1 member\n {2}b@10\.0\.0\.2\n/)
 })
 
+test('look lists a name that no Erlang node can have, and warns about it', async (t) => {
+  const command = ['printf', '%s\\n', B, 'app@10.0.0.2:9100', 'app@N/A']
+  const { common, capture } = await setUp(t, { topologies: { web: { sources: [{ exec: { command } }] } } })
+  const [code, text] = await capture(() => look({ ...common, for: '1s' }))
+  assert.equal(code, 0)
+  assert.match(text, /3 members\n(?: {2}.*\n){3}warning: Not an Erlang node name.*: app@10\.0\.0\.2:9100, app@N\/A\./)
+  const [, json] = await capture(() => look({ ...common, for: '1s', json: true }))
+  const [{ members, notices }] = JSON.parse(json).observations
+  assert.deepEqual(
+    [members.length, notices.map(({ kind, code }) => [kind, code])],
+    [3, [['warning', 'members_skipped']]],
+  )
+})
+
+test('status judges the reports of an older agent, which have no health', async (t) => {
+  const body = {}
+  const { port } = await serve(t, 0, body)
+  const agent = { listen: `127.0.0.1:${port}`, control: join(tmpdir(), 'rollcall-none.sock') }
+  const { common, capture } = await setUp(t, { topologies: { web: { sources: [] } }, agent })
+  const codeFor = async (report: object, mesh = false) => {
+    Object.assign(body, report)
+    return (await capture(() => status({ ...common, mesh })))[0]
+  }
+  const peers = [{ node: B, state: 'refused', lastError: { code: 'cookie_rejected', message: '', at: 0, attempt: 1 } }]
+  assert.equal(
+    await codeFor({ at: 0, version: '0.2.0', self: SELF, missing: [], topologies: {}, peers, events: [] }),
+    0,
+  )
+  assert.equal(await codeFor({ controller: true }), 1)
+  assert.equal(await codeFor({ peers: [] }), 0)
+  assert.equal(await codeFor({ missing: ['web: The sources list no node.'] }), 1)
+  assert.equal(await codeFor({ missingConnections: 0, nodes: [{ node: B, missing: [] }] }, true), 0)
+  assert.equal(await codeFor({ nodes: [{ node: B, error: { code: 'not_connected', message: '' } }] }, true), 1)
+  assert.equal(await codeFor({ nodes: [] }, true), 1)
+})
+
 test('look asks for the unit of a bare number', async (t) => {
   const { common } = await setUp(t, { topologies: { web: { sources: [listing(B)] } } })
   await assert.rejects(look({ ...common, for: '6' }), /--for: .*6s or 6ms/)

@@ -60,6 +60,7 @@ test('a person sees the peers without a connection first, and how long ago every
     at: 1_000_000,
     version: '1.2.3',
     self: SELF,
+    health: { status: 'false', code: 'not_ready', message: 'web: 1 of 2' },
     missing: ['web: 1 of 2'],
     causes: [{ topology: 'web', message: '1 of 2' }],
     paused: true,
@@ -150,7 +151,15 @@ test('peers that a partial mesh reaches through others are not missing', () => {
     { node: B, state: 'connected' },
     { node: C, state: 'not_chosen' },
   ]
-  const status = { at: 0, version: '1.2.3', self: SELF, missing: [], topologies: {}, events: [] }
+  const status = {
+    at: 0,
+    version: '1.2.3',
+    self: SELF,
+    health: { status: 'true' },
+    missing: [],
+    topologies: {},
+    events: [],
+  }
   const lines = describeStatus({ ...status, peers })
   assert.match(lines.join('\n'), /ready, 1 of 1 peer connected\n.*partial mesh: 1 more/s)
   assert.ok(!lines.some((line) => line.includes(C)))

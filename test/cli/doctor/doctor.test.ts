@@ -87,7 +87,10 @@ test('a listed node that is not an Erlang node connects itself, and one that is 
     return { ...each, attempt: 1, reason: 'new' as const }
   })
   const running = { peers: [{ node: C, state: 'connected' }] } as unknown as AgentStatus
-  const { results, start } = await checkListedNodes(connect, { config, file: '', env: {}, log, running, beam })
+  const { results, start } = await checkListedNodes(
+    { connect, unnamed: [] },
+    { config, file: '', env: {}, log, running, beam },
+  )
   assert.deepEqual(
     results.map(({ status, code }) => [status, code]),
     [
@@ -192,7 +195,13 @@ test('doctor tells an agent with a control socket from one without, and reads th
   const state = join(directory, 'state.json')
   const raw = { node: SELF, topologies: { web: { sources: [] } }, agent: { state } }
   const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
-  const running = { version: '1.2.3', missing: [], topologies: {}, peers: [] } as unknown as AgentStatus
+  const running = {
+    version: '1.2.3',
+    health: { status: 'true' },
+    missing: [],
+    topologies: {},
+    peers: [],
+  } as unknown as AgentStatus
   const check = async (control: string) => {
     const context = { config, file: '', env: {}, log: createFakeLog(), running }
     return (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])

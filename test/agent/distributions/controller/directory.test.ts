@@ -58,3 +58,33 @@ test('the last node of one build and the first of the next get no hint to write 
   set('c', { node: 'shop-3@c' })
   assert.match(list().warnings[0].message, /shop-2, shop-3 are not connected.*basename: "shop\*"/)
 })
+
+test('an address is unnamed while something keeps it from having a member, with the cause and since when', () => {
+  const { set, directory, list, clock } = open()
+  const unnamed = () => list().unnamed.map(({ host, code, reach, since }) => `${host} ${code} ${reach} ${since}`)
+  const blocked = (basename) => ({ code: 'port_unreachable', message: '', reach: 'refuses', basename })
+  const withProblem = (host, problem) => directory.set(host, { ...directory.scans.get(host), problems: [problem] })
+  set('member', { node: 'app@member' })
+  set('stopped', { node: 'app@stopped', state: 'stopped' })
+  set('neighbour', { node: 'app@neighbour' }, { node: 'rabbit@neighbour', hasCookie: false })
+  withProblem('neighbour', blocked('ejabberd'))
+  set('known', { node: 'app@known', state: 'silent' })
+  withProblem('known', blocked('app'))
+  assert.deepEqual(unnamed(), [])
+
+  set('empty')
+  directory.set('off', { ...NO_SCAN, hostError: { code: 'epmd_unreachable', message: '', reach: 'silent' } })
+  assert.deepEqual(unnamed(), ['empty not_registered stopped 0', 'off epmd_unreachable silent 0'])
+  clock.ms = 5
+  set('stopped', { node: 'app@stopped', state: 'stopped' }, { node: 'next@stopped', hasCookie: false })
+  set('two', { node: 'worker@two' })
+  withProblem('two', blocked('app'))
+  set('copy', { node: 'app@member', creation: 2 })
+  assert.deepEqual(unnamed(), [
+    'stopped cookie_rejected refuses 5',
+    'empty not_registered stopped 0',
+    'off epmd_unreachable silent 0',
+    'two port_unreachable refuses 5',
+    'copy wrong_node refuses 5',
+  ])
+})
