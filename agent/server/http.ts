@@ -40,7 +40,7 @@ export async function serveHealth(
   const { host, port } = addressIn(listen)
   const publicRoutes: Record<string, () => AgentResponse> = {
     '/healthz': () => json(200, { status: 'ok' }),
-    '/readyz': () => readiness(view.snapshot()),
+    '/readyz': () => readinessResponse(view.snapshot()),
     '/readyz/sources': () => sourceReadiness(view),
     '/metrics': () => ({ status: 200, type: METRICS_TYPE, body: describeMetrics(view) }),
   }
@@ -134,7 +134,8 @@ function bind(server: Server, listen: string): Promise<void> {
   })
 }
 
-function readiness({ ready, causes, role }: Snapshot): AgentResponse {
+/** The response of /readyz. */
+export function readinessResponse({ ready, causes, role }: Snapshot): AgentResponse {
   if (ready.status === 'true') return json(200, { status: 'ready' })
   const missing = causes.map(describeCause)
   return problem(503, 'not_ready', joinMessages([role.words.notReady, ...missing]), { missing })

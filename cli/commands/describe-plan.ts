@@ -88,7 +88,7 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
     ...plan.connect.map((step) => describeStep('connect', step)),
     ...plan.disconnect.map((step) => describeStep('disconnect', step)),
     ...plan.hold.map((step) => describeStep('hold', step)),
-    ...(summary.roster.unnamed ?? []).map(({ host, message }) => line('unnamed', `${host}  ${message}`)),
+    ...describeUnnamed(summary),
     ...(plan.leave
       ? [line('leave', `${self}  was asked to leave, is kept out of the cluster, or is no longer listed`)]
       : []),
@@ -96,6 +96,15 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
       ? [line('unknown', `${listNames([...new Set(failed)])} failed, so there may be more nodes to connect`)]
       : describeNewlyMissing(plan, summary)),
   ]
+}
+
+/** Lists the addresses without a member, with the cause unless a source's line has it already. */
+function describeUnnamed({ roster: { unnamed = [] }, topologies }: PlanSummary): string[] {
+  const reasons = Object.values(topologies).flatMap(({ observations }) => observations.map(describeOutcome))
+  return unnamed.map(({ host, message }) => {
+    const isSaid = reasons.some((reason) => reason.includes(message))
+    return line('unnamed', `${host}  has no member${isSaid ? '' : `: ${message}`}`)
+  })
 }
 
 /** Lists the connected nodes that the agent still considers listed, but that this lookup did not return. The list or the config has just changed. */

@@ -1,7 +1,7 @@
 // Turns the addresses that one source lists, and the results of scanning them, into members. This module does no I/O.
 import { listNames } from '../../../../core/common/excerpt.ts'
 import { byName, type Member } from '../../../../core/model/member.ts'
-import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
+import { basenameOf, isLoopback, type NodeName } from '../../../../core/model/node-name.ts'
 import type { UnnamedAddress } from '../../../state/facts.ts'
 import type { HostedNode, HostScan, ScanProblem } from './host-scan.ts'
 import { suggestPatterns } from './pattern-hint.ts'
@@ -49,6 +49,8 @@ export interface DirectoryOptions {
 
 // After a node was replaced by one with another basename, the other nodes of its build are expected to stop within this time.
 const DEPLOY_MS = 600_000
+// The operating system picks ports from here on. Two machines rarely pick the same one.
+const FIRST_EPHEMERAL_PORT = 32_768
 
 /** Creates the directory of one source. */
 export function createDirectory({
@@ -97,6 +99,14 @@ export function createDirectory({
       : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${hostError}`.trimEnd()
   }
 
+  /** Whether a closed port is that of a node at another address of the same machine. All addresses of a machine share its epmd. */
+  function isElsewhereOnMachine(host: string, { basename, closedPort }: ScanProblem): boolean {
+    if (closedPort === undefined || (closedPort < FIRST_EPHEMERAL_PORT && !isLoopback(host))) return false
+    const isSame = ({ node, port, state }: HostedNode) =>
+      port === closedPort && basenameOf(node) === basename && state === 'running'
+    return [...scans].some(([other, { nodes }]) => other !== host && nodes.some(isSame))
+  }
+
   /** What keeps a node at this address out of the members, or why it has none. Undefined if its members tell the whole story. */
   function problemAt(host: string): ScanProblem | undefined {
     const scan = scans.get(host)
@@ -105,9 +115,12 @@ export function createDirectory({
     const members = scan.nodes.filter((each) => each.state !== 'stopped' && isMember(each))
     if (members.length > 0) {
       // Beside a member, a node counts only if its basename shows that it belongs to the cluster. It may be another program, such as RabbitMQ.
+      // One with a closed port may just listen on another address.
       const isFurtherMember = (basename: string) =>
         (!isSplit || basenames.has(basename)) && !members.some(({ node }) => basenameOf(node) === basename)
-      return scan.problems.find(({ basename }) => basename !== undefined && isFurtherMember(basename))
+      return scan.problems.find(
+        ({ basename, closedPort }) => basename !== undefined && closedPort === undefined && isFurtherMember(basename),
+      )
     }
     const refusing = scan.nodes.filter(({ state, hasCookie }) => state === 'running' && hasCookie === false)
     const [message] = describeRefusals(
@@ -115,7 +128,9 @@ export function createDirectory({
       cookieOrigin,
     )
     const running: ScanProblem | undefined =
-      message === undefined ? scan.problems[0] : { code: 'cookie_rejected', message, reach: 'refuses' }
+      message === undefined
+        ? scan.problems.find((problem) => !isElsewhereOnMachine(host, problem))
+        : { code: 'cookie_rejected', message, reach: 'refuses' }
     // A stopped member is dialled, which reports it.
     if (running !== undefined || scan.nodes.some(isMember)) return running
     const advice = 'Check that the node is running, has a name, and is not hidden.'

@@ -44,6 +44,8 @@ export interface ScanProblem extends Readonly<ErrorInfo> {
   readonly reach: Reach
   /** The name under which epmd lists the port, if the node there did not send its own. */
   readonly basename?: string | undefined
+  /** That port, if the host replied that it is closed. */
+  readonly closedPort?: number | undefined
 }
 
 /** The result of a scan, and the input of the next one. */
@@ -142,6 +144,7 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
       const problem = {
         ...cause,
         basename,
+        closedPort: isRefusal(error) ? port : undefined,
         message: `The node on port ${port} of ${host} did not send its name. ${cause.message}`,
       }
       if (cause.code !== 'port_unreachable') failed.set(port, { ...nextBackoff(failure), problem })

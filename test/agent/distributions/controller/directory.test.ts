@@ -88,3 +88,23 @@ test('an address is unnamed while something keeps it from having a member, with 
     'copy wrong_node refuses 5',
   ])
 })
+
+test('a closed port is no failure if it is that of a node at another address of the machine', () => {
+  for (const [host, port, reach] of [
+    ['127.0.0.3', 9_100, 'stopped'],
+    ['10.0.0.3', 41_234, 'stopped'],
+    // Machines that pin the port all have the same one.
+    ['10.0.0.3', 9_100, 'refuses'],
+  ]) {
+    const { set, directory, list } = open()
+    const problems = [{ code: 'port_unreachable', message: '', reach: 'refuses', basename: 'app', closedPort: port }]
+    set('first', { node: 'app@first', port })
+    set('second', { node: 'worker@second' })
+    directory.set('second', { ...directory.scans.get('second'), problems })
+    directory.set(host, { ...NO_SCAN, problems })
+    assert.deepEqual(
+      list().unnamed.map((address) => [address.host, address.reach]),
+      [[host, reach]],
+    )
+  }
+})
