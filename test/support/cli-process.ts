@@ -11,7 +11,9 @@ const CLI = fileURLToPath(new URL('../../cli/main.ts', import.meta.url))
 const [END_MS, WORD_MS] = [60_000, 100_000]
 
 const { PATH, NODE_COMPILE_CACHE } = process.env
-const running = new Set<ChildProcess>()
+/** The running commands, each with its working directory. */
+const running = new Map<ChildProcess, string>()
+const directories = new Set<string>()
 
 /** The result of a run of the real command line. */
 export interface Ended {
@@ -49,7 +51,7 @@ export function startCli(
     env: { PATH, NODE_COMPILE_CACHE, HOME: cwd, TMPDIR: cwd, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
-  running.add(child)
+  running.set(child, cwd)
   child.on('close', () => running.delete(child))
   const kill = child.kill.bind(child)
   child.kill = (signal) => {
@@ -91,8 +93,11 @@ export async function temporaryDirectory(
 ): Promise<{ path: string; remove(): Promise<void> }> {
   const path = await mkdtemp(join(tmpdir(), 'rollcall-cli-'))
   for (const [name, text] of Object.entries(files)) await writeFile(join(path, name), text)
+  directories.add(path)
   async function remove(): Promise<void> {
-    for (const child of running) child.kill('SIGKILL')
+    directories.delete(path)
+    // A test that runs at the same time has a directory of its own.
+    for (const [child, cwd] of running) if (!directories.has(cwd)) child.kill('SIGKILL')
     await rm(path, { recursive: true, force: true })
   }
   return { path, remove }

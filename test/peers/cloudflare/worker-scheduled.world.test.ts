@@ -159,7 +159,7 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const source = { static: { nodes: ['a@127.0.0.1', 'b@fd00::2'] } }
     const { worker, network } = await start(t, [], { source, routeOf: () => 'refused' })
     assert.equal(await worker.trigger(), 'exception')
-    await worker.logged(/Not all running nodes .*from the binding NETWORK/)
+    await worker.logged(/not formed.* 0 of 2 .*from the binding NETWORK/)
     assert.deepEqual(new Set(network.addresses), new Set(['127.0.0.1:4369', '[fd00::2]:4369']))
   })
 

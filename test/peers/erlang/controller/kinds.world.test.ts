@@ -155,6 +155,9 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     assert.match(msg, /connects to the others by itself, and this one has not yet/)
     for (const { node } of peers) await member.connect(node)
     await controller.emits('nodeup', 4)
+    // The controller has no connection to the JavaScript node, and asks it through an Erlang node.
+    const survey = await controller.run('status', '--mesh')
+    assert.equal(survey.code, 0, survey.stdout)
     await sidecar.end()
     const added = await mesh.start('late@127.0.0.9')
     await mesh.list([...all, added.node])

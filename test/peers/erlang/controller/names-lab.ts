@@ -13,7 +13,7 @@ import { openControlledMesh } from './controller-mesh.ts'
 
 /** The options of a test that uses the lab. */
 export const LAB_TEST = {
-  skip: missingPrograms('erl', 'named', 'nsupdate', 'nft') || missingNamespaces(),
+  skip: missingPrograms('erl', 'named', 'nsupdate', 'nft', 'curl') || missingNamespaces(),
   timeout: 300_000,
 }
 const run = promisify(execFile)
@@ -69,8 +69,8 @@ export async function openLab(t: TestContext, count: number) {
     },
     /** The status and the body of a response of the agent on a host, by default the controller. */
     async get(path: string, host = 0): Promise<string> {
-      const script = `fetch('http://127.0.0.1:8788${path}').then(async (r) => console.log(r.status, await r.text()))`
-      return (await on(host, [process.execPath, '-e', script])).stdout
+      const { stdout } = await on(host, ['curl', '-sSi', '--noproxy', '*', `http://127.0.0.1:8788${path}`])
+      return stdout.replace(/^\S+ (\d+).*?\r\n\r\n/s, '$1 ')
     },
   }
 }

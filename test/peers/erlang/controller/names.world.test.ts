@@ -55,7 +55,7 @@ test('a healthy group does not hide a broken one in any report', options, async 
   assert.equal(once.code, 1)
   assert.match(once.stderr, /in blog, 1 of 2 .*blog@10.77.0.3.*cookie/i)
   await lab.untilFullMesh(shops)
-  assert.match((await lab.run(['plan'])).stdout, /web +not formed.* 2 of 4 .*blog@\S+ \(cookie_rejected\)/)
+  assert.match((await lab.run(['plan'])).stdout, /web +not formed.* 3 of 4 .*blog@\S+ \(cookie_rejected\)/)
   assert.match((await lab.run(['doctor'])).stdout, /shop: the 2 .*connected to each other/)
 
   const controller = await lab.control()
@@ -108,8 +108,7 @@ test(
   async (t) => {
     const lab = await openLab(t, 2)
     await lab.start(1, 'shop-1')
-    const empty = await lab.run(['once'])
-    assert.deepEqual([empty.code, /No member was found at 10.77.0.3/.test(empty.stderr)], [1, true])
+    assert.match((await lab.run(['plan'])).stdout, /not formed, 1 of 2 .*\n.*No member was found at 10\.77\.0\.3/)
     await lab.start(2, 'shop-2', { cookie: 'another' })
     const refused = await lab.run(['once'], { basename: 'shop-*' })
     assert.deepEqual([refused.code, /shop-2@10.77.0.3.*same cookie/.test(refused.stderr)], [1, true])
