@@ -8,9 +8,9 @@ import { isKnown, knownNodes, ownEntry, type State, type TopologyState } from '.
 export function listedNodes(state: State): Set<NodeName> {
   const listed = new Set<NodeName>()
   for (const topology of Object.values(state.topologies)) {
-    for (const source of Object.values(topology.sources)) {
-      for (const node of source.listed) if (!isLeaving(topology, node)) listed.add(node)
-    }
+    const leaving = new Set(leavingNodes(topology))
+    for (const source of Object.values(topology.sources))
+      for (const node of source.listed) if (!leaving.has(node)) listed.add(node)
   }
   return listed
 }
@@ -26,13 +26,13 @@ export function isMember(state: State | undefined, node: NodeName): boolean {
   return state !== undefined && isKnown(state, node)
 }
 
-/** Whether a source reports a member as leaving, or its removal is decided. */
-export function isOnItsWayOut(topology: TopologyState, node: NodeName): boolean {
-  return isLeaving(topology, node) || topology.removed.includes(node)
+/** The members that a source reports as leaving, or whose removal is decided. */
+export function departingNodes(topology: TopologyState): Set<NodeName> {
+  return new Set([...leavingNodes(topology), ...topology.removed])
 }
 
-function isLeaving({ sources }: TopologyState, node: NodeName): boolean {
-  return Object.values(sources).some(({ leavingClocks }) => Object.hasOwn(leavingClocks, node))
+function leavingNodes({ sources }: TopologyState): NodeName[] {
+  return Object.values(sources).flatMap(({ leavingClocks }) => Object.keys(leavingClocks))
 }
 
 /** Whether a source listed this node itself earlier, and none does any more. */

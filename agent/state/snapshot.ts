@@ -21,7 +21,7 @@ import { type AgentPlan, withOutcomes } from './agent-plan.ts'
 import type { Facts, UnnamedAddress } from './facts.ts'
 import { describeConnected, whyNotFormed } from './formation.ts'
 import { judgeGroups } from './groups.ts'
-import { isOnItsWayOut, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
+import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
 import { isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
 import type { Reach } from './reach.ts'
 import type { Role } from './role.ts'
@@ -157,7 +157,8 @@ function expectedMembers(peers: readonly PeerReport[], { plan, role, self }: Fac
   return new Map(
     Object.entries(plan.state.topologies).map(([name, topology]) => {
       const candidates = [...own, ...membersOf(plan.state, name).filter((node) => wanted.has(node))]
-      return [name, new Set(candidates.filter((node) => !isOnItsWayOut(topology, node)))]
+      const departing = departingNodes(topology)
+      return [name, new Set(candidates.filter((node) => !departing.has(node)))]
     }),
   )
 }
