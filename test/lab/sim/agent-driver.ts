@@ -13,6 +13,7 @@ import type { Source } from '../../../sources/source.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { DialEnd } from './beam.ts'
 import type { AgentEnvironment } from './environment.ts'
+import { watchCall, withFaults } from './operator.ts'
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
@@ -33,18 +34,20 @@ export function startAgent(environment: AgentEnvironment): void {
     log: { level: 'silent' as const },
   }
   const driver = controlled(environment) ?? driverOf(distributionOf(environment), NODE_ROLE)
-  const { agent } = assembleAgent(config, {
-    log: SILENT,
+  const { agent, view } = assembleAgent(config, {
+    log: { ...SILENT, warn: (_fields, message) => environment.warned(message) },
     clock: clockOf(environment),
-    driver,
+    driver: withFaults(driver, environment),
     loadSource: async ({ id }) => sourceOf(id, environment),
     plan,
   })
   // Do not handle a rejection: it must end the run, because no simulated part can fail. Do not stop the agent either: when its machine
   // stops, the agent waits forever, and the garbage collector removes it.
   void agent.start()
-  // A paused node cannot leave in time. The loop tries again.
-  environment.onOrder(() => void agent.leave().catch(() => undefined))
+  // A command may fail, as when the node cannot leave in time. `watchCall` takes the rejection.
+  environment.onOrder(() => void watchCall('leave command', agent.leave(), environment))
+  const discover = () => void watchCall('discover command', agent.discover(), environment)
+  environment.onControls({ view, discover, pause: () => agent.pause(), resume: () => agent.resume() })
 }
 
 function clockOf({ now, random, after }: AgentEnvironment): Clock {

@@ -7,12 +7,13 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { plan } from '../../../core/plan/plan.ts'
 import type { Policy } from '../../../core/model/policy.ts'
 import type { DialEnd } from './beam.ts'
+import type { CallWatch, Controls } from './operator.ts'
 
 /** Decides which nodes to connect to and which to disconnect: rollcall's `plan`, or the function of another library. */
 export type Decide = typeof plan
 
 /** Everything that a simulated agent can use: its clock, sources, connections and config. */
-export interface AgentEnvironment {
+export interface AgentEnvironment extends CallWatch {
   readonly self: NodeName
   /** The names of the sources in its config. */
   readonly sources: readonly string[]
@@ -36,6 +37,10 @@ export interface AgentEnvironment {
   cut(node: NodeName, reason: DisconnectReason, ended: DialEnd): void
   /** Calls `leave` when an operator orders this node to leave the mesh. */
   onOrder(leave: () => void): void
+  /** Gives an operator the other commands, and the reports. */
+  onControls(controls: Controls): void
+  /** Takes each warning of its log. */
+  warned(message: string): void
   /** Takes this node itself out of the mesh. */
   leave(): void
   /** Lets peers connect to this node again after `leave`. */

@@ -1,6 +1,7 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { LEAVE_NOTICE_MS } from './bounds.ts'
 import { answers } from './machine.ts'
+import { freeSince } from './operator.ts'
 import type { AgentView, Monitor, World } from './world.ts'
 
 /** Finds connections that should exist by now, from the state of each agent and from the network. */
@@ -26,7 +27,11 @@ export function watchMissingLinks(world: World): MissingLinks {
 
   function isReady(node: NodeName, since: number): boolean {
     const machine = machines.get(node)
-    return machine !== undefined && answers(machine) && Math.max(machine.startedAt, machine.resumedAt) <= since
+    return (
+      machine !== undefined &&
+      answers(machine) &&
+      Math.max(machine.startedAt, machine.resumedAt, freeSince(agents.get(node))) <= since
+    )
   }
 
   return {

@@ -1,4 +1,5 @@
 import { controllerScenario } from './controller-scenario.ts'
+import { withOperator } from './operator-scenario.ts'
 import { type RandomOptions, randomScenario } from './random-scenario.ts'
 import { randomFor, pick } from './random.ts'
 import type { Scenario } from './scenario.ts'
@@ -42,5 +43,5 @@ export function replayOf(seed: number, { nodes, hours, intervalMs, isControlled 
 
 /** Returns the random scenario of a seed. */
 export function scenarioOf(seed: number, size: Size): Scenario {
-  return size.isControlled ? controllerScenario(seed, size) : randomScenario(seed, size)
+  return withOperator(size.isControlled ? controllerScenario(seed, size) : randomScenario(seed, size), seed)
 }

@@ -3,6 +3,7 @@ import type { Beam } from './beam.ts'
 import type { RunLog } from './run-log.ts'
 import { type Machine, on } from './machine.ts'
 import type { Network, NetworkFault } from './network.ts'
+import type { CallFault, OperatedAgent } from './operator.ts'
 import type { Platform } from './platform.ts'
 import type { SimulatedSource } from './source.ts'
 import type { Step } from './step.ts'
@@ -22,7 +23,7 @@ export interface StepRunnerOptions {
   readonly time: VirtualTime
   readonly log: RunLog
   readonly machines: ReadonlyMap<NodeName, Machine>
-  readonly agents: ReadonlyMap<NodeName, { leaving?: true; leave?: () => void }>
+  readonly agents: ReadonlyMap<NodeName, OperatedAgent>
   readonly platform: Platform
   readonly network: Network
   readonly sources: ReadonlyMap<string, SimulatedSource>
@@ -38,6 +39,9 @@ export interface StepRunnerOptions {
   /** Called when the last fault of the network is over. */
   readonly healed: () => void
 }
+
+// A call that hangs is given up after 10 s, and repeated within 5 s.
+const RECOVERY_MS = 15_000
 
 /** Creates the step runner of a world. */
 export function createStepRunner(options: StepRunnerOptions): StepRunner {
@@ -76,6 +80,9 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
     if (step.do === 'relist') for (const node of step.nodes) relist(node)
     if (step.do === 'restartAgent') restartAgent(step.node, step.keepState)
     if (step.do === 'renameSource') renameSource(step.source, step.name, step.apartMs)
+    if (step.do === 'pauseAgent') pauseAgent(step.node, step.forMs)
+    if (step.do === 'discover') command(agents.get(step.node), ({ controls }) => controls.discover())
+    if (step.do === 'failCall') failCall(step.node, step.fault, step.forMs)
     if (step.do === 'disconnectNode') beam.disconnectNode(step.from, step.to, 'by hand')
   }
 
@@ -106,6 +113,34 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
     if (machine === undefined || agent === undefined) return
     agent.leaving = true
     on(machine, () => agent.leave?.())
+  }
+
+  /** Runs a command on the agent's machine, unless the agent has ended by then. */
+  function command(agent: OperatedAgent | undefined, run: (agent: OperatedAgent) => void): void {
+    if (agent?.controls !== undefined) on(agent.machine, () => void (agents.get(agent.self) === agent && run(agent)))
+  }
+
+  function pauseAgent(node: NodeName, forMs: number): void {
+    const agent = agents.get(node)
+    command(agent, () => {
+      if (agent.pauses++ === 0) agent.controls.pause()
+    })
+    disruptFor(forMs, () =>
+      command(agent, () => {
+        if (--agent.pauses === 0) agent.controls.resume()
+        agent.freeAt = now()
+      }),
+    )
+  }
+
+  function failCall(node: NodeName, fault: CallFault, forMs: number): void {
+    const agent = agents.get(node)
+    if (agent?.controls === undefined) return
+    agent.faults.add(fault)
+    disruptFor(forMs, () => {
+      agent.faults.delete(fault)
+      agent.freeAt = now() + RECOVERY_MS
+    })
   }
 
   function kill(node: NodeName, power: 'down' | 'off', unlistMs: number): void {

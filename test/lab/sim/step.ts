@@ -1,5 +1,6 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { NetworkFault } from './network.ts'
+import type { CallFault } from './operator.ts'
 import type { SourceFault } from './source.ts'
 
 /** An event in the world, at a time in ms since the run began. Events with `forMs` end by themselves. */
@@ -29,6 +30,12 @@ type Change =
   | { do: 'restartAgent'; node: NodeName; keepState: boolean }
   /** An operator gives a source another name in the config, and restarts the agents one after the other. They keep their state. */
   | { do: 'renameSource'; source: string; name: string; apartMs: number }
+  /** An operator runs `rollcall pause`, and later `rollcall resume`. A new agent is not paused. */
+  | { do: 'pauseAgent'; node: NodeName; forMs: number }
+  /** An operator runs `rollcall discover`. */
+  | { do: 'discover'; node: NodeName }
+  /** One kind of call from an agent to its driver fails. The calls of a new agent work. */
+  | { do: 'failCall'; node: NodeName; fault: CallFault; forMs: number }
   /** An operator calls `erlang:disconnect_node/1`. */
   | { do: 'disconnectNode'; from: NodeName; to: NodeName }
 

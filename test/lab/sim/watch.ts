@@ -82,6 +82,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
           leave(self, LEAVES.times, reply)
         }),
       refresh: (timeoutMs) => ping(timeoutMs, NEVER),
+      askPeers: () => Promise.reject(new Error('The simulator makes no survey.')),
       requireResponse: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
       setListed: link.setListed,
       isListedElsewhere: (signal) =>

@@ -12,6 +12,7 @@ import { createRunLog, type RunLog } from './run-log.ts'
 import { answers, createMachine, type Machine, on } from './machine.ts'
 import { createHiddenLinks } from './hidden-links.ts'
 import { createNetwork, type Network } from './network.ts'
+import type { Call, OperatedAgent } from './operator.ts'
 import { createPlatform, type Platform } from './platform.ts'
 import type { Scenario } from './scenario.ts'
 import { createSource, type SimulatedSource } from './source.ts'
@@ -31,21 +32,15 @@ export interface Algorithm {
 }
 
 /** An agent, as the monitors see it. */
-export interface AgentView {
-  readonly self: NodeName
-  readonly machine: Machine
+export interface AgentView extends OperatedAgent {
   readonly policy: Policy
   readonly intervalMs: number
   /** How often its slowest source can give a new response. */
   readonly periodMs: number
   readonly startedAt: number
   plan: Plan | undefined
-  /** An operator has told this node to leave. */
-  leaving?: true
   /** It leaves by itself, because it cannot connect to another member. */
   apart?: boolean
-  /** Takes the order to leave. */
-  leave?: () => void
 }
 
 /** Functions that are called when something happens in a run. */
@@ -55,6 +50,9 @@ export interface Monitor {
   planned?(agent: AgentView, input: PlanInput, plan: Plan): void
   /** `plan` has thrown an error. */
   planFailed?(agent: AgentView, error: unknown): void
+  /** An agent calls its driver, or gets a command. The fast driver reports neither these nor its log. */
+  called?(agent: AgentView, call: Call): void
+  warned?(agent: AgentView, message: string): void
   linkChanged?(a: NodeName, b: NodeName, up: boolean, why: string): void
   dialled?(from: NodeName, to: NodeName): void
   /** An agent wants to disconnect a node, or to leave the mesh itself. This may be refused. */
@@ -212,6 +210,9 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       periodMs,
       startedAt: now(),
       plan: undefined,
+      pauses: 0,
+      faults: new Set(),
+      freeAt: 0,
     }
     agents.set(node, view)
     hidden.end(node)
@@ -302,6 +303,14 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       },
       onOrder(leave) {
         view.leave = leave
+      },
+      onControls: (controls) => void (view.controls = controls),
+      faults: view.faults,
+      called(call) {
+        if (isCurrent()) for (const monitor of monitors) monitor.called?.(view, call)
+      },
+      warned(message) {
+        if (isCurrent()) for (const monitor of monitors) monitor.warned?.(view, message)
       },
       farewells: () => intents.heardBy(self),
       // Members have no `global`, so a pair that cannot meet costs the others nothing.

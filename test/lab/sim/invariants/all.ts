@@ -6,16 +6,19 @@ import { cutRate } from './cut-rate.ts'
 import { dialRate } from './dial-rate.ts'
 import { heals } from './heals.ts'
 import { keepsLinks } from './keeps-links.ts'
+import { noBusyLoop } from './no-busy-loop.ts'
 import { noRedial } from './no-redial.ts'
+import { obeys } from './obeys.ts'
 import { oneMesh } from './one-mesh.ts'
 import { planned } from './planned.ts'
 import { rates } from './rates.ts'
+import { readersAgree } from './readers-agree.ts'
 import { removalsDone } from './removals-done.ts'
 import { silentSources } from './silent-sources.ts'
 import { trueMembers } from './true-members.ts'
 import { turns } from './turns.ts'
 
-/** What must hold in every run of rollcall, (a) to (o). */
+/** What must hold in every run of rollcall, (a) to (r). */
 export const invariants: readonly Invariant[] = [
   believedCuts,
   silentSources,
@@ -32,4 +35,7 @@ export const invariants: readonly Invariant[] = [
   rates,
   turns,
   keepsLinks,
+  noBusyLoop,
+  readersAgree,
+  obeys,
 ]

@@ -35,6 +35,10 @@ export const rates: Invariant = {
       linkChanged(a, b) {
         for (const node of [a, b, ...controllers]) minuteOf(node).changes++
       },
+      called({ self }, { name }) {
+        // A leave that fails wakes the loop, and so does its next attempt.
+        if (name === 'leave') minuteOf(self).changes++
+      },
       planned({ self }, { topologies, outcomes = [] }, { events }) {
         const minute = minuteOf(self)
         minute.plans++

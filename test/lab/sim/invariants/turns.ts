@@ -1,5 +1,6 @@
 import type { NodeName } from '../../../../core/model/node-name.ts'
 import type { Invariant } from '../invariant.ts'
+import { freeSince } from '../operator.ts'
 import type { AgentView } from '../world.ts'
 
 interface Wait {
@@ -35,8 +36,8 @@ export const turns: Invariant = {
           const wait = before?.get(node) ?? { since: now, peers }
           wait.peers = Math.max(wait.peers, peers)
           next.set(node, wait)
-          // A paused machine dials no node.
-          const waitedMs = now - Math.max(wait.since, machine.resumedAt)
+          // A paused machine or agent dials no node.
+          const waitedMs = now - Math.max(wait.since, machine.resumedAt, freeSince(agent))
           if (waitedMs <= boundMs(agent, wait)) continue
           report({
             message: `${self} has not dialled ${node} for ${Math.round(waitedMs / 1_000)} s, of ${wait.peers} peers`,
