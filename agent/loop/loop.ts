@@ -59,7 +59,7 @@ export function createLoop(
     releaseWaiters: () => round.resolve(),
 
     async run(reconciler, parts) {
-      const { dialler, connections, readiness } = parts
+      const { dialler, connections } = parts
       // They accumulate while no plan can be made.
       const outcomes: DialOutcome[] = []
       while (!signal.aborted) {
@@ -69,17 +69,15 @@ export function createLoop(
         // Take the outcomes before listing the connections: if a successful dial is not in the list, its connection was lost again.
         outcomes.push(...dialler.takeOutcomes())
         const report = await connections.refresh()
-        if (report === undefined) readiness.reset()
         const startedAt = clock.now()
         // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
-        const dueAt = report === undefined ? Infinity : reconciler.reconcile(report, outcomes.splice(0), parts)
+        if (report === undefined) reconciler.skip(parts)
+        const plannedAt = report === undefined ? Infinity : reconciler.reconcile(report, outcomes.splice(0), parts)
+        const dueAt = checkDueAt(Math.min(plannedAt, connections.retryAt()), startedAt)
         round.resolve()
         round = Promise.withResolvers()
         await clock.sleep(ROUND_SPACING_MS, signal)
-        const nextAt = Math.min(
-          checkDueAt(Math.min(dueAt, connections.retryAt()), startedAt),
-          clock.now() + listIntervalMs,
-        )
+        const nextAt = Math.min(dueAt, clock.now() + listIntervalMs)
         if (!signal.aborted) await clock.sleep(nextAt - clock.now(), wakeUp.signal)
       }
     },

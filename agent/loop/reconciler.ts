@@ -1,6 +1,6 @@
 // One round of the loop: build the input of `plan()`, call it, and apply the result. `plan()` is pure and decides every connect and disconnect.
 // The reconciler keeps its state from one round to the next, and withholds what must not be applied: everything while the agent is paused, and
-// removals that rest only on the state of an earlier run.
+// removals that rest only on old responses (pending-sources.ts).
 //
 // Invariant: a timer counts only in a round that may run its job. The call that starts a job also returns its next time, so a round that skips
 // the call cannot wake for it.
@@ -67,6 +67,8 @@ export interface Reconciler {
   restore(state: State | undefined): void
   /** Makes a plan and starts its dials and disconnects. Returns when the next plan is due if nothing changes, in ms since the Unix epoch. */
   reconcile(report: ConnectionReport, outcomes: DialOutcome[], parts: LoopParts): number
+  /** Ends a round whose connections could not be listed. */
+  skip(parts: LoopParts): void
   /** Undefined before the first plan. */
   readonly lastPlan: () => Plan | undefined
   /** What `plan()` threw in the last round. Undefined if it succeeded. */
@@ -96,6 +98,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   const scanned = new Map<string, ScannedObservation>()
   // The state of an earlier run may say that this node is leaving, but the node may have restarted since. A source must respond first.
   let hasResponse = false
+  let hasSkipped = false
   const bootRules = createBootRules(config, { state: () => state, isPaused: () => isPaused, emit, now: clock.now })
 
   function reconcile(report: ConnectionReport, outcomes: DialOutcome[], parts: LoopParts): number {
@@ -104,6 +107,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     const input = inputOf(report, queued, parts)
     const planned = makePlan({ ...input, outcomes }, queued)
     if (planned === undefined) return Infinity
+    hasSkipped = false
     parts.connections.emitChanges()
     const disconnectAt = isPaused ? Infinity : applyPlan(planned, parts)
     parts.driver.track(plannedMembers(planned, pending))
@@ -158,7 +162,7 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
     planError = undefined
     state = lastPlan.state
     for (const { topology, observation } of queued) {
-      pending.delete(topology, observation.source)
+      pending.note(topology, observation.source, hasSkipped ? input.now : undefined)
       if (observation.unnamed !== undefined) scanned.set(observation.source, observation)
       // A failure, such as the end of a stream, does not show that they are gone.
       else if (observation.outcome !== 'failed' || observation.members !== undefined) scanned.delete(observation.source)
@@ -178,7 +182,10 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   /** Takes this node out of the cluster if the plan says so, and returns when it has to leave again. leave.ts explains the protocol. */
   function leaveIfDue(applied: Plan, { leaving, topologies }: PlanInput, node: NodeParts): number {
     return node.selfRemoval.ensureLeft({
-      mustLeave: applied.leave && (leaving || hasResponse) && !node.gracefulLeave.isAnnouncing(),
+      mustLeave:
+        applied.leave &&
+        (leaving || (hasResponse && !pending.isAnyLate(applied.state.at))) &&
+        !node.gracefulLeave.isAnnouncing(),
       forMs: longestGrace(applied.state, topologies),
       areSourcesTrusted: leaving || areSourcesTrusted(applied),
     })
@@ -187,6 +194,12 @@ export function createReconciler(config: Config, options: ReconcilerOptions): Re
   return {
     reconcile,
     bootRules,
+
+    skip({ readiness }) {
+      hasSkipped = true
+      readiness.reset()
+    },
+
     restore: (saved) => void (state = saved),
     lastPlan: () => lastPlan,
     planError: () => planError,

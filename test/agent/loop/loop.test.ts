@@ -1,4 +1,4 @@
-// The loop must rest while it has nothing that it may do. Each test counts the calls of the distribution in a minute.
+// The loop while calls fail or it is paused: it must rest while it has nothing that it may do, and catch up afterwards.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
@@ -92,6 +92,27 @@ test('a paused agent rests although a failed disconnect is due, and repeats it a
   await clock.advance(100)
   assert.deepEqual([...mesh.links], [])
 })
+
+for (const [status, links] of Object.entries({
+  up: [PEER],
+  leaving: [],
+})) {
+  test(`after an outage of the node, a removal waits for a new response, in which the peer is ${status}`, async (t) => {
+    const { clock, mesh, peer, failing } = await setUp(t)
+    failing.add('disconnect')
+    peer.status = 'leaving'
+    await clock.advance(12_000)
+    failing.add('list')
+    await clock.advance(MINUTE)
+    peer.status = status
+    await clock.advance(MINUTE)
+    failing.clear()
+    mesh.calls.length = 0
+    await clock.advance(20_000)
+    assert.deepEqual([...mesh.links], links)
+    assert.equal(mesh.calls.includes(`disconnect ${PEER} leaving`), status === 'leaving')
+  })
+}
 
 test('a disconnect whose error asks for no wait is repeated once a second', async (t) => {
   const { mesh, peer, failing, callsInAMinute } = await setUp(t, { retryAfterMs: 0 })
