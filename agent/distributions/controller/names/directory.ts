@@ -1,10 +1,11 @@
 // Turns the addresses that one source lists, and the results of scanning them, into members. This module does no I/O.
 import { listNames } from '../../../../core/common/excerpt.ts'
 import { byName, type Member } from '../../../../core/model/member.ts'
-import { basenameOf, isLoopback, type NodeName } from '../../../../core/model/node-name.ts'
+import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
 import type { UnnamedAddress } from '../../../state/facts.ts'
 import type { HostedNode, HostScan, ScanProblem } from './host-scan.ts'
 import { suggestPatterns } from './pattern-hint.ts'
+import { type ScannedAddresses, whyUnnamed } from './unnamed.ts'
 
 /** An address that a source lists. */
 export interface ListedAddress {
@@ -49,8 +50,6 @@ export interface DirectoryOptions {
 
 // After a node was replaced by one with another basename, the other nodes of its build are expected to stop within this time.
 const DEPLOY_MS = 600_000
-// The operating system picks ports from here on. Two machines rarely pick the same one.
-const FIRST_EPHEMERAL_PORT = 32_768
 
 /** Creates the directory of one source. */
 export function createDirectory({
@@ -99,53 +98,21 @@ export function createDirectory({
       : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${hostError}`.trimEnd()
   }
 
-  /** Whether a closed port is that of a node at another address of the same machine. All addresses of a machine share its epmd. */
-  function isElsewhereOnMachine(host: string, { basename, closedPort }: ScanProblem): boolean {
-    if (closedPort === undefined || (closedPort < FIRST_EPHEMERAL_PORT && !isLoopback(host))) return false
-    const isSame = ({ node, port, state }: HostedNode) =>
-      port === closedPort && basenameOf(node) === basename && state === 'running'
-    return [...scans].some(([other, { nodes }]) => other !== host && nodes.some(isSame))
-  }
-
-  /** What keeps a node at this address out of the members, or why it has none. Undefined if its members tell the whole story. */
-  function problemAt(host: string): ScanProblem | undefined {
-    const scan = scans.get(host)
-    if (scan === undefined)
-      return { code: 'not_connected', message: `${host} has not been scanned yet.`, reach: 'pending' }
-    const members = scan.nodes.filter((each) => each.state !== 'stopped' && isMember(each))
-    if (members.length > 0) {
-      // Beside a member, a node counts only if its basename shows that it belongs to the cluster. It may be another program, such as RabbitMQ.
-      // One with a closed port may just listen on another address.
-      const isFurtherMember = (basename: string) =>
-        (!isSplit || basenames.has(basename)) && !members.some(({ node }) => basenameOf(node) === basename)
-      return scan.problems.find(
-        ({ basename, closedPort }) => basename !== undefined && closedPort === undefined && isFurtherMember(basename),
-      )
-    }
-    const refusing = scan.nodes.filter(({ state, hasCookie }) => state === 'running' && hasCookie === false)
-    const [message] = describeRefusals(
-      refusing.map(({ node }) => node),
-      cookieOrigin,
-    )
-    const running: ScanProblem | undefined =
-      message === undefined
-        ? scan.problems.find((problem) => !isElsewhereOnMachine(host, problem))
-        : { code: 'cookie_rejected', message, reach: 'refuses' }
-    // A stopped member is dialled, which reports it.
-    if (running !== undefined || scan.nodes.some(isMember)) return running
-    const advice = 'Check that the node is running, has a name, and is not hidden.'
-    return (
-      scan.hostError ?? { code: 'not_registered', message: `No node was found at ${host}. ${advice}`, reach: 'stopped' }
-    )
-  }
-
   /** `duplicates` has the addresses whose node has the name of a member elsewhere. */
   function findUnnamed(addresses: readonly ListedAddress[], duplicates: ReadonlyMap<string, string>): UnnamedAddress[] {
+    const scanned: ScannedAddresses = {
+      scans,
+      isSplit,
+      hasBasename: (basename) => basenames.has(basename),
+      describeRefusal: (node) => describeRefusals([node], cookieOrigin).join(),
+    }
     const before = new Map(unnamed.map(({ host, since }) => [host, since]))
     return addresses.flatMap(({ host, status }) => {
       const duplicate = duplicates.get(host)
       const problem: ScanProblem | undefined =
-        duplicate === undefined ? problemAt(host) : { code: 'wrong_node', message: duplicate, reach: 'refuses' }
+        duplicate === undefined
+          ? whyUnnamed(host, scanned)
+          : { code: 'wrong_node', message: duplicate, reach: 'refuses' }
       if (status !== 'up' || problem === undefined) return []
       const { code, message, reach } = problem
       return { host, code, message, reach, since: before.get(host) ?? now() }

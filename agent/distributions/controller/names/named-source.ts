@@ -2,7 +2,8 @@
 // the hosts of its members are used. This wrapper scans them, and yields ordinary observations with the names, ports and incarnations that it finds.
 // The sources need not know about it.
 //
-// host-scan.ts scans one address, scan-schedule.ts decides when, and directory.ts turns the scans into members.
+// host-scan.ts scans one address, scan-schedule.ts decides when, directory.ts turns the scans into members, and unnamed.ts explains
+// the addresses without one.
 import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf, type SourceConfig } from '../../../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../../../core/config/controller.ts'
