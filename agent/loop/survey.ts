@@ -1,6 +1,6 @@
 // The mesh survey, behind /v1/mesh, `status --mesh` and the page. An agent sees only its own node's connections, so the survey asks every member for
 // its list and compares the lists. It is for diagnosis only: no plan depends on it.
-import { describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
+import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -51,8 +51,9 @@ export interface SurveyOptions {
 /** Asks the members for their connections, over this node's existing connections. It opens none. */
 export interface Survey {
   /**
-   * Returns a report that is at most a minute old, or 10 s if it shows a fault, and that is newer than the last change of a member. `fresh` bypasses that cache. Concurrent callers share one report.
-   * Rejects with `survey_unsupported`, or if there is no plan yet, or the node has left or does not respond.
+   * Returns a report that is at most a minute old, or 10 s if it shows a fault, and that is newer than the last change of a member. `fresh`
+   * bypasses that cache. Concurrent callers share one report. Rejects with `survey_unsupported`, without a current plan, or if the node has left or
+   * does not respond.
    */
   report(options?: { fresh?: boolean }): Promise<MeshReport>
   /** The last report. Undefined if there is none. */
@@ -100,6 +101,12 @@ export function createSurvey(options: SurveyOptions): Survey {
     }
     if (current.plan === undefined) {
       throw new RollcallError('no_plan_yet', 'The agent has no plan yet, so it does not know the members.')
+    }
+    if (current.connections.status === 'true' && current.error !== undefined) {
+      throw new AnyCodeError(
+        current.error.code,
+        `Planning fails, so the agent does not know the members. ${current.error.message}`,
+      )
     }
     if (current.plan.leave)
       throw new RollcallError('leaving', 'This node is out of the cluster, so it cannot ask the members.')
@@ -175,14 +182,14 @@ export function isFullyConnected({ nodes, unnamed = [], missingConnections }: Me
 }
 
 /** Identifies what the agent itself knows of the members. A report from before a change would contradict its other reports. */
-function fingerprintOf({ connections, plan, members, unnamed }: Snapshot): string {
+function fingerprintOf({ error, plan, members, unnamed }: Snapshot): string {
   const states = Array.from(members.values(), ({ node, isExpected, connected, lastError }) => [
     node,
     isExpected,
     connected.status,
     lastError?.code,
   ])
-  return JSON.stringify([connections.status, plan?.leave, states, unnamed])
+  return JSON.stringify([error?.code, plan?.leave, states, unnamed])
 }
 
 /** Compares the connections that the members list with those that they should have. */

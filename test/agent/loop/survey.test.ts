@@ -59,7 +59,7 @@ function setUp(
     log: createFakeLog(),
     snapshot: () => createFakeView({ ...facts, now: clock.now() }).snapshot(),
   })
-  return { survey, clock, asked, away, mesh }
+  return { survey, clock, asked, away, mesh, facts }
 }
 
 test('a complete mesh misses no connection, whatever else is connected to it', async (t) => {
@@ -192,4 +192,14 @@ test('an agent makes a new report as soon as it has lost a member', async (t) =>
     mesh.links.delete(B)
     assert.notEqual(await survey.report(), first)
   }
+})
+
+test('there is no report, and no cached one either, while planning fails or the node has left', async (t) => {
+  const { survey, facts } = setUp(t, { topologies: { web: topologyOf([A, B]) }, views: { [B]: [A] } })
+  await survey.report()
+  Object.assign(facts, { planError: { code: 'plan_contradiction', message: 'No plan.' } })
+  await assert.rejects(survey.report(), { code: 'plan_contradiction' })
+  const left = { ...facts.plan(), leave: true }
+  Object.assign(facts, { planError: undefined, plan: () => left })
+  await assert.rejects(survey.report(), { code: 'leaving' })
 })
