@@ -8,6 +8,7 @@ import { describeGroup } from '../../status/describe-group.ts'
 import { describeUnexpectedNodes } from '../../status/unexpected-nodes.ts'
 import { describeConnected, describeTopology } from '../../state/formation.ts'
 import { countConnected } from '../../state/peers.ts'
+import { isAbsent } from '../../state/reach.ts'
 import { roleOf } from '../../state/role.ts'
 import { describeLookup, isResponding } from '../../status/describe-source.ts'
 import type { AgentStatus } from '../../status/status.ts'
@@ -61,8 +62,9 @@ function summarize(status: AgentStatus, { sources: configured, mesh }: StatusOpt
   const all = Object.values(configured).flat().length
   const responding = reports.flatMap(({ sources }) => Object.values(sources)).filter(isResponding).length
   const kept = reports.reduce((sum, { guard }) => sum + (guard?.absent ?? 0), 0)
+  const absent = status.unnamed?.filter(({ reach }) => isAbsent(reach)).length ?? 0
   const silent =
-    typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, 0)
+    typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, absent)
   return html`<section class="summary"><h1>${self}</h1>
 ${describeHealth(status)}
 ${groups.length > 0 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed && health.status !== 'unknown' ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}

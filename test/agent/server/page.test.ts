@@ -49,6 +49,19 @@ test('the page of a controller is about the cluster, with each node once', async
   assert.match(unformed, /The cluster is not formed\./)
 })
 
+test('the page counts an address without a member as a node, and shows its cause', async () => {
+  const address = {
+    host: '10.0.9.9',
+    code: 'not_registered',
+    message: 'No <node> was found.',
+    reach: 'stopped',
+    since: 0,
+  }
+  const text = textOf(await read({ ...controllerOf({ count: 3 }), unnamed: [address] }))
+  assert.match(text, /3 of 4 nodes connected; missing: 10\.0\.9\.9 .*Nodes not responding 1 /)
+  assert.match(text, /Addresses without a member 10\.0\.9\.9 No &#60;node&#62; was found/)
+})
+
 test('the page does not count connections while the node does not respond', async () => {
   const page = await read({ ...viewOf({ count: 5 }), linksError: { code: 'not_registered', message: 'it is down' } })
   assert.match(page, /Peers connected<\/dt><dd class="bad">unknown/)
