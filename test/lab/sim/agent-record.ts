@@ -120,8 +120,8 @@ export function createAgentRecord(confirmMs: number): AgentRecord {
     addStart: () => void (hasStarted = true),
 
     addInput(input, at) {
-      // A state that is dated in the future makes no response of the new run an old one.
-      if (hasStarted && input.now < (heardAt ?? 0)) for (const source of sources.values()) source.at = -Infinity
+      // A restart drops the time of each source's last lookup, so the first response of the new run counts, however old it is.
+      if (hasStarted) for (const source of sources.values()) source.at = -Infinity
       hasStarted = false
       const [elapsedMs, intervals] = [input.now - (heardAt ?? input.now), Object.values(input.topologies)]
       observedMs += Math.min(Math.max(0, elapsedMs), ...intervals.map(({ intervalMs }) => intervalMs))
