@@ -37,6 +37,17 @@ const ROWS = [
   { name: 'every epmd closed', fault: FAULTS.epmd, count: 2, healthy: 0, status: 1, once: 1 },
 ]
 
+const NOTHING_WORKS = {
+  status: 1,
+  mesh: 1,
+  doctor: 1,
+  headline: 'bad',
+  isReady: false,
+  formed: 0,
+  connected: 0,
+  readyNodes: [],
+}
+
 const numbersTo = (count: number) => Array.from({ length: count }, (_, index) => index + 1)
 
 /** Reads everything that a running agent says. */
@@ -191,16 +202,7 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
       await Promise.all(peers.map((peer) => peer.kill()))
       await untilSettled(lab, { connected: 0, failing: 3, code: 'not_registered' })
       const { verdicts } = await readAgent(lab, controller, { nodes: peers.map(({ node }) => node), host: 0 })
-      assert.deepEqual(verdicts, {
-        status: 1,
-        mesh: 1,
-        doctor: 1,
-        headline: 'bad',
-        isReady: false,
-        formed: 0,
-        connected: 0,
-        readyNodes: [],
-      })
+      assert.deepEqual(verdicts, NOTHING_WORKS)
     })
 
     test(`a round that knows a node from its state fails when its port closes, ${named}`, LAB_TEST, async (t) => {
@@ -226,15 +228,6 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
     await peers[0].kill()
     await untilSettled(lab, { connected: -1, host: 1 })
     const { verdicts } = await readAgent(lab, sidecar, { nodes: peers.map(({ node }) => node), host: 1 })
-    assert.deepEqual(verdicts, {
-      status: 1,
-      mesh: 1,
-      doctor: 1,
-      headline: 'bad',
-      isReady: false,
-      formed: 0,
-      connected: 0,
-      readyNodes: [],
-    })
+    assert.deepEqual(verdicts, NOTHING_WORKS)
   })
 })
