@@ -17,9 +17,11 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
 import type { Joins } from './joins.ts'
+import type { BootProgress, NodeRecord } from './node-record.ts'
+import type { NodeTable } from './node-table.ts'
 import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
-import type { WatchedNodes } from './watched-nodes.ts'
+import type { HiddenConnections } from './watching.ts'
 
 /** The calls of booting nodes, and the callers that no source lists yet. */
 export interface BootCalls {
@@ -27,17 +29,14 @@ export interface BootCalls {
   readonly hold: (caller: BootCaller, gone: AbortSignal) => Promise<void>
   /** Called after each plan. */
   notePlan(members: PlannedMembers): void
-  /** Whether the controller watches a node because it called, although the plan does not know it. */
-  keeps(node: NodeName): boolean
-  /** Whether the node's call is in progress. It may be in the mesh and still wait for `global`. */
-  isHeld(node: NodeName): boolean
   /** The callers in the mesh that no source has listed within `grace`. */
   unlisted(): NodeName[]
 }
 
 /** What {@link createBootCalls} needs. */
 export interface BootCallsOptions {
-  readonly nodes: WatchedNodes
+  readonly table: NodeTable
+  readonly watching: HiddenConnections
   readonly joins: Joins
   readonly rules: BootRules
   /** Whether the controller asks the nodes for their names. It may then be unable to resolve the hosts in those names. */
@@ -51,7 +50,6 @@ export interface BootCallsOptions {
 interface BootCall extends BootCaller {
   /** What the caller waits for. It completes the sentence "It waited for …". */
   waitsFor: string
-  isTimedOut: boolean
 }
 
 // A node gives up by itself after `net_setuptime`, 7 s by default. This limit is for one that has vanished, or that would wait for minutes.
@@ -64,24 +62,28 @@ const POLL_MS = 10
 
 /** Creates the boot calls of one controller. */
 export function createBootCalls(options: BootCallsOptions): BootCalls {
-  const { nodes, joins, rules, discoversNames, clock, signal, onChange } = options
-  const { views } = nodes
-  /** The last call of each node that the plan does not know. */
-  const callers = new Map<NodeName, BootCall>()
-  const held = new Map<NodeName, BootCall>()
-  const releasedAt = new Map<NodeName, number>()
+  const { table, watching, joins, rules, discoversNames, clock, signal, onChange } = options
+  const { views, records } = table
   let listed: ReadonlySet<NodeName> = new Set()
   /** When every source had first responded. */
   let respondedAt: number | undefined
 
-  const isRunning = (node: NodeName) => !held.has(node) && views.get(node)?.isStopping === false
+  const isRunning = (node: NodeName) => !records.get(node)?.boot?.isHeld && views.get(node)?.isStopping === false
   const hasRunningMember = (group: WatchedGroup) => [...group.mesh()].some(isRunning)
+  const isRecent = ({ boot }: NodeRecord) => clock.now() - (boot?.releasedAt ?? -Infinity) <= RECENT_MS
+
+  /** Changes the progress of a node's last call. With `caller`, only if that call is still the last one. */
+  function update(node: NodeName, progress: Partial<BootProgress>, caller?: BootCaller): void {
+    const record = records.get(node)
+    if (record?.boot === undefined || record.boot.caller !== (caller ?? record.boot.caller)) return
+    table.update(record, { boot: { ...record.boot, ...progress } })
+  }
 
   /** The nodes that a caller of this group must be connected to. */
   function runningNodes(group: WatchedGroup): NodeName[] {
-    for (const [node, at] of releasedAt) if (clock.now() - at > RECENT_MS) releasedAt.delete(node)
-    const isPeer = (node: NodeName) => group.isWanted(node) && isRunning(node)
-    const members = [...new Set([...group.mesh(), ...releasedAt.keys()])].filter(isPeer)
+    const isPeer = (node: NodeName) => group.records.has(node) && isRunning(node)
+    const released = [...group.records.values()].filter(isRecent).map(({ node }) => node)
+    const members = [...new Set([...group.mesh(), ...released])].filter(isPeer)
     return members.length > 0 ? members : [...listed].filter(isPeer)
   }
 
@@ -89,7 +91,7 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
   function knowsCluster(group: WatchedGroup): boolean {
     // The nodes of the state file can show where the cluster is, even if no source responds.
     if (respondedAt === undefined) return hasRunningMember(group) && !group.isOpening()
-    const isTried = (node: NodeName) => nodes.hasResponded(node) || nodes.errorOf(node) !== undefined
+    const isTried = (node: NodeName) => records.get(node)?.hasResponded || records.get(node)?.failure !== undefined
     return clock.now() - respondedAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
   }
 
@@ -102,24 +104,30 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     callSignal.throwIfAborted()
   }
 
-  async function watch({ name, creation, address }: BootCall): Promise<WatchedNode> {
+  async function watch(call: BootCall): Promise<WatchedNode> {
+    const { name, creation, address } = call
+    // The removal of an earlier incarnation can delete the record during the call.
+    const record = table.add(name)
+    if (record.boot?.caller !== call) table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
     if (views.get(name)?.creation !== creation) views.get(name)?.close()
-    const listedAt = nodes.addressOf(name)
+    const listedAt = record.address
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
     const dialsCaller =
       discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
     // The first attempt may also be one that began before the node ran.
-    return await nodes.open(name, dialsCaller ? { host: address } : listedAt).catch(() => nodes.open(name, listedAt))
+    return await watching
+      .open(name, dialsCaller ? { host: address } : listedAt)
+      .catch(() => watching.open(name, listedAt))
   }
 
   /** Brings the caller and the running nodes into one mesh. A running node that cannot join is skipped, unless the mesh has no other running node. */
   async function connect(node: NodeName, group: WatchedGroup): Promise<void> {
-    if (!nodes.isInMesh(node)) await joins.join(node)
-    const outside = runningNodes(group).filter((other) => !nodes.isInMesh(other))
+    if (!table.isInMesh(node)) await joins.join(node)
+    const outside = runningNodes(group).filter((other) => !table.isInMesh(other))
     const attempts = outside.map((other) =>
       joins.join(other).catch((error: unknown) => {
-        releasedAt.delete(other)
+        update(other, { releasedAt: undefined })
         if (!hasRunningMember(group)) throw error
       }),
     )
@@ -132,7 +140,7 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     for (; ; await pause(callSignal)) {
       call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
       const watched = await watch(call)
-      const group = nodes.groupOf(name)
+      const group = table.groupOf(name)
       call.waitsFor = 'the first response of the sources'
       await until(() => knowsCluster(group), callSignal)
       call.waitsFor = 'its connections to the members. Check the firewall between them'
@@ -143,9 +151,8 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
       call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
       const synced = await watched.syncGlobal([...views.keys()], callSignal)
       // No await between this check and the release: the next caller's check must see this one as running.
-      if (!nodes.isInMesh(name) || !runningNodes(group).every((other) => synced.has(other))) continue
-      held.delete(name)
-      releasedAt.set(name, clock.now())
+      if (!table.isInMesh(name) || !runningNodes(group).every((other) => synced.has(other))) continue
+      update(name, { isHeld: false, releasedAt: clock.now() }, call)
       await watched.markJoined()
       return synced.size
     }
@@ -157,23 +164,23 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     const refusal = rules.refusal(name)
     if (refusal !== undefined) return refusal
     rules.onAdmitted(name)
-    held.set(name, call)
-    callers.set(name, call)
     void reportIfUnlisted(call)
     return await join(call, callSignal)
   }
 
   async function reportIfUnlisted(call: BootCall): Promise<void> {
     await clock.sleep(rules.graceMs, signal)
-    call.isTimedOut = true
-    if (signal.aborted || callers.get(call.name) !== call || !nodes.isInMesh(call.name)) return
+    const { boot } = records.get(call.name) ?? {}
+    if (boot?.caller !== call || boot.unlisted === undefined) return
+    update(call.name, { unlisted: 'overdue' })
+    if (!table.isInMesh(call.name)) return
     onChange()
     rules.onUnlisted(call.name)
   }
 
   return {
     async hold(caller, gone) {
-      const call: BootCall = { ...caller, waitsFor: 'the first response of the sources', isTimedOut: false }
+      const call: BootCall = { ...caller, waitsFor: 'the first response of the sources' }
       const startedAt = clock.now()
       const ended = () => ({ node: call.name, waitedMs: clock.now() - startedAt })
       try {
@@ -186,22 +193,23 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
         const error = isOutOfTime ? new RollcallError('timeout', `It waited for ${call.waitsFor}.`) : thrown
         if (!signal.aborted) rules.onResult({ ...ended(), result: 'failed', error })
       } finally {
-        if (held.get(call.name) === call) held.delete(call.name)
+        update(call.name, { isHeld: false }, call)
       }
     },
 
     notePlan(members) {
       listed = members.listed
       if (members.sources === 'answered') respondedAt ??= clock.now()
-      for (const node of callers.keys()) {
-        const isAlive = held.has(node) || views.has(node) || nodes.isInMesh(node)
-        if (members.known.has(node) || !isAlive) callers.delete(node)
+      for (const { node, boot } of records.values()) {
+        if (boot?.unlisted === undefined) continue
+        const isAlive = boot.isHeld || views.has(node) || table.isInMesh(node)
+        if (members.known.has(node) || !isAlive) update(node, { unlisted: undefined })
       }
     },
 
-    keeps: (node) => callers.has(node),
-    isHeld: (node) => held.has(node),
     unlisted: () =>
-      [...callers].flatMap(([node, { isTimedOut }]) => (isTimedOut && nodes.isInMesh(node) ? [node] : [])),
+      [...records.values()].flatMap(({ node, boot }) =>
+        boot?.unlisted === 'overdue' && table.isInMesh(node) ? node : [],
+      ),
   }
 }

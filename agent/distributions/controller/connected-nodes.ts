@@ -5,10 +5,11 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { ClusterDriver } from '../driver.ts'
 import type { PeerLinks } from '../erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
-import type { NodeAddress } from './connector.ts'
 import { GLOBAL_MS, type Joins } from './joins.ts'
+import type { NodeAddress } from './node-record.ts'
+import type { NodeTable } from './node-table.ts'
 import { meshOf } from './watched-group.ts'
-import type { WatchedNodes } from './watched-nodes.ts'
+import type { HiddenConnections } from './watching.ts'
 
 /** The read side of a controller's driver. */
 export interface ConnectedNodes {
@@ -26,7 +27,8 @@ export interface ConnectedNodes {
 
 /** What {@link createConnectedNodes} needs. */
 export interface ConnectedNodesOptions {
-  readonly nodes: WatchedNodes
+  readonly table: NodeTable
+  readonly watching: HiddenConnections
   readonly joins: Joins
   /** The nodes that an earlier run listed. */
   readonly known: readonly NodeName[]
@@ -46,8 +48,9 @@ const FIRST_ATTEMPT_MS = 30_000
 const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
-export function createConnectedNodes({ nodes, joins, known, addressOf }: ConnectedNodesOptions): ConnectedNodes {
-  const { views } = nodes
+export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedNodes {
+  const { table, watching, joins, known, addressOf } = options
+  const { views, records } = table
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
   let connected: ReadonlySet<NodeName> = new Set()
@@ -55,20 +58,20 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
   /** Connects to the nodes in the stored state. Otherwise a node that the sources have dropped since then would never be removed. */
   async function openKnown(): Promise<void> {
     // The plan dials each of them that is not in the mesh, and reports the error then.
-    void Promise.allSettled(known.map((node) => nodes.open(node, addressOf?.(node))))
-    await nodes.settle(() => nodes.groups().every((group) => group.isMeshKnown()), Infinity, KNOWN_MS)
-    connected = new Set(meshOf(nodes.groups()))
+    void Promise.allSettled(known.map((node) => watching.open(node, addressOf?.(node))))
+    await table.settle(() => table.groups().every((group) => group.isMeshKnown()), Infinity, KNOWN_MS)
+    connected = new Set(meshOf(table.groups()))
   }
 
   /** While others join, a member can drop out of the largest mesh for a moment. If it responds, it has not left. */
   function isStillIn(node: NodeName): boolean {
-    return nodes.isInMesh(node) || (views.has(node) && joins.isConnecting(nodes.groupOf(node)))
+    return table.isInMesh(node) || (views.has(node) && joins.isConnecting(table.groupOf(node)))
   }
 
   /** Throws `name_in_use` if another agent with this name has the nodes. This one then knows nothing about the mesh. */
   function requireOwnName(): void {
     if (views.size > 0) return
-    const taken = Array.from(nodes.wanted(), nodes.errorOf).find((error) => error?.code === 'name_in_use')
+    const taken = Array.from(records.values(), ({ failure }) => failure).find((error) => error?.code === 'name_in_use')
     if (taken !== undefined) throw new AnyCodeError(taken.code, taken.message)
   }
 
@@ -85,16 +88,16 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
   return {
     async list() {
       await (opened ??= openKnown())
-      await nodes.settle(
-        () => !nodes.groups().some(joins.isConnecting) && !nodes.hasLostWithin(QUIET_MS),
+      await table.settle(
+        () => !table.groups().some(joins.isConnecting) && !table.hasLostWithin(QUIET_MS),
         QUIET_MS,
         BUSY_MS,
       )
       // In a netsplit the connections end one after the other, and the mesh is clear only after the last one.
-      await nodes.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
+      await table.settle(() => [...connected].every((node) => !views.has(node) || isStillIn(node)), GLOBAL_MS, SPLIT_MS)
       requireOwnName()
       connected = new Set([
-        ...meshOf(nodes.groups().filter((group) => group.isMeshKnown())),
+        ...meshOf(table.groups().filter((group) => group.isMeshKnown())),
         ...[...connected].filter(isStillIn),
       ])
       return [...connected]
@@ -102,18 +105,18 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
 
     async confirm(node) {
       // The others vouch for a node that this controller has never reached, such as a JavaScript node.
-      if (nodes.hasResponded(node)) {
+      if (records.get(node)?.hasResponded) {
         const watched = views.get(node)
         if (watched === undefined) throw notResponding(node)
         await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
         if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
       }
-      const isIn = isStillIn(node) && (nodes.isInMesh(node) || nodes.groupOf(node).hasLinks(node))
+      const isIn = isStillIn(node) && (table.isInMesh(node) || table.groupOf(node).hasLinks(node))
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
     },
 
     staleness() {
-      const size = views.size > 0 ? 0 : meshOf(nodes.groups()).length
+      const size = views.size > 0 ? 0 : meshOf(table.groups()).length
       if (size === 0) return undefined
       const message = `None of the ${size} nodes responds. Check this machine's network. No node counts as down until one responds.`
       return { code: 'no_node_answers', message }
@@ -136,8 +139,8 @@ export function createConnectedNodes({ nodes, joins, known, addressOf }: Connect
     },
 
     async untilListable(node) {
-      const group = nodes.groupOf(node)
-      await nodes.settle(() => !nodes.isInMesh(node) || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
+      const group = table.groupOf(node)
+      await table.settle(() => !table.isInMesh(node) || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
     },
   }
 }

@@ -5,7 +5,7 @@
 // watcher.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
-import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { basenameOf, hostOf } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { markRegistered } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
@@ -18,20 +18,21 @@ import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
 import { retryAfterCollision } from './collisions.ts'
 import { type Cookies, withEachCookie } from './cookies.ts'
+import type { NodeHandshake, NodeRecord } from './node-record.ts'
 import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
 
-/** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
-export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
+/** The limits and listeners of one attempt to connect to a node. */
+export interface AttemptOptions extends WatchListeners {
+  readonly signal: AbortSignal
+  readonly onHandshake: (handshake: NodeHandshake) => void
+  /** Called if it is the controller that ends the connection, so that the node may not know yet. */
+  readonly onGivenUp: () => void
+}
 
 /** Opens hidden connections. The simulator has its own. */
 export interface Connector {
   /** Connects to a node and starts the watcher there. Rejects with the errors of `dial` and `watchNode`, and with `name_in_use`. */
-  watch(
-    node: NodeName,
-    options: WatchListeners & { readonly address: NodeAddress; readonly signal: AbortSignal },
-  ): Promise<WatchedNode>
-  /** Forgets everything about a node. */
-  forget(node: NodeName): void
+  watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode>
 }
 
 /** What {@link createConnector} needs besides the config. */
@@ -54,32 +55,28 @@ export function createConnector(
 ): Connector {
   const epmd = { port: epmdOf(config, env).port }
   const transport = { tls: config.tls, epmd, openSocket, challenges: cookies.challenges }
-  /** The nodes that may not know yet that this controller has ended its last connection. */
-  const givenUp = new Set<NodeName>()
-  /** The nodes at which the controller's name is in use. */
-  const taken = new Set<NodeName>()
 
   async function dial(
-    node: NodeName,
+    record: NodeRecord,
     target: { host: string; port: number | undefined; signal: AbortSignal },
-  ): Promise<Connection> {
+  ): Promise<{ connection: Connection; cookie: string }> {
+    const { node, handshake, isGivenUp = false } = record
     try {
       return await withEachCookie(cookies.all(), async (cookie) => {
-        const options = { ...target, ...transport, cookie, origin: config, replaces: givenUp.has(node) }
-        const connection = await identity.dial(node, options)
-        cookies.noteAccepted(node, cookie)
-        return connection
+        const options = { ...target, ...transport, cookie, origin: config, replaces: isGivenUp }
+        return { connection: await identity.redial(node, handshake?.self, options), cookie }
       })
     } catch (error) {
       const isOtherNode = ['wrong_node', 'name_kind_mismatch'].includes(describeError(error).code)
       if (!discoversNames || !(isOtherNode || isRefusal(error))) throw error
-      if (target.port !== config.port) return await dial(node, { ...target, port: config.port })
+      if (target.port !== config.port) return await dial(record, { ...target, port: config.port })
       const message = `${node} no longer runs at ${target.host}. Another node has replaced it.`
       throw isOtherNode ? new RollcallError('not_registered', message, { cause: error }) : error
     }
   }
 
-  async function watch(...[node, { address, ...options }]: Parameters<Connector['watch']>): Promise<WatchedNode> {
+  async function watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode> {
+    const { node, address } = record
     const { host = hostOf(node), port = config.port } = address ?? {}
     const usesEpmd = (discoversNames ? config.port : port) === undefined
     const isRegistered = async () =>
@@ -88,31 +85,25 @@ export function createConnector(
         Boolean,
         () => false,
       ))
-    const connection = await dial(node, { host, port, signal: options.signal }).catch(async (error: unknown) => {
-      const { code, message } = describeError(error)
-      if (code === 'name_in_use' && !taken.has(node)) emitEvent(log, { type: 'agent_replaced', node, code }, message)
-      if (code === 'name_in_use') taken.add(node)
-      // The port came from an earlier scan, so only epmd can tell a firewall from a host that is off.
-      const isUnexplained = code === 'port_unreachable' && port !== undefined && reachOf(error) === 'silent'
-      throw isUnexplained && (await isRegistered()) ? markRegistered(error) : error
-    })
-    givenUp.delete(node)
-    taken.delete(node)
-    connection.onEnd(({ code }) => void (code !== 'connection_lost' && givenUp.add(node)))
+    const { connection, cookie } = await dial(record, { host, port, signal: options.signal }).catch(
+      async (error: unknown) => {
+        const { code, message } = describeError(error)
+        if (code === 'name_in_use' && record.failure?.code !== code)
+          emitEvent(log, { type: 'agent_replaced', node, code }, message)
+        // The port came from an earlier scan, so only epmd can tell a firewall from a host that is off.
+        const isUnexplained = code === 'port_unreachable' && port !== undefined && reachOf(error) === 'silent'
+        throw isUnexplained && (await isRegistered()) ? markRegistered(error) : error
+      },
+    )
+    options.onHandshake({ creation: connection.creation, cookie, self: connection.self })
+    connection.onEnd(({ code }) => void (code !== 'connection_lost' && options.onGivenUp()))
     const watched = await watchNode(connection, { ...options, clock, isRegistered })
     if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
     return watched
   }
 
   return {
-    watch: (node, options) => retryAfterCollision(() => watch(node, options), { clock, signal: options.signal }),
-
-    forget(node) {
-      givenUp.delete(node)
-      taken.delete(node)
-      identity.forget(node)
-      cookies.forget(node)
-    },
+    watch: (record, options) => retryAfterCollision(() => watch(record, options), { clock, signal: options.signal }),
   }
 }
 

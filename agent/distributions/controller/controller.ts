@@ -2,7 +2,8 @@
 // "connected" means connected to all other nodes of the group. plan() decides who belongs to the cluster, and planJoins() how a node gets in.
 //
 // This file wires the parts together:
-// - watched-nodes.ts keeps a hidden connection to each node, and watcher.ts is the process that reports the node's connections over it.
+// - node-table.ts has one record for each node. All other parts read it, and report to it.
+// - watching.ts keeps a hidden connection to each node, and watcher.ts is the process that reports the node's connections over it.
 // - connected-nodes.ts turns these reports into the list that the loop sees.
 // - plan-joins.ts decides joins, and joins.ts carries them out. boot-calls.ts joins the nodes that call while they boot.
 // - removals.ts removes nodes.
@@ -25,13 +26,15 @@ import { AGENT_PROCESS, createLeaveNotices, type LeaveNotices, readNotice } from
 import { type BootCalls, createBootCalls } from './boot-calls.ts'
 import { unlistedPeers } from './cluster-view.ts'
 import { createConnectedNodes } from './connected-nodes.ts'
-import { type Connector, createConnector, type NodeAddress } from './connector.ts'
+import { type Connector, createConnector } from './connector.ts'
 import { type Cookies, createCookies } from './cookies.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
-import { createRemovals, ownedElsewhere } from './removals.ts'
+import type { NodeAddress, NodeRecord } from './node-record.ts'
+import { createNodeTable } from './node-table.ts'
+import { ownedElsewhere, removeNode } from './removals.ts'
 import { meshOf, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
-import { createWatchedNodes } from './watched-nodes.ts'
+import { createWatching } from './watching.ts'
 
 /** The controller's dependencies, which a program or a test can replace. */
 export interface ControllerSeams extends SocketSeam {
@@ -69,18 +72,36 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
   const connector =
     seams.connector ?? createConnector(config, { ...seams, identity, cookies, discoversNames, clock, env })
-  const nodes = createWatchedNodes({
+  const cookieOf = (record?: Pick<NodeRecord, 'handshake'>) => record?.handshake?.cookie ?? cookies.all()[0]
+  const isInUse = (cookie: string) => [...records.values()].some(({ handshake }) => handshake?.cookie === cookie)
+  const table = createNodeTable({
+    clock,
+    signal,
+    groupKeyOf: (record) => `${naming?.isSplit ? basenameOf(record.node) : ''}@${cookieOf(record)}`,
+    onChange() {
+      if (!signal.aborted) cookies.dropUnused(isInUse)
+      noteChange()
+    },
+  })
+  const { views, records } = table
+  const watching = createWatching(table, {
     connector,
     clock,
     signal,
-    groupKeyOf: (node) => `${naming?.isSplit ? basenameOf(node) : ''}@${cookies.of(node)}`,
-    onChange: noteChange,
+    onHandshake: ({ cookie }) => cookies.noteAccepted(cookie, isInUse),
+    onAwake: noteChange,
   })
-  void cookies.watch({ clock, signal, onChange: () => nodes.noteNewCookie() })
-  const { views } = nodes
-  const joins = createJoins(nodes, { clock, signal })
-  const connected = createConnectedNodes({ nodes, joins, known, addressOf: seams.addressOf })
-  const removals = createRemovals({ nodes, clock, onRemoved: forget })
+  void cookies.watch({
+    clock,
+    signal,
+    isInUse,
+    onChange() {
+      watching.retryRejected()
+      table.noteNewCookie()
+    },
+  })
+  const joins = createJoins(table, { clock, signal })
+  const connected = createConnectedNodes({ table, watching, joins, known, addressOf: seams.addressOf })
   let bootCalls: BootCalls | undefined
   /** The addresses in the last plan. */
   let addresses: PlannedMembers['addresses'] = new Map()
@@ -88,15 +109,15 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   let marking: Promise<unknown> | undefined
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
-    const group = nodes.groupOf(node)
-    const isJoined = () => nodes.isInMesh(node)
+    const group = table.groupOf(node)
+    const isJoined = () => table.isInMesh(node)
     await connected.untilListable(node)
     // Give the node's owner time to join it. Do not rely on the owner: it may hang, or see a different mesh after a netsplit.
-    if (!watched.isOwned) await nodes.settle(isJoined, GLOBAL_MS)
+    if (!watched.isOwned) await table.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
     // In a netsplit, a node that both sides can reach stays on its owner's side.
     const hasUnseenPeer = [...watched.links.keys()].some(
-      (peer) => group.isWanted(peer) && !views.has(peer) && !nodes.isInMesh(peer),
+      (peer) => group.records.has(peer) && !views.has(peer) && !table.isInMesh(peer),
     )
     if (!watched.isOwned && hasUnseenPeer) throw ownedElsewhere(node)
     await joins.join(node)
@@ -108,19 +129,14 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     const mesh = group.mesh()
     const left = leaveNotices.ages()
     const isDownOrStopping = (node: NodeName) =>
-      nodes.groupOf(node) !== group ||
+      table.groupOf(node) !== group ||
       views.get(node)?.isStopping ||
-      isDown(nodes.errorOf(node)?.code) ||
-      nodes.errorOf(node)?.code === 'timeout' ||
+      isDown(records.get(node)?.failure?.code) ||
+      records.get(node)?.failure?.code === 'timeout' ||
       Object.hasOwn(left, node)
     return (
       mesh.size > 1 || (sources === 'answered' && [...listed].every((node) => mesh.has(node) || isDownOrStopping(node)))
     )
-  }
-
-  function forget(node: NodeName): void {
-    joins.forget(node)
-    nodes.forget(node)
   }
 
   return {
@@ -128,26 +144,30 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     self,
     canSurvey: true,
     confirm: connected.confirm,
-    disconnect: removals.remove,
+    disconnect: (node, options) => removeNode(table, node, options.signal),
     linksOf: connected.linksOf,
     creationOf: (node) => views.get(node)?.creation,
-    cookieLabelOf: (node) => cookies.labelOf(node),
+    cookieLabelOf: (node) => cookies.labelOf(cookieOf(records.get(node))),
 
     report: async () => ({
       connected: await connected.list(),
       stale: connected.staleness(),
       leaveNotices: leaveNotices.ages(),
-      awake: nodes.awake,
-      unlisted: [...unlistedPeers(views.values(), nodes.isWanted), ...(bootCalls?.unlisted() ?? [])].sort(),
+      awake: new Set([...records.values()].flatMap(({ node, isAwake }) => (isAwake ? node : []))),
+      unlisted: [
+        ...unlistedPeers(views.values(), (node) => records.has(node)),
+        ...(bootCalls?.unlisted() ?? []),
+      ].sort(),
       hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
     }),
 
     async connect(node, { address }) {
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
-      if (removals.pending.has(node)) await removals.pending.get(node)?.catch(() => undefined)
-      const watched = await nodes.open(node, address).catch(async (error: unknown) => {
-        if (nodes.isInMesh(node)) return undefined
-        if (!nodes.groupOf(node).unreachable().has(node)) throw error
+      const { removal } = records.get(node) ?? {}
+      if (removal !== undefined) await removal.catch(() => undefined)
+      const watched = await watching.open(node, address).catch(async (error: unknown) => {
+        if (table.isInMesh(node)) return undefined
+        if (!table.groupOf(node).unreachable().has(node)) throw error
         // The members may reach it. If they cannot, the controller's own error explains the cause best.
         await joins.join(node).catch(() => Promise.reject(error as Error))
         return undefined
@@ -159,16 +179,16 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
     track(members) {
       bootCalls?.notePlan(members)
-      const isKept = (node: NodeName) => members.known.has(node) || removals.pending.has(node) || bootCalls?.keeps(node)
-      for (const node of nodes.wanted()) if (!isKept(node)) forget(node)
+      for (const { node, removal, boot } of records.values())
+        if (!members.known.has(node) && removal === undefined && boot?.unlisted === undefined) table.delete(node)
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
       // Apply only addresses that have changed: a boot caller's own address is newer than the one that is still listed.
       for (const [node, address] of members.addresses)
-        if (address.host !== addresses.get(node)?.host) nodes.move(node, address)
+        if (address.host !== addresses.get(node)?.host) watching.move(node, address)
       addresses = members.addresses
-      const formed = nodes.groups().filter((group) => isFormedCluster(group, members))
+      const formed = table.groups().filter((group) => isFormedCluster(group, members))
       if (formed.length === 0) return
-      const joined = meshOf(formed).filter((node) => !bootCalls?.isHeld(node))
+      const joined = meshOf(formed).filter((node) => !records.get(node)?.boot?.isHeld)
       marking = Promise.all(joined.map(async (node) => await views.get(node)?.markJoined()))
     },
 
@@ -177,7 +197,16 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       if (name === undefined) return
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
-      const calls = createBootCalls({ nodes, joins, rules, discoversNames, clock, signal, onChange: noteChange })
+      const calls = createBootCalls({
+        table,
+        watching,
+        joins,
+        rules,
+        discoversNames,
+        clock,
+        signal,
+        onChange: noteChange,
+      })
       bootCalls = calls
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const bound = await listenForBootCalls({

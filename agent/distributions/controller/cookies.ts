@@ -3,26 +3,27 @@
 // Invariant: a previous cookie is kept exactly as long as a watched node has it, and only in memory.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
-import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { readCookieFile } from '../../config/cookie-file.ts'
 
-/** The cookies that a controller accepts and tries, and the one that each node has. */
+/** Whether a node has this cookie. */
+export type IsInUse = (cookie: string) => boolean
+
+/** The cookies that a controller accepts and tries. */
 export interface Cookies {
   /** The current cookie first. */
-  readonly all: () => readonly string[]
+  readonly all: () => readonly [string, ...string[]]
   /** The open challenges of all handshakes with these cookies. See `HandshakeOptions`. */
   readonly challenges: Set<number>
-  /** The cookie that a node last accepted. The current one if it has accepted none. */
-  of(node: NodeName): string
-  /** The label of the node's cookie in reports, such as `previous cookie`. Undefined if it is the current cookie. */
-  labelOf(node: NodeName): string | undefined
-  noteAccepted(node: NodeName, cookie: string): void
-  forget(node: NodeName): void
+  /** The label of a cookie in reports, such as `previous cookie`. Undefined if it is the current cookie. */
+  labelOf(cookie: string): string | undefined
+  /** Call it when a node has accepted a cookie. */
+  noteAccepted(cookie: string, isInUse: IsInUse): void
+  dropUnused(isInUse: IsInUse): void
   /** Polls the file until the signal aborts. */
-  watch(options: { clock: Clock; signal: AbortSignal; onChange: () => void }): Promise<void>
+  watch(options: { clock: Clock; signal: AbortSignal; isInUse: IsInUse; onChange: () => void }): Promise<void>
 }
 
 // The kubelet replaces a mounted Secret by renaming a symbolic link above it, which a watch on the file would miss.
@@ -33,19 +34,16 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
   /** The cookies that the file can stand for: see `readCookieFile`. */
   let current: readonly [string, ...string[]] = file === undefined ? [cookie] : readCookieFile(file)
   let previous: readonly string[] = []
-  const accepted = new Map<NodeName, string>()
-  const isInUse = (each: string) => [...accepted.values()].includes(each)
-  const of = (node: NodeName) => accepted.get(node) ?? current[0]
   let isUnreadable = false
 
-  function dropUnused(): void {
+  function dropUnused(isInUse: IsInUse): void {
     if (previous.every(isInUse)) return
     previous = previous.filter(isInUse)
     log.info({}, 'previous cookie no longer accepted: its last node is gone')
   }
 
   /** Returns whether the cookie has changed. */
-  function reload(path: string): boolean {
+  function reload(path: string, isInUse: IsInUse): boolean {
     try {
       const next = readCookieFile(path)
       isUnreadable = false
@@ -73,32 +71,26 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
   return {
     all: () => [...current, ...previous],
     challenges: new Set(),
-    of,
+    dropUnused,
 
-    labelOf(node) {
-      const age = previous.indexOf(of(node))
+    labelOf(cookie) {
+      const age = previous.indexOf(cookie)
       if (age >= 0) return age === 0 ? 'previous cookie' : `previous cookie ${age + 1}`
-      return of(node) === current[0] ? undefined : 'cookie with another line ending'
+      return cookie === current[0] ? undefined : 'cookie with another line ending'
     },
 
-    noteAccepted(node, nodeCookie) {
-      accepted.set(node, nodeCookie)
+    noteAccepted(cookie, isInUse) {
       // The file may have changed during the handshake.
-      if (!current.includes(nodeCookie) && !previous.includes(nodeCookie)) previous = [nodeCookie, ...previous]
-      if (current.includes(nodeCookie) && !isInUse(current[0]))
-        current = [nodeCookie, ...current.filter((each) => each !== nodeCookie)]
-      dropUnused()
+      if (!current.includes(cookie) && !previous.includes(cookie)) previous = [cookie, ...previous]
+      if (current.includes(cookie) && !isInUse(current[0]))
+        current = [cookie, ...current.filter((each) => each !== cookie)]
+      dropUnused(isInUse)
     },
 
-    forget(node) {
-      accepted.delete(node)
-      dropUnused()
-    },
-
-    async watch({ clock, signal, onChange }) {
+    async watch({ clock, signal, isInUse, onChange }) {
       if (file === undefined) return
       for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
-        if (reload(file)) onChange()
+        if (reload(file, isInUse)) onChange()
       }
     },
   }

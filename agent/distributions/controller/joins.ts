@@ -4,10 +4,11 @@ import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { areLinked } from './cluster-view.ts'
+import type { NodeRecord } from './node-record.ts'
+import { type NodeTable, notListed } from './node-table.ts'
 import { createPairs } from './pairs.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type ProbeState, type Refusal } from './plan-joins.ts'
 import type { WatchedGroup } from './watched-group.ts'
-import type { WatchedNodes } from './watched-nodes.ts'
 
 /** Connects nodes to the mesh of their group. */
 export interface Joins {
@@ -18,8 +19,6 @@ export interface Joins {
   join(node: NodeName): Promise<void>
   /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
   readonly isConnecting: (group: WatchedGroup) => boolean
-  /** Forgets everything about a node. Call it while the node is still watched. */
-  forget(node: NodeName): void
 }
 
 // Nodes that are reached within this time join together.
@@ -35,12 +34,12 @@ const START_MS = 5_000
 const SHARED_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
-export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal: AbortSignal }): Joins {
+export function createJoins(table: NodeTable, options: { clock: Clock; signal: AbortSignal }): Joins {
   const byGroup = new WeakMap<WatchedGroup, GroupJoins>()
 
   function joinsOf(node: NodeName): GroupJoins {
-    const group = nodes.groupOf(node)
-    const joins = byGroup.get(group) ?? createGroupJoins(group, nodes, options)
+    const group = table.groupOf(node)
+    const joins = byGroup.get(group) ?? createGroupJoins(group, table, options)
     byGroup.set(group, joins)
     return joins
   }
@@ -48,7 +47,6 @@ export function createJoins(nodes: WatchedNodes, options: { clock: Clock; signal
   return {
     join: (node) => joinsOf(node).join(node),
     isConnecting: (group) => byGroup.get(group)?.isConnecting() === true,
-    forget: (node) => joinsOf(node).forget(node),
   }
 }
 
@@ -56,32 +54,38 @@ type GroupJoins = Omit<Joins, 'isConnecting'> & { isConnecting(): boolean }
 
 function createGroupJoins(
   group: WatchedGroup,
-  nodes: WatchedNodes,
+  table: NodeTable,
   { clock, signal }: { clock: Clock; signal: AbortSignal },
 ): GroupJoins {
   const { views } = group
-  const pairs = createPairs(group, { clock, signal })
-  const newcomers = new Map<NodeName, PromiseWithResolvers<void>>()
-  /** The probes of the current attempt, by the node that is joining. */
-  const probes = new Map<NodeName, Map<NodeName, ProbeState>>()
+  const { records } = table
+  const pairs = createPairs(group, table, { clock, signal })
   /** The nodes of each join that was admitted and has not ended. */
   const admissions = new Set<readonly NodeName[]>()
-  /** The newcomers that came after the last refresh of the views. They wait for the next one. */
-  const arrivals = new Set<NodeName>()
   /** Aborts when all probes of one plan have ended, so that the next plan starts without delay. */
   let probesEnded = new AbortController()
   let isDue = false
   let isRunning = false
+  let arrivals = 0
+
+  /** In the order of their arrival. One that has moved to another group meanwhile still ends its attempt here. */
+  function newcomers(): NodeRecord[] {
+    const waiting = [...records.values()].filter(({ join }) => join?.group === group.key)
+    return waiting.sort((one, other) => (one.join?.order ?? 0) - (other.join?.order ?? 0))
+  }
+
+  const hasArrivals = () => newcomers().some(({ join }) => join?.isNew)
+  const failedPairsOf = (node: NodeName) => records.get(node)?.failedPairs
 
   async function run(): Promise<void> {
     isDue = true
     if (isRunning) return
     isRunning = true
     while (isDue && !signal.aborted) {
-      if (arrivals.size > 0) await gather()
+      if (hasArrivals()) await gather()
       else await clock.sleep(DEBOUNCE_MS, probesEnded.signal)
       if (probesEnded.signal.aborted) probesEnded = new AbortController()
-      isDue = arrivals.size > 0
+      isDue = hasArrivals()
       step()
     }
     isRunning = false
@@ -90,27 +94,29 @@ function createGroupJoins(
   /** Waits for more newcomers, and brings the views up to date. */
   async function gather(): Promise<void> {
     // At the start of a cluster all nodes are reached at about the same time. Those that come later would need probes.
-    if (group.mesh().size < 2) await nodes.settle(() => !group.isOpening(), GLOBAL_MS, START_MS)
-    await nodes.settle(() => !group.isOpening() && !nodes.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
-    arrivals.clear()
+    if (group.mesh().size < 2) await table.settle(() => !group.isOpening(), GLOBAL_MS, START_MS)
+    await table.settle(() => !group.isOpening() && !table.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
+    for (const record of newcomers()) table.update(record, { join: record.join && { ...record.join, isNew: false } })
     await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
   }
 
   function step(): void {
     const mesh = group.mesh()
     const connecting = new Set([...admissions].flat())
-    for (const node of newcomers.keys()) if (mesh.has(node) && !connecting.has(node)) conclude(node)
+    for (const { node } of newcomers()) if (mesh.has(node) && !connecting.has(node)) conclude(node)
+    const broken = [...group.records.values()].filter(({ failedPairs }) => failedPairs.size > 0)
     const plan = planJoins({
-      newcomers: [...newcomers.keys()].filter((node) => !arrivals.has(node)),
+      newcomers: newcomers().flatMap(({ node, join }) => (join?.isNew ? [] : node)),
       views,
       mesh,
       connecting,
       unreachable: group.unreachable(),
-      failedPairs: pairs.failed,
-      probeOf: (a, b) => probes.get(a)?.get(b) ?? probes.get(b)?.get(a),
+      failedPairs: new Map(broken.map(({ node, failedPairs }) => [node, failedPairs])),
+      probeOf: (a, b) => records.get(a)?.probes?.get(b) ?? records.get(b)?.probes?.get(a),
     })
     for (const [node, refusal] of plan.out) conclude(node, explain(node, refusal))
-    if (newcomers.size === 0) probes.clear()
+    if (newcomers().length === 0)
+      for (const record of group.records.values()) table.update(record, { probes: undefined })
     else if (plan.out.size > 0) isDue = true
     void probeAll(plan.probe)
     if (plan.admit.length > 0) void connectAll(plan, mesh)
@@ -118,25 +124,34 @@ function createGroupJoins(
 
   /** Ends the attempt of a node. Its next attempt starts with new probes. */
   function conclude(node: NodeName, error?: RollcallError): void {
-    const deferred = newcomers.get(node)
-    newcomers.delete(node)
-    probes.delete(node)
-    for (const states of probes.values()) if (error !== undefined && states.get(node) === 'failed') states.delete(node)
-    if (error === undefined) deferred?.resolve()
-    else deferred?.reject(error)
+    const record = records.get(node)
+    if (record === undefined) return
+    const { join } = record
+    table.update(record, { join: undefined, probes: undefined })
+    if (error === undefined) return join?.done.resolve()
+    for (const { probes } of records.values()) if (probes?.get(node) === 'failed') probes.delete(node)
+    join?.done.reject(error)
+  }
+
+  /** Notes that a probe is running, and returns the function that runs it. */
+  function startProbe([node, other]: Pair): () => Promise<void> {
+    // A newcomer can pull in a node that has no record. The probe is then kept with the other node.
+    const [holder, peer] = records.has(node) ? [node, other] : [other, node]
+    const record = records.get(holder)
+    const probes = (record?.probes ?? new Map<NodeName, ProbeState>()).set(peer, 'running')
+    if (record !== undefined) table.update(record, { probes })
+    return async () => {
+      if (probes !== records.get(holder)?.probes) return
+      const outcome = await pairs.probe(node, other)
+      if (outcome === 'unknown') probes.delete(peer)
+      else probes.set(peer, outcome)
+      void run()
+    }
   }
 
   async function probeAll(all: readonly Pair[]): Promise<void> {
-    for (const [node, other] of all) probes.set(node, (probes.get(node) ?? new Map()).set(other, 'running'))
-    const attempts = new Map(probes)
-    await forEachPair(all, async (node, other) => {
-      const attempt = attempts.get(node)
-      if (attempt === undefined || attempt !== probes.get(node)) return
-      const outcome = await pairs.probe(node, other)
-      if (outcome === 'unknown') attempt.delete(other)
-      else attempt.set(other, outcome)
-      void run()
-    })
+    const started = new Map(all.map((pair) => [pair, startProbe(pair)]))
+    await forEachPair(all, async (pair) => await started.get(pair)?.())
     if (all.length === 0) return
     probesEnded.abort()
     // Another newcomer may wait for a probe that was skipped.
@@ -149,11 +164,11 @@ function createGroupJoins(
     admissions.add(admission)
     const alone = admit.filter((node) => !group.hasLinks(node))
     const failed = new Set<NodeName>()
-    await forEachPair(connect, async (a, b) => {
+    await forEachPair(connect, async ([a, b]) => {
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)
     })
-    const isDecided = (node: NodeName) => group.mesh().has(node) || failed.has(node) || !group.isWanted(node)
-    await nodes.settle(() => admit.every(isDecided), GLOBAL_MS)
+    const isDecided = (node: NodeName) => group.mesh().has(node) || failed.has(node) || !group.records.has(node)
+    await table.settle(() => admit.every(isDecided), GLOBAL_MS)
     const undo = planUndo(
       alone.filter((node) => failed.has(node)),
       { views, mesh: group.mesh() },
@@ -172,14 +187,14 @@ function createGroupJoins(
   }
 
   function pairApart(node: NodeName, [a, b]: Pair): RollcallError {
-    const why = `${a} and ${b} cannot connect to each other. ${pairs.failed.get(a)?.get(b) ?? ''}`.trimEnd()
+    const why = `${a} and ${b} cannot connect to each other. ${failedPairsOf(a)?.get(b)?.cause ?? ''}`.trimEnd()
     const message = a === node ? why : `${node} stays out, because it would bring in ${a}. ${why}`
     return new RollcallError('pair_apart', message)
   }
 
   function whyNotJoined(node: NodeName): RollcallError {
     const mesh = group.mesh()
-    const peers = [...(pairs.failed.get(node)?.keys() ?? [])]
+    const peers = [...(failedPairsOf(node)?.keys() ?? [])]
     const other = peers.find((peer) => mesh.has(peer)) ?? peers[0]
     if (other !== undefined) return pairApart(node, [node, other])
     const missing = [...mesh].filter((member) => !areLinked(views, node, member))
@@ -191,28 +206,24 @@ function createGroupJoins(
     isConnecting: () => admissions.size > 0,
 
     join(node) {
-      const deferred = newcomers.get(node) ?? Promise.withResolvers<void>()
-      newcomers.set(node, deferred)
-      arrivals.add(node)
+      const record = records.get(node)
+      if (record === undefined) return Promise.reject(notListed(node))
+      const join = record.join ?? { done: Promise.withResolvers<void>(), order: arrivals++ }
+      table.update(record, { join: { ...join, group: group.key, isNew: true } })
       void run()
-      return deferred.promise
-    },
-
-    forget(node) {
-      conclude(node, new RollcallError('not_listed', `${node} is not listed by any source.`))
-      pairs.forget(node)
+      return join.done.promise
     },
   }
 }
 
 /** Calls `work` for each pair. Each joining node works through its own pairs in order, with its share of {@link SHARED_DIALS}. */
-async function forEachPair(pairs: readonly Pair[], work: (a: NodeName, b: NodeName) => Promise<void>): Promise<void> {
+async function forEachPair(pairs: readonly Pair[], work: (pair: Pair) => Promise<void>): Promise<void> {
   const byNode = Map.groupBy(pairs, ([node]) => node)
   const concurrency = Math.max(1, Math.floor(SHARED_DIALS / byNode.size))
   const workers = [...byNode.values()].flatMap((nodePairs) => {
     const queue = nodePairs.values()
     return Array.from({ length: concurrency }, async () => {
-      for (const [a, b] of queue) await work(a, b)
+      for (const pair of queue) await work(pair)
     })
   })
   await Promise.all(workers)

@@ -4,57 +4,31 @@
 // watcher.ts explains ownership.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
-import { createEvictions } from '../erlang/evictions.ts'
-import type { WatchedNodes } from './watched-nodes.ts'
-
-/** The removals of one controller. */
-export interface Removals {
-  /** Makes a node leave the cluster. Rejects with `eviction_undone`, `peer_not_asked` or `disputed` if it must stay for now. */
-  readonly remove: (node: NodeName, options: { signal: AbortSignal }) => Promise<void>
-  /** The nodes that are leaving now. Each promise settles when its node has left, or has failed to. */
-  readonly pending: ReadonlyMap<NodeName, Promise<void>>
-}
-
-/** What {@link createRemovals} needs. */
-export interface RemovalsOptions {
-  readonly nodes: WatchedNodes
-  readonly clock: Clock
-  readonly onRemoved: (node: NodeName) => void
-}
+import type { NodeTable } from './node-table.ts'
 
 // How long a node waits for global:sync/0 before it leaves.
 const SYNC_MS = 1_000
 // The other controller's source usually drops the node a moment later.
 const LISTED_ELSEWHERE_MS = 5_000
 
-/** Creates the removals of one controller. */
-export function createRemovals({ nodes, clock, onRemoved }: RemovalsOptions): Removals {
-  const { views } = nodes
-  const evictions = createEvictions()
-  const pending = new Map<NodeName, Promise<void>>()
-
-  return {
-    pending,
-
-    async remove(node, { signal }) {
-      const refusal = evictions.refusal(node, clock.now())
-      if (refusal !== undefined) throw refusal
-      const watched = views.get(node)
-      if (watched === undefined && nodes.isInMesh(node)) throw notAsked(node)
-      if (watched?.isOwned === false) throw ownedElsewhere(node)
-      if (await watched?.isListedElsewhere(signal)) throw listedElsewhere(node)
-      const left = watched?.leave([...views.keys()], signal, SYNC_MS)
-      if (left !== undefined) pending.set(node, left)
-      try {
-        await left
-      } finally {
-        pending.delete(node)
-      }
-      evictions.note(node, clock.now())
-      onRemoved(node)
-    },
+/** Makes a node leave the cluster. Rejects with `peer_not_asked` or `disputed` if it must stay for now. */
+export async function removeNode(table: NodeTable, node: NodeName, signal: AbortSignal): Promise<void> {
+  const record = table.records.get(node)
+  if (record?.watched === undefined) {
+    if (table.isInMesh(node)) throw notAsked(node)
+    return table.delete(node)
   }
+  const { watched } = record
+  if (!watched.isOwned) throw ownedElsewhere(node)
+  if (await watched.isListedElsewhere(signal)) throw listedElsewhere(node)
+  const removal = watched.leave([...table.views.keys()], signal, SYNC_MS)
+  table.update(record, { removal })
+  try {
+    await removal
+  } finally {
+    table.update(record, { removal: undefined })
+  }
+  table.delete(node)
 }
 
 /** The error for a node that another controller owns. */

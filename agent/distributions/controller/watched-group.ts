@@ -3,30 +3,16 @@
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type ClusterView, createClusterView, haveStrayLink, type Views } from './cluster-view.ts'
+import type { Failure, NodeRecord } from './node-record.ts'
 import type { WatchedNode } from './watched-node.ts'
-
-/** A failed attempt to connect to a node. */
-export interface Failure {
-  readonly code: string
-  readonly message: string
-  /** Whether the host itself replied that the node is not running. Then the network between them works. */
-  readonly isRefusal: boolean
-}
-
-/** The state of the controller's attempts to reach one node. */
-export interface Attempts {
-  attempt?: Promise<WatchedNode> | undefined
-  failure?: Failure | undefined
-  hasResponded: boolean
-  isRetrying: boolean
-}
 
 /** The nodes of one group, and the connections that they report. */
 export interface WatchedGroup {
+  /** Not for reports: it contains the cookie. */
+  readonly key: string
+  readonly records: ReadonlyMap<NodeName, NodeRecord>
   /** Its nodes with a hidden connection. */
   readonly views: Views<WatchedNode>
-  /** Whether the controller wants to watch a node, and the node is in this group. */
-  readonly isWanted: (node: NodeName) => boolean
   /** Whether a hidden connection is being opened, other than to a node that was down. */
   isOpening(): boolean
   /** The nodes that are all connected to each other. */
@@ -42,10 +28,11 @@ export interface WatchedGroup {
   hasLinks(node: NodeName): boolean
 }
 
-/** The mutable side of a group, for watched-nodes.ts. */
+/** The mutable side of a group, for node-table.ts. */
 export interface GroupState extends WatchedGroup {
-  readonly entries: Map<NodeName, Attempts>
   readonly cluster: ClusterView<WatchedNode>
+  add(record: NodeRecord): void
+  delete(node: NodeName): void
   /** Must be called after each change. */
   invalidate(): void
 }
@@ -56,17 +43,17 @@ export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
 }
 
 /** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
-export function createWatchedGroup(isAnyResponding: () => boolean): GroupState {
+export function createWatchedGroup(key: string, isAnyResponding: () => boolean): GroupState {
   const cluster = createClusterView<WatchedNode>()
   const { views } = cluster
-  const entries = new Map<NodeName, Attempts>()
+  const records = new Map<NodeName, NodeRecord>()
   /** The cached mesh. */
   let current: ReadonlySet<NodeName> | undefined
   let last: ReadonlySet<NodeName> = new Set()
 
   /** A hidden connection may be a stray one. Only the node at its other end can tell, so the first attempt to reach that node must have ended. */
   function canBeVouchedFor(node: NodeName): boolean {
-    const { hasResponded, failure } = entries.get(node) ?? {}
+    const { hasResponded, failure } = records.get(node) ?? {}
     return (
       hasResponded || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
     )
@@ -75,33 +62,45 @@ export function createWatchedGroup(isAnyResponding: () => boolean): GroupState {
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
-    const mayRun = (node: NodeName) => entries.has(node) && !entries.get(node)?.failure?.isRefusal
+    const mayRun = (node: NodeName) => records.has(node) && !records.get(node)?.failure?.isRefusal
     last = isAnyResponding()
-      ? cluster.mesh([...entries.keys()].filter(canBeVouchedFor))
+      ? cluster.mesh([...records.keys()].filter(canBeVouchedFor))
       : new Set([...last].filter(mayRun))
     return (current = last)
   }
 
   return {
+    key,
     views,
-    entries,
+    records,
     cluster,
     mesh,
     invalidate: () => void (current = undefined),
-    isWanted: (node) => entries.has(node),
-    isOpening: () => [...entries.values()].some(({ attempt, isRetrying }) => attempt !== undefined && !isRetrying),
+
+    add(record) {
+      records.set(record.node, record)
+      current = undefined
+    },
+
+    delete(node) {
+      records.delete(node)
+      cluster.delete(node)
+      current = undefined
+    },
+
+    isOpening: () => [...records.values()].some(({ attempt, isRetrying }) => attempt !== undefined && !isRetrying),
 
     isMeshKnown: () =>
-      2 * mesh().size > entries.size ||
-      [...entries.values()].every(({ hasResponded, failure }) => hasResponded || failure),
+      2 * mesh().size > records.size ||
+      [...records.values()].every(({ hasResponded, failure }) => hasResponded || failure),
 
     hasLinks: (node) =>
-      [...(views.get(node)?.links.keys() ?? [])].some((peer) => entries.has(peer) && !haveStrayLink(views, node, peer)),
+      [...(views.get(node)?.links.keys() ?? [])].some((peer) => records.has(peer) && !haveStrayLink(views, node, peer)),
 
     unreachable() {
       const mayRun = ({ code, isRefusal }: Failure) =>
         !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
-      const found = [...entries].filter(
+      const found = [...records].filter(
         ([node, { failure, hasResponded }]) =>
           !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasResponded && mesh().has(node)),
       )

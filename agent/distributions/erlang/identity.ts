@@ -25,8 +25,8 @@ export interface Identity {
   readonly nodes: readonly [LocalNode, ...LocalNode[]]
   /** Dials under each name until the peer accepts one. Rejects as `dial` does. */
   dial(peer: NodeName, options: IdentityDialOptions): Promise<Connection>
-  /** Forgets which name a peer accepts. */
-  forget(peer: NodeName): void
+  /** As `dial`, for a caller that remembers the name that the peer `accepted` last time. */
+  redial(peer: NodeName, accepted: LocalNode | undefined, options: IdentityDialOptions): Promise<Connection>
 }
 
 // Swarm does not skip `rem-`.
@@ -58,37 +58,39 @@ export function isRefusalOfName(error: unknown): boolean {
 export function createIdentity([first, ...others]: WireNames, log?: Log): Identity {
   const nodes: Identity['nodes'] = [createNode(first), ...others.map((name) => createNode(name))]
   /** The name that a peer accepted after it refused the first one. Peers log each refusal, so the accepted name is tried first from then on. */
-  const accepted = new Map<NodeName, LocalNode>()
+  const remembered = new Map<NodeName, LocalNode>()
 
-  function remember(peer: NodeName, self: LocalNode): void {
-    if (self.name === first) return void accepted.delete(peer)
-    if (accepted.get(peer) === self) return
-    const [oldest] = accepted.keys()
-    if (accepted.size >= MAX_REMEMBERED && oldest !== undefined) accepted.delete(oldest)
-    accepted.set(peer, self)
-    const advice = 'allow the first name, which hash rings skip, or set the second one in the config'
-    log?.warn({ node: peer }, `${peer} refuses the name ${first} and accepts ${self.name}: ${advice}`)
+  const redial: Identity['redial'] = async (peer, accepted = nodes[0], { origin, ...options }) => {
+    const explain = (error: unknown) => (origin === undefined ? error : withCookieOrigin(error, origin))
+    let refusal: unknown
+    for (const self of new Set([accepted, ...nodes])) {
+      try {
+        const connection = await dial(peer, { ...options, self })
+        if (self.name !== first && self !== accepted) {
+          const advice = 'allow the first name, which hash rings skip, or set the second one in the config'
+          log?.warn({ node: peer }, `${peer} refuses the name ${first} and accepts ${self.name}: ${advice}`)
+        }
+        return connection
+      } catch (error) {
+        if (!isRefusalOfName(error)) throw explain(error)
+        // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
+        if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
+      }
+    }
+    throw explain(refusal)
   }
 
   return {
     nodes,
-    forget: (peer) => void accepted.delete(peer),
+    redial,
 
-    async dial(peer, { origin, ...options }) {
-      const explain = (error: unknown) => (origin === undefined ? error : withCookieOrigin(error, origin))
-      let refusal: unknown
-      for (const self of new Set([accepted.get(peer) ?? nodes[0], ...nodes])) {
-        try {
-          const connection = await dial(peer, { ...options, self })
-          remember(peer, self)
-          return connection
-        } catch (error) {
-          if (!isRefusalOfName(error)) throw explain(error)
-          // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
-          if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
-        }
-      }
-      throw explain(refusal)
+    async dial(peer, options) {
+      const connection = await redial(peer, remembered.get(peer), options)
+      remembered.delete(peer)
+      if (connection.self.name !== first) remembered.set(peer, connection.self)
+      const [oldest] = remembered.keys()
+      if (remembered.size > MAX_REMEMBERED && oldest !== undefined) remembered.delete(oldest)
+      return connection
     },
   }
 }

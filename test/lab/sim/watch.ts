@@ -95,7 +95,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
     }
   }
 
-  const watch: Connector['watch'] = (name, { signal, onChange, onEnd }) => {
+  const watch: Connector['watch'] = ({ node: name }, { signal, onChange, onEnd }) => {
     const { promise, resolve, reject } = Promise.withResolvers<WatchedNode>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
@@ -114,7 +114,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
     return promise
   }
 
-  return { watch, forget: () => undefined }
+  return { watch }
 }
 
 /** The error of `dial` in beam/dial.ts. The epmd of a node that hangs still answers. */

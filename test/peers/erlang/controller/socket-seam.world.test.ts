@@ -26,7 +26,8 @@ test('a controller asks epmd about a silent node through the same sockets as it 
   const log = createMemoryLog()
   const parts = { identity: createIdentity(['rollcall@seam']), cookies: createCookies(config, log), log, clock }
   const connector = createConnector(config, { ...parts, discoversNames: false, env: {}, openSocket })
-  const watched = await connector.watch(peer.node, { address: undefined, signal: t.signal, onChange() {}, onEnd() {} })
+  const listeners = { onHandshake() {}, onGivenUp() {}, onChange() {}, onEnd() {} }
+  const watched = await connector.watch({ node: peer.node }, { signal: t.signal, ...listeners })
   t.after(() => watched.close())
   const before = lookups
   assert.ok(before > 0)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createWatchedNodes } from '../../../../agent/distributions/controller/watched-nodes.ts'
+import { createNodeTable } from '../../../../agent/distributions/controller/node-table.ts'
+import { createWatching } from '../../../../agent/distributions/controller/watching.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 
 const A = 'a@10.0.0.1'
@@ -15,15 +16,16 @@ for (const [type, whileOpening] of [
     t.after(() => ending.abort())
     const toB = Promise.withResolvers<never>()
     const connector = {
-      watch: async (node) => (node === A ? { links: new Map([[B, type]]), close() {} } : await toB.promise),
-      forget() {},
+      watch: async ({ node }) => (node === A ? { links: new Map([[B, type]]), close() {} } : await toB.promise),
     }
-    const nodes = createWatchedNodes({ connector, clock: createManualClock(), signal: ending.signal, onChange() {} })
-    const opening = nodes.open(B)
-    await nodes.open(A)
-    assert.deepEqual([...nodes.groupOf(A).mesh()], whileOpening)
+    const seams = { clock: createManualClock(), signal: ending.signal }
+    const table = createNodeTable({ ...seams, onChange() {} })
+    const watching = createWatching(table, { ...seams, connector })
+    const opening = watching.open(B)
+    await watching.open(A)
+    assert.deepEqual([...table.groupOf(A).mesh()], whileOpening)
     toB.reject(new Error('not an Erlang node'))
     await assert.rejects(opening)
-    assert.deepEqual([...nodes.groupOf(A).mesh()], [A, B])
+    assert.deepEqual([...table.groupOf(A).mesh()], [A, B])
   })
 }

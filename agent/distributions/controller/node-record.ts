@@ -1,0 +1,93 @@
+// Everything that a controller knows about one node. node-table.ts is the only writer, and node-facts.ts draws the conclusions.
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { BootCaller } from '../../../beam/boot-listener.ts'
+import type { LocalNode } from '../../../beam/channel.ts'
+import type { ProbeState } from './plan-joins.ts'
+import type { WatchedNode } from './watched-node.ts'
+
+/** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
+export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
+
+/** An observation, and its time in ms since the Unix epoch. */
+export type Seen<Value> = Readonly<Value> & { readonly at: number }
+
+/** What a node showed in its last handshake with the controller. */
+export interface NodeHandshake {
+  /** Differs for each incarnation of the node. */
+  readonly creation: number
+  readonly cookie: string
+  /** The controller under the name that the node accepts. */
+  readonly self?: LocalNode | undefined
+}
+
+/** A failed attempt to connect to a node. */
+export interface Failure {
+  readonly code: string
+  readonly message: string
+  /** Whether the host itself replied that the node is not running. Then the network between them works. */
+  readonly isRefusal: boolean
+}
+
+/** A node's place in the queue of joins.ts. */
+export interface PendingJoin {
+  readonly done: PromiseWithResolvers<void>
+  /** The key of the group that it joins. */
+  readonly group: string
+  /** Earlier newcomers have lower numbers. */
+  readonly order: number
+  /** Whether it came after the last refresh of the views. It then waits for the next one. */
+  readonly isNew: boolean
+}
+
+/** The last boot call of a node. */
+export interface BootProgress {
+  readonly caller: BootCaller
+  /** Whether the call is in progress. The node may be in the mesh and still wait for `global`. */
+  readonly isHeld: boolean
+  /** When it was released as joined. */
+  readonly releasedAt?: number | undefined
+  /** Set while the plan does not know the node, so that only the call keeps its record. `overdue`: for longer than `grace`. */
+  readonly unlisted?: 'new' | 'overdue' | undefined
+}
+
+/** What the controller is doing with a node. */
+export interface NodeProgress {
+  readonly address: NodeAddress
+  /** The attempt to open a hidden connection that is in progress. */
+  readonly attempt?: Promise<WatchedNode> | undefined
+  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's address or the cookie has changed. */
+  readonly outdated: AbortController
+  /** Whether the node is redialled in the background. */
+  readonly isRetrying?: boolean
+  /** Whether it was down at the plan's last dial, and has responded since. */
+  readonly isAwake?: boolean
+  /** Whether the node may not know yet that this controller has ended its last connection. */
+  readonly isGivenUp?: boolean
+  readonly join?: PendingJoin | undefined
+  /** The probes of the current attempt to join it, by peer. */
+  readonly probes?: Map<NodeName, ProbeState> | undefined
+  /** Whether it can dial others but cannot be dialled, for example behind a firewall. */
+  readonly isOutboundOnly?: boolean
+  /** Settles when the node has left the cluster, or has failed to. */
+  readonly removal?: Promise<void> | undefined
+  readonly boot?: BootProgress | undefined
+}
+
+/** One node that the controller wants to watch. */
+export interface NodeRecord extends NodeProgress {
+  readonly node: NodeName
+  /** Aborts when the record is deleted. */
+  readonly forgotten: AbortSignal
+  /** The hidden connection, and what the node has reported over it. */
+  readonly watched?: WatchedNode | undefined
+  /** Kept when the connection ends. */
+  readonly handshake?: Seen<NodeHandshake> | undefined
+  /** Whether the controller has ever had a hidden connection to it. */
+  readonly hasResponded: boolean
+  /** Undefined while it is connected, and until an attempt has ended. */
+  readonly failure?: Seen<Failure> | undefined
+  /** The peers that it could not connect to at the last attempt. Symmetric. */
+  readonly failedPairs: ReadonlyMap<NodeName, Seen<{ cause: string }>>
+  /** The peers whose probe of it passed. They make the dial: the other direction was not tested, or failed. */
+  readonly probedBy: ReadonlySet<NodeName>
+}

@@ -1,0 +1,241 @@
+// The controller's table: one record for each node that it wants to watch. Every other part reads the records and reports here what it has observed.
+// The groups and `views` are indexes of the records, and `settle` lets callers wait until the reports have stopped changing.
+//
+// Invariant: a deleted record leaves nothing behind. Its connection is closed, its work is rejected, and no other record names it.
+import { RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import type { Views } from './cluster-view.ts'
+import type { Failure, NodeAddress, NodeHandshake, NodeProgress, NodeRecord, Seen } from './node-record.ts'
+import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
+import type { WatchedNode } from './watched-node.ts'
+
+/** The records of one controller. A report about a deleted record is ignored. */
+export interface NodeTable {
+  readonly records: ReadonlyMap<NodeName, NodeRecord>
+  /** The nodes with a hidden connection. */
+  readonly views: Views<WatchedNode>
+  /** Returns the record of a node, and creates it if there is none. */
+  add(node: NodeName, address?: NodeAddress): NodeRecord
+  readonly delete: (node: NodeName) => void
+  /** Changes what the controller is doing with a node. Nobody waits for that. */
+  update(record: NodeRecord, progress: Partial<NodeProgress>): void
+
+  noteHandshake(record: NodeRecord, handshake: NodeHandshake): void
+  noteConnected(record: NodeRecord, watched: WatchedNode): void
+  /** The node has reported a change of its connection to `peer`, or of something else. */
+  noteReport(record: NodeRecord, peer: NodeName | undefined): void
+  noteEnded(record: NodeRecord): void
+  noteFailure(record: NodeRecord, failure: Failure): void
+  /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
+  notePair(a: NodeName, b: NodeName, cause: string | undefined): void
+  /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
+  noteProber(node: NodeName, prober: NodeName, hasPassed: boolean): void
+  /** Sorts the nodes into their groups again. */
+  noteNewCookie(): void
+
+  /** The group of a node. It can change when the node restarts, so ask again after connecting to it. */
+  groupOf(node: NodeName): WatchedGroup
+  /** The groups that have a node. */
+  groups(): WatchedGroup[]
+  /** Whether a node is connected to all others of its group. */
+  readonly isInMesh: (node: NodeName) => boolean
+  /** Whether any connection has ended within this time. More losses may follow it. */
+  hasLostWithin(ms: number): boolean
+  /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
+  settle(isDone: () => boolean, quietMs: number, maxMs?: number): Promise<void>
+}
+
+/** What {@link createNodeTable} needs. */
+export interface NodeTableOptions {
+  readonly clock: Clock
+  /** Deletes all records. */
+  readonly signal: AbortSignal
+  /** Equal for the nodes of one group. @default one group */
+  readonly groupKeyOf?: (record: Pick<NodeRecord, 'node' | 'handshake'>) => string
+  /** Called after each change of what was observed. */
+  readonly onChange: () => void
+}
+
+type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] } & {
+  readonly failedPairs: Map<NodeName, Seen<{ cause: string }>>
+  readonly probedBy: Set<NodeName>
+  readonly deletion: AbortController
+  group: GroupState
+  /** How many connections the node had at its last report. */
+  linkCount: number
+}
+
+// When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
+const DEBOUNCE_MS = 10
+
+/** Creates an empty table. */
+export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange }: NodeTableOptions): NodeTable {
+  const records = new Map<NodeName, StoredRecord>()
+  const views = new Map<NodeName, WatchedNode>()
+  const groups = new Map<string, GroupState>()
+  let changedAt = clock.now()
+  let lostAt = -Infinity
+  /** Wakes those that wait for a change. */
+  let changed: AbortController | undefined
+
+  function noteChange(): void {
+    for (const group of groups.values()) group.invalidate()
+    changedAt = clock.now()
+    changed?.abort()
+    changed = undefined
+    onChange()
+  }
+
+  /** Turns a writer into a method that ignores deleted records. */
+  function writer<Args extends unknown[]>(write: (stored: StoredRecord, ...args: Args) => void) {
+    return (record: NodeRecord, ...args: Args): void => {
+      const stored = records.get(record.node)
+      if (stored === record) write(stored, ...args)
+    }
+  }
+
+  function groupFor(record: Pick<NodeRecord, 'node' | 'handshake'>): GroupState {
+    const key = groupKeyOf(record)
+    for (const [other, group] of groups) if (group.records.size === 0 && other !== key) groups.delete(other)
+    const group = groups.get(key) ?? createWatchedGroup(key, () => views.size > 0)
+    groups.set(key, group)
+    return group
+  }
+
+  function regroup(record: StoredRecord): void {
+    const group = groupFor(record)
+    if (group === record.group) return
+    record.group.delete(record.node)
+    record.group = group
+    group.add(record)
+  }
+
+  function add(node: NodeName, address?: NodeAddress): NodeRecord {
+    const deletion = new AbortController()
+    const record: StoredRecord = {
+      node,
+      address,
+      deletion,
+      forgotten: deletion.signal,
+      outdated: new AbortController(),
+      group: groupFor({ node }),
+      hasResponded: false,
+      linkCount: 0,
+      failedPairs: new Map(),
+      probedBy: new Set(),
+    }
+    records.set(node, record)
+    record.group.add(record)
+    return record
+  }
+
+  function remove(node: NodeName): void {
+    const record = records.get(node)
+    if (record === undefined) return
+    const reason = notListed(node)
+    records.delete(node)
+    record.join?.done.reject(reason)
+    record.deletion.abort(reason)
+    record.outdated.abort(reason)
+    record.watched?.close()
+    views.delete(node)
+    record.group.delete(node)
+    for (const other of records.values()) {
+      other.failedPairs.delete(node)
+      other.probedBy.delete(node)
+      if (other.probes?.get(node) === 'failed') other.probes.delete(node)
+    }
+    noteChange()
+  }
+
+  signal.addEventListener('abort', () => [...records.keys()].forEach(remove), { once: true })
+  return {
+    records,
+    views,
+    add: (node, address) => records.get(node) ?? add(node, address),
+    delete: remove,
+    update: writer((record, progress: Partial<NodeProgress>) => void Object.assign(record, progress)),
+
+    noteHandshake: writer((record, handshake: NodeHandshake) => {
+      record.handshake = { ...handshake, at: clock.now() }
+      record.isGivenUp = false
+    }),
+
+    noteConnected: writer((record, watched: WatchedNode) => {
+      regroup(record)
+      Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
+      views.set(record.node, watched)
+      record.group.cluster.set(record.node, watched)
+      noteChange()
+    }),
+
+    noteReport: writer((record, peer: NodeName | undefined) => {
+      const { node, watched, group } = record
+      if (watched === undefined) return
+      if (watched.links.size < record.linkCount) lostAt = clock.now()
+      record.linkCount = watched.links.size
+      if (peer === undefined) group.cluster.set(node, watched)
+      else group.cluster.update(node, peer)
+      noteChange()
+    }),
+
+    noteEnded: writer((record) => {
+      record.watched = undefined
+      views.delete(record.node)
+      record.group.cluster.delete(record.node)
+      lostAt = clock.now()
+      noteChange()
+    }),
+
+    noteFailure: writer((record, failure: Failure) => {
+      const before = record.failure
+      regroup(record)
+      record.failure = { ...failure, at: clock.now() }
+      if (before?.isRefusal !== failure.isRefusal) noteChange()
+    }),
+
+    notePair(a, b, cause) {
+      const [one, other] = [records.get(a), records.get(b)]
+      if (one === undefined || other === undefined) return
+      if (cause === undefined) {
+        one.failedPairs.delete(b)
+        other.failedPairs.delete(a)
+      } else {
+        const failure = { cause, at: clock.now() }
+        one.failedPairs.set(b, failure)
+        other.failedPairs.set(a, failure)
+      }
+    },
+
+    noteProber(node, prober, hasPassed) {
+      if (records.has(prober)) records.get(node)?.probedBy[hasPassed ? 'add' : 'delete'](prober)
+    },
+
+    noteNewCookie() {
+      for (const record of records.values()) if (record.watched === undefined) regroup(record)
+      noteChange()
+    },
+
+    groupOf: (node) => records.get(node)?.group ?? groupFor({ node }),
+    groups: () => [...groups.values()].filter((group) => group.records.size > 0),
+    isInMesh: (node) => records.get(node)?.group.mesh().has(node) === true,
+    hasLostWithin: (ms) => clock.now() - lostAt < ms,
+
+    async settle(isDone, quietMs, maxMs = Infinity) {
+      const endsAt = clock.now() + maxMs
+      while (!isDone() && !signal.aborted) {
+        const remainingMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
+        if (remainingMs <= 0) return
+        changed ??= new AbortController()
+        await clock.sleep(remainingMs, changed.signal)
+        await clock.sleep(DEBOUNCE_MS, signal)
+      }
+    },
+  }
+}
+
+/** The error of the work for a node whose record was deleted. */
+export function notListed(node: NodeName): RollcallError {
+  return new RollcallError('not_listed', `${node} is not listed by any source.`)
+}

@@ -1,0 +1,165 @@
+// Opens the hidden connections of a controller: one to each node in its table. A connection that ends is reopened with backoff.
+import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
+import { describeError, RollcallError } from '../../../core/common/error.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
+import { type Connector, isRefusal } from './connector.ts'
+import type { NodeAddress, NodeHandshake, NodeRecord } from './node-record.ts'
+import type { NodeTable } from './node-table.ts'
+import type { WatchedNode } from './watched-node.ts'
+
+/** Connects the controller to its nodes. */
+export interface HiddenConnections {
+  /**
+   * Adds a node to the table and connects to it. If the node is down, it is redialled in the background until its record is deleted. Rejects with
+   * the error of this attempt.
+   */
+  open(node: NodeName, address?: NodeAddress): Promise<WatchedNode>
+  /** Dials a node at another address from now on. An attempt at the old one ends, and begins again. */
+  move(node: NodeName, address: NodeAddress): void
+  /** Dials the nodes that have rejected the cookie. */
+  retryRejected(): void
+}
+
+/** What {@link createWatching} needs. */
+export interface HiddenConnectionOptions {
+  readonly connector: Connector
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Called after each handshake. */
+  readonly onHandshake?: (handshake: NodeHandshake) => void
+  /** Called when a node that was down responds. */
+  readonly onAwake?: () => void
+}
+
+// A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
+const FAST_RETRY = { everyMs: 50, forMs: 10_000 }
+const MEDIUM_RETRY = { everyMs: 250, forMs: 120_000 }
+const SLOW_RETRY_MS = 5_000
+// Somebody must change a config first, and each attempt writes to the node's log.
+const REFUSED_MS = 300_000
+const NAME_IN_USE_MS = 1_000
+// Caps the total rate of retries: each node that is down adds this much to the shortest wait.
+const WAIT_PER_NODE_MS = 5
+const RETRY_TIMEOUT_MS = 2_000
+// Each step of a dial has its own shorter timeout, with a better error.
+const OPEN_TIMEOUT_MS = 60_000
+
+/** Creates the hidden connections for the records of a table. */
+export function createWatching(table: NodeTable, options: HiddenConnectionOptions): HiddenConnections {
+  const { connector, clock, signal, onHandshake, onAwake } = options
+  const { records, views } = table
+
+  function outdate(record: NodeRecord): void {
+    record.outdated.abort()
+    table.update(record, { outdated: new AbortController() })
+  }
+
+  function move(node: NodeName, address: NodeAddress): void {
+    const record = records.get(node)
+    if (record === undefined) return
+    const hasMoved = record.address?.host !== address?.host
+    table.update(record, { address })
+    if (hasMoved) outdate(record)
+  }
+
+  async function connect(record: NodeRecord, callSignal: AbortSignal): Promise<WatchedNode> {
+    try {
+      const watched = await connector.watch(record, {
+        signal: callSignal,
+        onHandshake(handshake) {
+          table.noteHandshake(record, handshake)
+          onHandshake?.(handshake)
+        },
+        onGivenUp: () => table.update(record, { isGivenUp: true }),
+        onChange: (peer) => table.noteReport(record, peer),
+        onEnd() {
+          table.noteEnded(record)
+          void retry(record)
+        },
+      })
+      if (record.forgotten.aborted) watched.close()
+      record.forgotten.throwIfAborted()
+      table.noteConnected(record, watched)
+      return watched
+    } catch (thrown) {
+      if (callSignal.aborted && !isTimedOut(callSignal)) throw thrown
+      const error = isTimedOut(callSignal)
+        ? new RollcallError('timeout', `${record.node} did not respond in time.`)
+        : thrown
+      table.noteFailure(record, { ...describeError(error), isRefusal: isRefusal(error) })
+      throw error
+    }
+  }
+
+  function attempt(record: NodeRecord, ms: number): Promise<WatchedNode> {
+    async function run(): Promise<WatchedNode> {
+      for (;;) {
+        const { signal: outdated } = record.outdated
+        try {
+          return await withTimeout({ ms, signal: outdated, clock }, (callSignal) => connect(record, callSignal))
+        } catch (error) {
+          if (!outdated.aborted || record.forgotten.aborted) throw error
+        }
+      }
+    }
+    const running = record.attempt ?? run().finally(() => table.update(record, { attempt: undefined }))
+    table.update(record, { attempt: running })
+    return running
+  }
+
+  /** Tries to reach a node until it responds or is forgotten. */
+  async function retry(record: NodeRecord): Promise<void> {
+    if (record.isRetrying) return
+    table.update(record, { isRetrying: true })
+    const startedAt = clock.now()
+    while (record.watched === undefined && !record.forgotten.aborted) {
+      try {
+        await attempt(record, RETRY_TIMEOUT_MS)
+        table.update(record, { isAwake: true })
+        onAwake?.()
+      } catch (error) {
+        const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
+        await clock.sleep(Math.max(waitMs, WAIT_PER_NODE_MS * (records.size - views.size)), record.outdated.signal)
+      }
+    }
+    table.update(record, { isRetrying: false })
+  }
+
+  return {
+    move,
+
+    async open(node, address) {
+      signal.throwIfAborted()
+      const record = table.add(node, address)
+      move(node, address)
+      table.update(record, { isAwake: false })
+      // A retry times out before a dial could report what is wrong, so ignore its failure and make a full attempt.
+      if (record.isRetrying) await record.attempt?.catch(() => undefined)
+      record.forgotten.throwIfAborted()
+      try {
+        return record.watched ?? (await attempt(record, OPEN_TIMEOUT_MS))
+      } catch (error) {
+        const { code } = describeError(error)
+        if (isDown(code) || code === 'timeout' || code === 'name_in_use') void retry(record)
+        throw error
+      }
+    },
+
+    retryRejected() {
+      for (const record of records.values()) {
+        if (record.failure?.code !== 'cookie_rejected') continue
+        outdate(record)
+        void retry(record)
+      }
+    },
+  }
+}
+
+function retryWaitMs(code: string, downForMs: number): number {
+  if (isPersistent(code) || code === 'rpc_failed') return REFUSED_MS
+  if (downForMs >= MEDIUM_RETRY.forMs) return SLOW_RETRY_MS
+  if (code === 'name_in_use') return NAME_IN_USE_MS
+  return downForMs < FAST_RETRY.forMs ? FAST_RETRY.everyMs : MEDIUM_RETRY.everyMs
+}
