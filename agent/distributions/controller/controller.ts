@@ -28,6 +28,7 @@ import { unlistedPeers } from './cluster-view.ts'
 import { createConnectedNodes } from './connected-nodes.ts'
 import { type Connector, createConnector } from './connector.ts'
 import { type Cookies, createCookies } from './cookies.ts'
+import { sendHeartbeats } from './heartbeat.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
@@ -100,6 +101,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       table.noteNewCookie()
     },
   })
+  void sendHeartbeats(table, { clock, signal })
   const joins = createJoins(table, { clock, signal })
   const connected = createConnectedNodes({ table, watching, joins, known, addressOf: seams.addressOf })
   let bootCalls: BootCalls | undefined

@@ -84,6 +84,10 @@ export interface NodeRecord extends NodeProgress {
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */
   readonly hasResponded: boolean
+  /** When it last responded to the controller. */
+  readonly heardAt?: number | undefined
+  /** The heartbeats since then. A count, not a time: a controller that was suspended must not take its own pause for silence. */
+  readonly missedBeats: number
   /** Undefined while it is connected, and until an attempt has ended. */
   readonly failure?: Seen<Failure> | undefined
   /** The peers that it could not connect to at the last attempt. Symmetric. */

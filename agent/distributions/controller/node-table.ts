@@ -25,6 +25,9 @@ export interface NodeTable {
   noteConnected(record: NodeRecord, watched: WatchedNode): void
   /** The node has reported a change of its connection to `peer`, or of something else. */
   noteReport(record: NodeRecord, peer: NodeName | undefined): void
+  /** A heartbeat is due. It counts as missed until `noteHeard`. */
+  noteBeat(record: NodeRecord): void
+  noteHeard(record: NodeRecord): void
   noteEnded(record: NodeRecord): void
   noteFailure(record: NodeRecord, failure: Failure): void
   /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
@@ -121,6 +124,7 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       outdated: new AbortController(),
       group: groupFor({ node }),
       hasResponded: false,
+      missedBeats: 0,
       linkCount: 0,
       failedPairs: new Map(),
       probedBy: new Set(),
@@ -165,6 +169,7 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
     noteConnected: writer((record, watched: WatchedNode) => {
       regroup(record)
       Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
+      Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
       views.set(record.node, watched)
       record.group.cluster.set(record.node, watched)
       noteChange()
@@ -178,6 +183,15 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       if (peer === undefined) group.cluster.set(node, watched)
       else group.cluster.update(node, peer)
       noteChange()
+    }),
+
+    noteBeat: writer((record) => {
+      record.missedBeats++
+    }),
+
+    noteHeard: writer((record) => {
+      record.heardAt = clock.now()
+      record.missedBeats = 0
     }),
 
     noteEnded: writer((record) => {

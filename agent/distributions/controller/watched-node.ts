@@ -11,7 +11,6 @@ import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
 import { askForLinks, namesOf, type PeerLinks } from '../erlang/peer-links.ts'
 import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
-import { startHeartbeat } from './heartbeat.ts'
 import type { JoinView } from './plan-joins.ts'
 import { startWatcher } from './watcher.ts'
 
@@ -50,6 +49,10 @@ export interface WatchedNode extends JoinView {
   syncGlobal(members: readonly NodeName[], signal: AbortSignal): Promise<ReadonlySet<NodeName>>
   /** Sets the persistent term `rollcall_joined` in the node. If that fails, the next call tries again. Never rejects. */
   markJoined(): Promise<void>
+  /** The response goes to `onHeartbeat`. */
+  sendHeartbeat(): void
+  /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
+  readonly isRegistered: () => Promise<boolean>
   /** Ends the hidden connection. The node keeps all others. */
   close(): void
 }
@@ -58,16 +61,15 @@ export interface WatchedNode extends JoinView {
 export interface WatchListeners {
   /** Called when the node's connection to `peer` has changed, or without a peer when anything else may have. */
   readonly onChange: (peer?: NodeName) => void
+  readonly onHeartbeat: () => void
   /** Called when the hidden connection has ended. */
   readonly onEnd: () => void
 }
 
 /** What {@link watchNode} needs. */
-export interface WatchOptions extends WatchListeners {
+export interface WatchOptions extends WatchListeners, Pick<WatchedNode, 'isRegistered'> {
   readonly clock: Clock
   readonly signal: AbortSignal
-  /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
-  readonly isRegistered: () => Promise<boolean>
 }
 
 // net_kernel:connect_node/1 gives up after 7 s.
@@ -86,19 +88,17 @@ const SYNC_GLOBAL = `
  * Erlang node, and closes the connection then.
  */
 export async function watchNode(connection: Connection, options: WatchOptions): Promise<WatchedNode> {
-  const { clock, signal, onChange, onEnd, isRegistered } = options
+  const { clock, signal, onChange, onHeartbeat, onEnd, isRegistered } = options
   const node = connection.peer
-  let noteHeartbeat = (): void => undefined
   const watcher = await adoptTickTime(connection, { signal })
     .catch((cause: unknown) => explainFirstCall(node, cause))
-    .then(() => startWatcher(connection, { signal, onChange, onHeartbeat: () => noteHeartbeat() }))
+    .then(() => startWatcher(connection, { signal, onChange, onHeartbeat }))
     .catch((error: unknown) => {
       connection.close()
       throw error
     })
   connection.closed.throwIfAborted()
   connection.onEnd(onEnd)
-  noteHeartbeat = startHeartbeat(connection, { send: () => watcher.send(atom('heartbeat')), isRegistered })
 
   const limitsOf = (callSignal: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: callSignal })
   const ask = (request: Term, timeoutMs: number, callSignal?: AbortSignal) =>
@@ -159,6 +159,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
         () => undefined,
         () => (marking = undefined),
       )),
+    sendHeartbeat: () => watcher.send(atom('heartbeat')),
+    isRegistered,
     close: () => connection.close(),
   }
 }

@@ -74,6 +74,7 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
         },
         onGivenUp: () => table.update(record, { isGivenUp: true }),
         onChange: (peer) => table.noteReport(record, peer),
+        onHeartbeat: () => table.noteHeard(record),
         onEnd() {
           table.noteEnded(record)
           void retry(record)

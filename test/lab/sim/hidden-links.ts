@@ -36,6 +36,8 @@ export interface HiddenLink {
     limits: { timeoutMs: number; signal: AbortSignal },
     work: (reply: (answer: Answer) => void) => void,
   ): Promise<Answer>
+  /** Whether a packet and its reply would pass now. */
+  passes(): boolean
   close(): void
 }
 
@@ -55,8 +57,8 @@ interface Link {
 
 // The nodes do not report at the same moment.
 const REPORT_MS = 20
-// As in heartbeat.ts and watcher.ts: how long each end keeps a silent connection.
-const SILENCE_MS = { controller: [3_000, 5_500], node: [8_000, 10_000] } as const
+// As in watcher.ts: how long a node keeps a silent connection.
+const SILENCE_MS = [8_000, 10_000] as const
 
 /** Creates the hidden connections of a world that has none yet. */
 export function createHiddenLinks(world: { time: VirtualTime; network: Network; random: () => number }): HiddenLinks {
@@ -85,7 +87,7 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
     link.cancelTick?.()
     for (const end of link.ended) link.here(end)
     const isHeard = answers(link.node) && network.isReachable(link.controller.node, link.node.node)
-    time.after(isHeard ? network.latencyMs() : between(...SILENCE_MS.node, random), () => release(link))
+    time.after(isHeard ? network.latencyMs() : between(...SILENCE_MS, random), () => release(link))
   }
 
   /** The connection ends at the node. Another controller may decide from now on. */
@@ -135,6 +137,7 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
           [...links].some((other) => other !== link && other.node === link.node && other.isListed),
         isFirst: () => [...links].find(({ node }) => node === link.node) === link,
         ask: (limits, work) => ask(link, limits, work),
+        passes: () => link.isOpen && passes(link),
         close: () => close(link),
       }
     },
@@ -151,9 +154,8 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
           link.cancelTick = undefined
           for (const send of link.waiting.splice(0)) send()
         } else {
-          // The epmd of a node that hangs still answers, so the controller keeps that connection.
-          const isHanging = !answers(link.node) && network.isReachable(link.controller.node, link.node.node)
-          const [shortest, longest] = isHanging ? TICK_MS : SILENCE_MS.controller
+          // The watcher ends the connection to a controller that hangs. The real heartbeat notices the other faults before the tick does.
+          const [shortest, longest] = link.controller.paused ? SILENCE_MS : TICK_MS
           link.cancelTick ??= time.after(between(shortest, longest, random), () => close(link))
         }
       }

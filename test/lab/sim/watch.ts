@@ -1,16 +1,18 @@
 import type { Connector } from '../../../agent/distributions/controller/connector.ts'
 import type { LinkType } from '../../../agent/distributions/erlang/link-types.ts'
-import type { WatchedNode } from '../../../agent/distributions/controller/watched-node.ts'
+import type { WatchedNode, WatchListeners } from '../../../agent/distributions/controller/watched-node.ts'
 import { AnyCodeError, type RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { HiddenLinks } from './hidden-links.ts'
 import type { Machine } from './machine.ts'
+import type { Network } from './network.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
 export interface WatchOptions {
   time: VirtualTime
   beam: Beam
+  network: Network
   hidden: HiddenLinks
   machine: (node: NodeName) => Machine | undefined
   /** Called when a controller has a node connect to a peer. */
@@ -19,16 +21,17 @@ export interface WatchOptions {
   cut: (controller: NodeName, node: NodeName) => void
 }
 
-// As in watched-node.ts, rpc.ts and leave-mesh.ts.
+// As in watched-node.ts, connector.ts, rpc.ts and leave-mesh.ts.
 const CONNECT_TIMEOUT_MS = 10_000
 const ANSWER_MS = 2_000
+const EPMD_MS = 1_500
 const RPC_TIMEOUT_MS = 15_000
 const LEAVES = { times: 5, everyMs: 100 }
 const NEVER = new AbortController().signal
 
 /** Returns the connector of a controller, over the simulated BEAM. */
 export function connectorOf(controller: Machine, here: (run: () => void) => void, options: WatchOptions): Connector {
-  const { time, beam, hidden, machine, dialled, cut } = options
+  const { time, beam, network, hidden, machine, dialled, cut } = options
   /** The nodes that this process has watched. As in connector.ts, it replaces only a connection of its own. */
   const own = new WeakSet<Machine>()
 
@@ -38,7 +41,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
     time.after(LEAVES.everyMs, () => leave(node, times - 1, done))
   }
 
-  function watched(node: Machine, { onChange, onEnd }: { onChange: () => void; onEnd: () => void }): WatchedNode {
+  function watched(node: Machine, { onChange, onHeartbeat, onEnd }: WatchListeners): WatchedNode {
     const self = node.node
     // Simulated nodes have no hidden connections to each other.
     const links = new Map<NodeName, LinkType>(Array.from(beam.links(self), (peer) => [peer, 'visible']))
@@ -91,11 +94,20 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
       creation: 0,
       syncGlobal: () => Promise.reject(new Error('The simulator has no boot calls.')),
       markJoined: async () => undefined,
+      // Without an event of its own: the heartbeats would be most of a run.
+      sendHeartbeat: () => void (link.passes() && onHeartbeat()),
+      isRegistered() {
+        // The epmd of a node that hangs still responds.
+        const isUp = node.power === 'up' && network.isReachable(controller.node, self)
+        return new Promise((resolve) =>
+          time.after(isUp ? 4 * network.latencyMs() : EPMD_MS, () => here(() => resolve(isUp))),
+        )
+      },
       close: () => link.close(),
     }
   }
 
-  const watch: Connector['watch'] = ({ node: name }, { signal, onChange, onEnd }) => {
+  const watch: Connector['watch'] = ({ node: name }, { signal, ...listeners }) => {
     const { promise, resolve, reject } = Promise.withResolvers<WatchedNode>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
@@ -108,7 +120,7 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
         if (hidden.hasName(controller.node, node) && !own.has(node))
           return reject(new AnyCodeError('name_in_use', `${name} has a connection to ${controller.node}`))
         own.add(node)
-        resolve(watched(node, { onChange, onEnd }))
+        resolve(watched(node, listeners))
       }),
     )
     return promise

@@ -124,6 +124,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
   const watching: WatchOptions = {
     time,
     beam,
+    network,
     hidden,
     machine: (node) => machines.get(node),
     dialled(node, peer) {

@@ -7,7 +7,6 @@ import { type OpenSocket, openTcp } from '../../../../beam/open-socket.ts'
 import { systemClock as clock } from '../../../../runtime/clock.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
-import { until } from '../../../support/until.ts'
 import { startEpmd, startErl } from '../erlang.ts'
 
 test('a controller asks epmd about a silent node through the same sockets as it dials', {
@@ -26,11 +25,10 @@ test('a controller asks epmd about a silent node through the same sockets as it 
   const log = createMemoryLog()
   const parts = { identity: createIdentity(['rollcall@seam']), cookies: createCookies(config, log), log, clock }
   const connector = createConnector(config, { ...parts, discoversNames: false, env: {}, openSocket })
-  const listeners = { onHandshake() {}, onGivenUp() {}, onChange() {}, onEnd() {} }
+  const listeners = { onHandshake() {}, onGivenUp() {}, onChange() {}, onHeartbeat() {}, onEnd() {} }
   const watched = await connector.watch({ node: peer.node }, { signal: t.signal, ...listeners })
   t.after(() => watched.close())
   const before = lookups
   assert.ok(before > 0)
-  await peer.freeze()
-  await until('another query of epmd', () => lookups > before, { timeoutMs: 60_000 })
+  assert.deepEqual([await watched.isRegistered(), lookups], [true, before + 1])
 })
