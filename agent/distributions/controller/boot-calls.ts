@@ -9,6 +9,7 @@
 // - No connection to the boot name ever comes up. So the node's `net_setuptime` ends the wait, whatever happens to the controller.
 // - A caller is released as joined only after it has exchanged its `global` names with every member whose applications may be running. That includes
 //   the callers released before it, so of two nodes that boot together, the later one knows the earlier one.
+// - A caller without such a member is released as joined only if no other listed node may be running (joined.ts).
 import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
@@ -16,7 +17,9 @@ import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
+import { type JoinedMarks, notWithOthers } from './joined.ts'
 import type { Joins } from './joins.ts'
+import { type ClusterFacts, hasRunningPeer, mayBeRunning, peersOf, runningWithout } from './node-facts.ts'
 import type { BootProgress, NodeRecord } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import type { WatchedGroup } from './watched-group.ts'
@@ -38,6 +41,8 @@ export interface BootCallsOptions {
   readonly table: NodeTable
   readonly watching: HiddenConnections
   readonly joins: Joins
+  readonly marks: JoinedMarks
+  readonly facts: () => ClusterFacts
   readonly rules: BootRules
   /** Whether the controller asks the nodes for their names. It may then be unable to resolve the hosts in those names. */
   readonly discoversNames: boolean
@@ -62,9 +67,8 @@ const POLL_MS = 10
 
 /** Creates the boot calls of one controller. */
 export function createBootCalls(options: BootCallsOptions): BootCalls {
-  const { table, watching, joins, rules, discoversNames, clock, signal, onChange } = options
+  const { table, watching, joins, marks, facts, rules, discoversNames, clock, signal, onChange } = options
   const { views, records } = table
-  let listed: ReadonlySet<NodeName> = new Set()
   /** When every source had first responded. */
   let respondedAt: number | undefined
 
@@ -84,7 +88,19 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     const isPeer = (node: NodeName) => group.records.has(node) && isRunning(node)
     const released = [...group.records.values()].filter(isRecent).map(({ node }) => node)
     const members = [...new Set([...group.mesh(), ...released])].filter(isPeer)
-    return members.length > 0 ? members : [...listed].filter(isPeer)
+    return members.length > 0 ? members : [...facts().planned.listed].filter(isPeer)
+  }
+
+  /** The running nodes, and those that only they or the caller can reach. `global` connects the caller to those of the running nodes. */
+  function requiredPeers(caller: NodeName, group: WatchedGroup): NodeName[] {
+    const running = runningNodes(group)
+    const reporters = views.get(caller)?.preventsPartitions ? [caller, ...running] : [caller]
+    const isUnwatchedMember = (record: NodeRecord) =>
+      record.watched === undefined &&
+      mayBeRunning(record) &&
+      hasGlobal(record) &&
+      reporters.some((node) => views.get(node)?.links.get(record.node) === 'visible')
+    return [...running, ...[...group.records.values()].filter(isUnwatchedMember).map(({ node }) => node)]
   }
 
   /** A controller that has just started must not take a caller for the first node of the cluster. */
@@ -92,7 +108,7 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     // The nodes of the state file can show where the cluster is, even if no source responds.
     if (respondedAt === undefined) return hasRunningMember(group) && !group.isOpening()
     const isTried = (node: NodeName) => records.get(node)?.hasResponded || records.get(node)?.failure !== undefined
-    return clock.now() - respondedAt >= FIRST_ATTEMPT_MS || [...listed].every(isTried)
+    return clock.now() - respondedAt >= FIRST_ATTEMPT_MS || [...facts().planned.listed].every(isTried)
   }
 
   async function until(isDone: () => boolean, callSignal: AbortSignal): Promise<void> {
@@ -134,27 +150,47 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     await Promise.all(attempts)
   }
 
-  /** Resolves with the number of the caller's peers. */
-  async function join(call: BootCall, callSignal: AbortSignal): Promise<number> {
+  /** The controller reaches no running node. It may be cut off, so the caller looks for them, and joins those that it finds. */
+  async function joinUnreachable(node: NodeName): Promise<void> {
+    const found = await marks.findPeers(node)
+    // They join together, so one that the caller cannot reach would keep it out. It may be a member.
+    const canReachAll = [...table.groupOf(node).unreachable()].every((other) => found.includes(other))
+    if (canReachAll) await Promise.all(found.map((other) => joins.join(other).catch(unlessNotJoined)))
+  }
+
+  /** Resolves with the number of the caller's peers, or with undefined if the cluster has changed meanwhile. */
+  async function tryJoin(call: BootCall, callSignal: AbortSignal): Promise<number | undefined> {
     const { name } = call
+    call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
+    const watched = await watch(call)
+    const group = table.groupOf(name)
+    call.waitsFor = 'the first response of the sources'
+    await until(() => respondedAt !== undefined || knowsCluster(group), callSignal)
+    const isAlone = requiredPeers(name, group).length === 0
+    await Promise.all([isAlone && joinUnreachable(name), until(() => knowsCluster(group), callSignal)])
+    call.waitsFor = 'its connections to the members. Check the firewall between them'
+    await connect(name, group).catch(unlessNotJoined)
+    call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
+    const members = [...records.values()].filter(hasGlobal).map(({ node }) => node)
+    const synced = peersOf(name, group).length === 0 ? new Set() : await watched.syncGlobal(members, callSignal)
+    // No await between this check and the release: the next caller's check must see this one as running.
+    const record = group.records.get(name)
+    if (record?.watched !== watched || !table.isInMesh(name)) return undefined
+    if (!requiredPeers(name, group).every((other) => synced.has(other))) return undefined
+    if (!hasRunningPeer(name, group)) {
+      if (!isAlone) return undefined
+      const others = runningWithout(name, facts())
+      if (others.length > 0) throw notWithOthers(name, others)
+    }
+    update(name, { isHeld: false, releasedAt: clock.now() }, call)
+    await marks.mark(record)
+    return synced.size
+  }
+
+  async function join(call: BootCall, callSignal: AbortSignal): Promise<number> {
     for (; ; await pause(callSignal)) {
-      call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
-      const watched = await watch(call)
-      const group = table.groupOf(name)
-      call.waitsFor = 'the first response of the sources'
-      await until(() => knowsCluster(group), callSignal)
-      call.waitsFor = 'its connections to the members. Check the firewall between them'
-      // A member that restarts or stops meanwhile makes a join fail without a broken pair.
-      await connect(name, group).catch((error: unknown) => {
-        if (describeError(error).code !== 'not_joined') throw error
-      })
-      call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
-      const synced = await watched.syncGlobal([...views.keys()], callSignal)
-      // No await between this check and the release: the next caller's check must see this one as running.
-      if (!table.isInMesh(name) || !runningNodes(group).every((other) => synced.has(other))) continue
-      update(name, { isHeld: false, releasedAt: clock.now() }, call)
-      await watched.markJoined()
-      return synced.size
+      const peers = await tryJoin(call, callSignal)
+      if (peers !== undefined) return peers
     }
   }
 
@@ -198,7 +234,6 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     },
 
     notePlan(members) {
-      listed = members.listed
       if (members.sources === 'answered') respondedAt ??= clock.now()
       for (const { node, boot } of records.values()) {
         if (boot?.unlisted === undefined) continue
@@ -212,4 +247,14 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
         boot?.unlisted === 'overdue' && table.isInMesh(node) ? node : [],
       ),
   }
+}
+
+/** A JavaScript node fails the controller's first call. It has no `global` to sync with. */
+function hasGlobal({ failure }: NodeRecord): boolean {
+  return failure?.code !== 'rpc_failed'
+}
+
+/** A member that restarts or stops meanwhile makes a join fail without a broken pair. The caller then tries again. */
+function unlessNotJoined(error: unknown): void {
+  if (describeError(error).code !== 'not_joined') throw error
 }

@@ -6,6 +6,7 @@ import type { ClusterDriver } from '../driver.ts'
 import type { PeerLinks } from '../erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins.ts'
+import { peersOf } from './node-facts.ts'
 import type { NodeAddress } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import { meshOf } from './watched-group.ts'
@@ -111,7 +112,7 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
         await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
         if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
       }
-      const isIn = isStillIn(node) && (table.isInMesh(node) || table.groupOf(node).hasLinks(node))
+      const isIn = isStillIn(node) && (table.isInMesh(node) || peersOf(node, table.groupOf(node)).length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
     },
 

@@ -11,7 +11,6 @@
 // docs/design/controller.md gives an overview of the protocols.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { isDown } from '../../../core/model/dial-errors.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
@@ -29,11 +28,12 @@ import { createConnectedNodes } from './connected-nodes.ts'
 import { type Connector, createConnector } from './connector.ts'
 import { type Cookies, createCookies } from './cookies.ts'
 import { sendHeartbeats } from './heartbeat.ts'
+import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
+import type { ClusterFacts } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
-import { meshOf, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import { createWatching } from './watching.ts'
 
@@ -58,6 +58,8 @@ export interface ControllerSeams extends SocketSeam {
   /** @default process.env */
   env?: Record<string, string | undefined>
 }
+
+const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses: new Map(), sources: 'pending' }
 
 /** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
@@ -105,10 +107,12 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   const joins = createJoins(table, { clock, signal })
   const connected = createConnectedNodes({ table, watching, joins, known, addressOf: seams.addressOf })
   let bootCalls: BootCalls | undefined
-  /** The addresses in the last plan. */
-  let addresses: PlannedMembers['addresses'] = new Map()
-  /** The last plan's calls that set `rollcall_joined` in the nodes. */
-  let marking: Promise<unknown> | undefined
+  let planned = NO_PLAN
+  const facts = (): ClusterFacts => {
+    const left = leaveNotices.ages()
+    return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
+  }
+  const marks = createJoinedMarks(table, { facts, refreshCookies: async () => undefined, clock, signal })
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
     const group = table.groupOf(node)
@@ -123,22 +127,6 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     )
     if (!watched.isOwned && hasUnseenPeer) throw ownedElsewhere(node)
     await joins.join(node)
-  }
-
-  /** Whether the mesh's nodes count as joined. A lone node does only if all sources have responded and no other listed node is running. */
-  function isFormedCluster(group: WatchedGroup, { listed, sources }: PlannedMembers): boolean {
-    if (sources === 'pending' || joins.isConnecting(group) || !group.isMeshKnown()) return false
-    const mesh = group.mesh()
-    const left = leaveNotices.ages()
-    const isDownOrStopping = (node: NodeName) =>
-      table.groupOf(node) !== group ||
-      views.get(node)?.isStopping ||
-      isDown(records.get(node)?.failure?.code) ||
-      records.get(node)?.failure?.code === 'timeout' ||
-      Object.hasOwn(left, node)
-    return (
-      mesh.size > 1 || (sources === 'answered' && [...listed].every((node) => mesh.has(node) || isDownOrStopping(node)))
-    )
   }
 
   return {
@@ -186,12 +174,11 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
       // Apply only addresses that have changed: a boot caller's own address is newer than the one that is still listed.
       for (const [node, address] of members.addresses)
-        if (address.host !== addresses.get(node)?.host) watching.move(node, address)
-      addresses = members.addresses
-      const formed = table.groups().filter((group) => isFormedCluster(group, members))
-      if (formed.length === 0) return
-      const joined = meshOf(formed).filter((node) => !records.get(node)?.boot?.isHeld)
-      marking = Promise.all(joined.map(async (node) => await views.get(node)?.markJoined()))
+        if (address.host !== planned.addresses.get(node)?.host) watching.move(node, address)
+      planned = members
+      if (members.sources === 'pending') return
+      const settled = table.groups().filter((group) => !joins.isConnecting(group) && group.isMeshKnown())
+      for (const group of settled) for (const record of group.records.values()) marks.markIfJoined(record)
     },
 
     async answerBootCalls(rules) {
@@ -200,6 +187,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
       const calls = createBootCalls({
+        facts,
+        marks,
         table,
         watching,
         joins,
@@ -245,7 +234,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
     async close() {
       // A round of `once` ends right after its last plan.
-      await marking
+      await Promise.all([...records.values()].flatMap(({ marking }) => marking ?? []))
       ending.abort()
     },
   }

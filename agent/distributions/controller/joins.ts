@@ -4,6 +4,7 @@ import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { areLinked } from './cluster-view.ts'
+import { peersOf } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
 import { type NodeTable, notListed } from './node-table.ts'
 import { createPairs } from './pairs.ts'
@@ -162,7 +163,7 @@ function createGroupJoins(
     // Include the members: while newcomers are half connected, the largest fully connected set may briefly lack some of them.
     const admission = [...admit, ...mesh]
     admissions.add(admission)
-    const alone = admit.filter((node) => !group.hasLinks(node))
+    const alone = admit.filter((node) => peersOf(node, group).length === 0)
     const failed = new Set<NodeName>()
     await forEachPair(connect, async ([a, b]) => {
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)

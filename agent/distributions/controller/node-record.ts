@@ -2,6 +2,7 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
+import type { Reach } from '../../state/reach.ts'
 import type { ProbeState } from './plan-joins.ts'
 import type { WatchedNode } from './watched-node.ts'
 
@@ -26,6 +27,7 @@ export interface Failure {
   readonly message: string
   /** Whether the host itself replied that the node is not running. Then the network between them works. */
   readonly isRefusal: boolean
+  readonly reach: Reach
 }
 
 /** A node's place in the queue of joins.ts. */
@@ -70,6 +72,8 @@ export interface NodeProgress {
   readonly isOutboundOnly?: boolean
   /** Settles when the node has left the cluster, or has failed to. */
   readonly removal?: Promise<void> | undefined
+  /** Resolves when the attempt to set `rollcall_joined` has ended. */
+  readonly marking?: Promise<void> | undefined
   readonly boot?: BootProgress | undefined
 }
 
@@ -80,7 +84,7 @@ export interface NodeRecord extends NodeProgress {
   readonly forgotten: AbortSignal
   /** The hidden connection, and what the node has reported over it. */
   readonly watched?: WatchedNode | undefined
-  /** Kept when the connection ends. */
+  /** Kept when the connection ends. A new creation resets what was known about the earlier incarnation. */
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */
   readonly hasResponded: boolean
@@ -88,6 +92,12 @@ export interface NodeRecord extends NodeProgress {
   readonly heardAt?: number | undefined
   /** The heartbeats since then. A count, not a time: a controller that was suspended must not take its own pause for silence. */
   readonly missedBeats: number
+  /** When the controller or a peer last found it running. Undefined if neither has, or if it has stopped since. */
+  readonly runningAt?: number | undefined
+  /** When this incarnation was seen to shut down. */
+  readonly stoppingAt?: number | undefined
+  /** When this incarnation acknowledged `rollcall_joined`, or reported that it has the term. */
+  readonly joinedAt?: number | undefined
   /** Undefined while it is connected, and until an attempt has ended. */
   readonly failure?: Seen<Failure> | undefined
   /** The peers that it could not connect to at the last attempt. Symmetric. */

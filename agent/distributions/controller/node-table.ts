@@ -6,6 +6,7 @@ import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Views } from './cluster-view.ts'
+import { hasFallenSilent, reachOfRecord, SILENT_BEATS } from './node-facts.ts'
 import type { Failure, NodeAddress, NodeHandshake, NodeProgress, NodeRecord, Seen } from './node-record.ts'
 import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
@@ -30,6 +31,10 @@ export interface NodeTable {
   noteHeard(record: NodeRecord): void
   noteEnded(record: NodeRecord): void
   noteFailure(record: NodeRecord, failure: Failure): void
+  /** Another node has reached it. */
+  noteRunning(record: NodeRecord): void
+  /** The node has acknowledged `rollcall_joined`. */
+  noteJoined(record: NodeRecord): void
   /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
   notePair(a: NodeName, b: NodeName, cause: string | undefined): void
   /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
@@ -38,7 +43,7 @@ export interface NodeTable {
   noteNewCookie(): void
 
   /** The group of a node. It can change when the node restarts, so ask again after connecting to it. */
-  groupOf(node: NodeName): WatchedGroup
+  readonly groupOf: (node: NodeName) => WatchedGroup
   /** The groups that have a node. */
   groups(): WatchedGroup[]
   /** Whether a node is connected to all others of its group. */
@@ -71,6 +76,8 @@ type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] }
 
 // When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
 const DEBOUNCE_MS = 10
+
+const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined }
 
 /** Creates an empty table. */
 export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange }: NodeTableOptions): NodeTable {
@@ -112,6 +119,17 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
     record.group.delete(record.node)
     record.group = group
     group.add(record)
+  }
+
+  function noteRunning(record: StoredRecord | undefined): void {
+    if (record !== undefined && reachOfRecord(record) !== 'stopped') record.runningAt = clock.now()
+  }
+
+  /** Takes over what a node has said about itself. */
+  function readFlags(record: StoredRecord, { isStopping, wasJoined }: WatchedNode): void {
+    if (wasJoined) record.joinedAt ??= clock.now()
+    if (isStopping) record.stoppingAt ??= clock.now()
+    record.runningAt = isStopping ? undefined : clock.now()
   }
 
   function add(node: NodeName, address?: NodeAddress): NodeRecord {
@@ -162,6 +180,7 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
     update: writer((record, progress: Partial<NodeProgress>) => void Object.assign(record, progress)),
 
     noteHandshake: writer((record, handshake: NodeHandshake) => {
+      if (record.handshake?.creation !== handshake.creation) Object.assign(record, NEW_INCARNATION)
       record.handshake = { ...handshake, at: clock.now() }
       record.isGivenUp = false
     }),
@@ -170,6 +189,8 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       regroup(record)
       Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
+      readFlags(record, watched)
+      for (const peer of watched.links.keys()) noteRunning(records.get(peer))
       views.set(record.node, watched)
       record.group.cluster.set(record.node, watched)
       noteChange()
@@ -180,18 +201,24 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       if (watched === undefined) return
       if (watched.links.size < record.linkCount) lostAt = clock.now()
       record.linkCount = watched.links.size
+      readFlags(record, watched)
+      // A connection that has just ended also shows that the peer was there, unless it has shut down.
+      const other = peer === undefined ? undefined : records.get(peer)
+      if (other?.stoppingAt === undefined) noteRunning(other)
       if (peer === undefined) group.cluster.set(node, watched)
       else group.cluster.update(node, peer)
       noteChange()
     }),
 
     noteBeat: writer((record) => {
-      record.missedBeats++
+      if (++record.missedBeats === SILENT_BEATS) noteChange()
     }),
 
     noteHeard: writer((record) => {
+      const wasSilent = hasFallenSilent(record)
       record.heardAt = clock.now()
       record.missedBeats = 0
+      if (wasSilent) noteChange()
     }),
 
     noteEnded: writer((record) => {
@@ -206,7 +233,14 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       const before = record.failure
       regroup(record)
       record.failure = { ...failure, at: clock.now() }
-      if (before?.isRefusal !== failure.isRefusal) noteChange()
+      if (failure.reach === 'stopped') record.runningAt = undefined
+      if (before?.isRefusal !== failure.isRefusal || before.reach !== failure.reach) noteChange()
+    }),
+
+    noteRunning: writer(noteRunning),
+
+    noteJoined: writer((record) => {
+      record.joinedAt ??= clock.now()
     }),
 
     notePair(a, b, cause) {

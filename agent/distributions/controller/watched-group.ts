@@ -2,7 +2,7 @@
 // one basename. Each group has its own mesh and its own joins. Most controllers have one group.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { type ClusterView, createClusterView, haveStrayLink, type Views } from './cluster-view.ts'
+import { type ClusterView, createClusterView, type Views } from './cluster-view.ts'
 import type { Failure, NodeRecord } from './node-record.ts'
 import type { WatchedNode } from './watched-node.ts'
 
@@ -24,8 +24,6 @@ export interface WatchedGroup {
   readonly isMeshKnown: () => boolean
   /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
   unreachable(): ReadonlySet<NodeName>
-  /** Whether a node is connected to any other node of the group. */
-  hasLinks(node: NodeName): boolean
 }
 
 /** The mutable side of a group, for node-table.ts. */
@@ -93,9 +91,6 @@ export function createWatchedGroup(key: string, isAnyResponding: () => boolean):
     isMeshKnown: () =>
       2 * mesh().size > records.size ||
       [...records.values()].every(({ hasResponded, failure }) => hasResponded || failure),
-
-    hasLinks: (node) =>
-      [...(views.get(node)?.links.keys() ?? [])].some((peer) => records.has(peer) && !haveStrayLink(views, node, peer)),
 
     unreachable() {
       const mayRun = ({ code, isRefusal }: Failure) =>

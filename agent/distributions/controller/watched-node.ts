@@ -20,6 +20,8 @@ export interface WatchedNode extends JoinView {
   readonly isOwned: boolean
   /** Whether the node runs with `-hidden`. */
   readonly isHidden: boolean
+  /** Whether it had `rollcall_joined` when the controller connected. */
+  readonly wasJoined: boolean
   /** Differs for each incarnation of the node. */
   readonly creation: number
   /** Makes the node connect to a peer. Resolves with false if it could not. */
@@ -47,7 +49,7 @@ export interface WatchedNode extends JoinView {
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
   /** Waits until the node has exchanged its `global` names with those of `members` that it is connected to. Resolves with them. */
   syncGlobal(members: readonly NodeName[], signal: AbortSignal): Promise<ReadonlySet<NodeName>>
-  /** Sets the persistent term `rollcall_joined` in the node. If that fails, the next call tries again. Never rejects. */
+  /** Sets the persistent term `rollcall_joined` in the node. Resolves when the node has acknowledged that. */
   markJoined(): Promise<void>
   /** The response goes to `onHeartbeat`. */
   sendHeartbeat(): void
@@ -104,11 +106,11 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
   const ask = (request: Term, timeoutMs: number, callSignal?: AbortSignal) =>
     callServer(connection, watcher.pid, request, { timeoutMs, signal: callSignal })
   let isListed = false
-  let marking: Promise<void> | undefined
 
   return {
     links: watcher.links,
     isHidden: watcher.isHidden,
+    wasJoined: watcher.wasJoined,
     creation: connection.creation,
     preventsPartitions: watcher.preventsPartitions,
     get isOwned() {
@@ -154,11 +156,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       const limits = { timeoutMs: Infinity, signal: callSignal }
       return new Set(namesOf(await evaluate(connection, SYNC_GLOBAL, { Members: members.map(atom) }, limits)))
     },
-    markJoined: () =>
-      (marking ??= ask(atom('joined'), RESPONSE_TIMEOUT_MS).then(
-        () => undefined,
-        () => (marking = undefined),
-      )),
+    markJoined: async () => void (await ask(atom('joined'), RESPONSE_TIMEOUT_MS)),
     sendHeartbeat: () => watcher.send(atom('heartbeat')),
     isRegistered,
     close: () => connection.close(),

@@ -6,8 +6,8 @@
 // and the owner's watcher reads these entries before a removal (removals.ts).
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
-import { isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
-import { sendTo } from '../../../beam/gen.ts'
+import { atom, isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
+import { monitor, sendTo } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
 import { ALL_LINKS, LINK_TYPE, type LinkType, readHiddenFlag, readLinks } from '../erlang/link-types.ts'
 
@@ -18,6 +18,8 @@ export interface ControllerWatcher {
   /** Whether the node runs with `-hidden`. */
   readonly isHidden: boolean
   readonly preventsPartitions: boolean
+  /** Whether the node had `rollcall_joined` when the watcher started. */
+  readonly wasJoined: boolean
   readonly isOwned: () => boolean
   readonly isStopping: () => boolean
   /** Sends a message that needs no reply. */
@@ -35,6 +37,10 @@ export interface WatcherListeners {
 // Without a message for 10 s the watcher ends the connection, which frees the controller's name. It counts short waits instead of one long one, so a
 // VM that was suspended does not take its own pause for silence.
 const SILENCE = { waits: 5, eachMs: 2_000 }
+
+// In a shutdown the watcher may not run again before its connection ends. The VM itself reports the end of this process, which the kernel stops just
+// before the distribution.
+const ENDS_BEFORE_DISTRIBUTION = 'erl_signal_server'
 
 // It reports `stopping` before a lost connection, so the controller never sees the loss without its cause. It spawns no process: that would fail in
 // a node whose process table is full.
@@ -77,7 +83,8 @@ const WATCHER = `
   end,
   Claim(),
   ReportStop(),
-  Agent ! {started, self(), ${ALL_LINKS}, init:get_argument(hidden), PreventsPartitions},
+  IsJoined = persistent_term:get(rollcall_joined, false),
+  Agent ! {started, self(), ${ALL_LINKS}, init:get_argument(hidden), PreventsPartitions, IsJoined},
   Watch(0).`
 
 /** Starts the watcher in the connection's node. Resolves with its first report. If the watcher ends, it closes the connection. */
@@ -98,7 +105,7 @@ export async function startWatcher(
       flags.add(report.name)
       return onChange()
     }
-    const [kind, subject, third, hiddenFlag, preventsPartitions] = isTuple(report) ? report.elements : []
+    const [kind, subject, third, hiddenFlag, preventsPartitions, isJoined] = isTuple(report) ? report.elements : []
     if (isAtom(kind, 'started') && isKind(subject, 'pid')) {
       links = readLinks(third)
       const from = connection.open(() => undefined).pid
@@ -108,6 +115,7 @@ export async function startWatcher(
         links,
         isHidden,
         preventsPartitions: !isHidden && isAtom(preventsPartitions, 'true'),
+        wasJoined: isAtom(isJoined, 'true'),
         isOwned: () => flags.has('owned'),
         isStopping: () => flags.has('stopping'),
         send: (message) => sendTo(connection, subject, message, from),
@@ -119,6 +127,9 @@ export async function startWatcher(
     }
   }
 
+  monitor(connection, { node: connection.peer, name: ENDS_BEFORE_DISTRIBUTION }, (reason) => {
+    if (isAtom(reason, 'shutdown')) receive(atom('stopping'))
+  })
   await evaluateLinked(
     connection,
     WATCHER,

@@ -4,6 +4,7 @@ import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
+import { reachOf } from '../../state/reach.ts'
 import { type Connector, isRefusal } from './connector.ts'
 import type { NodeAddress, NodeHandshake, NodeRecord } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
@@ -89,7 +90,8 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
       const error = isTimedOut(callSignal)
         ? new RollcallError('timeout', `${record.node} did not respond in time.`)
         : thrown
-      table.noteFailure(record, { ...describeError(error), isRefusal: isRefusal(error) })
+      const reach = isTimedOut(callSignal) ? 'silent' : reachOf(error)
+      table.noteFailure(record, { ...describeError(error), isRefusal: isRefusal(error), reach })
       throw error
     }
   }
