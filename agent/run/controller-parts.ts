@@ -40,6 +40,7 @@ export function openControllerParts(
       openSocket: naming.openSocket,
       cookies,
       known,
+      minPeers: topology?.policy.minPeers,
       addressOf: (node) => addresses.get(node),
       naming: sources.some(basenamePattern) ? { isSplit: splitsByBasename(sources) } : undefined,
     },

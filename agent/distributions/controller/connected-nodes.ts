@@ -1,12 +1,15 @@
 // Which nodes a controller reports to the agent's loop as connected: those in the mesh of their group. The mesh changes from moment to moment during
 // joins and netsplits, and the loop would take each change for a lost or a new connection. So this module waits for the mesh to settle first.
 import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
+import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { withTimeout } from '../../../runtime/with-timeout.ts'
 import type { ClusterDriver } from '../driver.ts'
 import type { PeerLinks } from '../erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins.ts'
-import { peersOf } from './node-facts.ts'
+import { type ClusterFacts, peersOf, runningWithout } from './node-facts.ts'
 import type { NodeAddress } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import { meshOf } from './watched-group.ts'
@@ -16,7 +19,7 @@ import type { HiddenConnections } from './watching.ts'
 export interface ConnectedNodes {
   /** The nodes that are connected to all others of their group. Rejects with `name_in_use` if another agent with this name has the nodes. */
   readonly list: () => Promise<NodeName[]>
-  /** Asks a node whether it is still connected. Rejects with the cause if it is not. */
+  /** Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the cause if not. */
   readonly confirm: (node: NodeName) => Promise<void>
   /** Why the last `list` may be stale. Undefined if it is up to date. */
   readonly staleness: () => ErrorInfo | undefined
@@ -31,6 +34,9 @@ export interface ConnectedNodesOptions {
   readonly table: NodeTable
   readonly watching: HiddenConnections
   readonly joins: Joins
+  readonly facts: () => ClusterFacts
+  readonly minPeers: number
+  readonly clock: Clock
   /** The nodes that an earlier run listed. */
   readonly known: readonly NodeName[]
   /** Where that run found a node. */
@@ -50,7 +56,7 @@ const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
 export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedNodes {
-  const { table, watching, joins, known, addressOf } = options
+  const { table, watching, joins, facts, minPeers, clock, known, addressOf } = options
   const { views, records } = table
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
@@ -86,6 +92,30 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
     )
   }
 
+  /** The peers that a node has now. Rejects if it does not respond, or is shutting down. */
+  async function confirmedPeers(node: NodeName): Promise<NodeName[]> {
+    const { watched, hasResponded } = records.get(node) ?? {}
+    const group = table.groupOf(node)
+    if (watched !== undefined) {
+      await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
+      if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
+      return peersOf(node, group)
+    }
+    if (hasResponded) throw notResponding(node)
+    // The controller has never reached this node. It asks through a peer.
+    const relays = [...group.views].filter(([, { links }]) => links.has(node))
+    const [[, relay] = []] = relays
+    const found = await withTimeout({ ms: CONFIRM_MS, clock }, async (signal) => {
+      return await relay?.askPeers([node], { timeoutMs: CONFIRM_MS, signal }).catch(() => undefined)
+    })
+    const links = found?.get(node)
+    if (links === undefined) throw notResponding(node)
+    if (!('code' in links)) return links.filter((peer) => group.records.has(peer))
+    if (links.code === 'rpc_timeout') throw notResponding(node)
+    // A JavaScript node responds, but not with its connections.
+    return relays.map(([name]) => name)
+  }
+
   return {
     async list() {
       await (opened ??= openKnown())
@@ -105,15 +135,13 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
     },
 
     async confirm(node) {
-      // The others vouch for a node that this controller has never reached, such as a JavaScript node.
-      if (records.get(node)?.hasResponded) {
-        const watched = views.get(node)
-        if (watched === undefined) throw notResponding(node)
-        await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
-        if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
-      }
-      const isIn = isStillIn(node) && (table.isInMesh(node) || peersOf(node, table.groupOf(node)).length > 0)
+      const peers = await confirmedPeers(node)
+      const isIn = isStillIn(node) && (table.isInMesh(node) || peers.length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
+      const others = runningWithout(node, facts()).filter((other) => !peers.includes(other))
+      if (peers.length >= minPeers || others.length === 0) return
+      const shortage = `${node} has ${peers.length} of the ${minPeers} peers that minPeers requires`
+      throw new RollcallError('not_connected', `${shortage}, and ${listNames(others)} may be running.`)
     },
 
     staleness() {

@@ -51,6 +51,8 @@ export interface ControllerSeams extends SocketSeam {
   addressOf?: ((node: NodeName) => NodeAddress) | undefined
   /** Set if the sources list only addresses, and the controller asks the nodes for their names. With `isSplit`, each basename is a group. */
   naming?: { readonly isSplit: boolean } | undefined
+  /** The `minPeers` of the topology. @default 1 */
+  minPeers?: number | undefined
   /** @default those of the config */
   cookies?: Cookies | undefined
   /** Opens the hidden connections. @default over the Erlang distribution */
@@ -64,7 +66,7 @@ const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses
 /** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
   const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
-  const { cookies = createCookies(config, log) } = seams
+  const { cookies = createCookies(config, log), minPeers = 1, addressOf } = seams
   const discoversNames = naming !== undefined
   const ending = new AbortController()
   const { signal } = ending
@@ -105,13 +107,13 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   })
   void sendHeartbeats(table, { clock, signal })
   const joins = createJoins(table, { clock, signal })
-  const connected = createConnectedNodes({ table, watching, joins, known, addressOf: seams.addressOf })
   let bootCalls: BootCalls | undefined
   let planned = NO_PLAN
   const facts = (): ClusterFacts => {
     const left = leaveNotices.ages()
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
+  const connected = createConnectedNodes({ table, watching, joins, facts, minPeers, clock, known, addressOf })
   const marks = createJoinedMarks(table, { facts, refreshCookies: async () => undefined, clock, signal })
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
