@@ -33,6 +33,7 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
       stale: distribution.trouble?.(),
       leaveNotices: distribution.farewells?.() ?? {},
       awake: distribution.awake?.() ?? NO_NODES,
+      silent: new Map(),
       ...(distribution.oddNodes?.() ?? { unlisted: [], hidden: [] }),
     }
   }

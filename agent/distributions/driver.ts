@@ -18,6 +18,8 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly leaveNotices: Readonly<Record<NodeName, number>>
   /** The nodes that were down at their last dial, and respond now. */
   readonly awake: ReadonlySet<NodeName>
+  /** At a controller: since when each of the connected nodes that have stopped responding is silent, in ms since the Unix epoch. */
+  readonly silent: ReadonlyMap<NodeName, number>
 }
 
 /** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */

@@ -1,9 +1,10 @@
-// The connections, as the loop sees them: the last report of the driver, and the `nodeup` and `nodedown` events that follow from it.
+// The connections, as the loop sees them: the last report of the driver, and the events that follow from it.
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { backoffMs, type Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { ConnectionReport, Driver } from '../distributions/driver.ts'
+import { describeSilence } from '../state/peers.ts'
 import type { Role } from '../state/role.ts'
 import type { AgentEvent } from './events.ts'
 
@@ -46,6 +47,7 @@ export function createConnectionTracker(options: ConnectionTrackerOptions): Conn
   let last: ConnectionReport | undefined
   let links: ReadonlySet<NodeName> = new Set()
   const reported = new Set<NodeName>()
+  let wereSilent: ConnectionReport['silent'] = new Map()
   let lastError: ErrorInfo | undefined
   let failures = 0
 
@@ -59,6 +61,16 @@ export function createConnectionTracker(options: ConnectionTrackerOptions): Conn
     for (const node of before) {
       if (!links.has(node) && reported.delete(node)) emit({ type: 'nodedown', node, message: role.words.nodedown })
     }
+  }
+
+  /** A node that has left the mesh has a `nodedown` instead. While the report is stale, all nodes are silent, and that has its own event. */
+  function emitSilence({ silent, stale }: ConnectionReport): void {
+    if (stale !== undefined) return
+    for (const node of silent.keys())
+      if (!wereSilent.has(node)) emit({ type: 'node_silent', node, ...describeSilence(node) })
+    for (const node of wereSilent.keys())
+      if (!silent.has(node) && links.has(node)) emit({ type: 'node_responding', node, message: 'node responds again' })
+    wereSilent = silent
   }
 
   function recordResult(error: ErrorInfo | undefined): void {
@@ -84,6 +96,7 @@ export function createConnectionTracker(options: ConnectionTrackerOptions): Conn
         links = new Set(last.connected)
         recordResult(last.stale)
         emitChanges()
+        emitSilence(last)
         return last
       } catch (error) {
         if (!signal.aborted) recordResult(describeError(error))

@@ -11,6 +11,8 @@ export type AgentEvent =
       type:
         | 'nodeup'
         | 'nodedown'
+        | 'node_silent'
+        | 'node_responding'
         | 'formed'
         | 'not_formed'
         | 'dial_failed'
@@ -111,6 +113,8 @@ const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
   state_discarded: 'warn',
   nodeup: 'info',
   nodedown: 'info',
+  node_silent: 'warn',
+  node_responding: 'info',
   dial_failed: 'warn',
   formed: 'info',
   not_formed: 'warn',

@@ -39,6 +39,8 @@ export function createView(
       isPaused: reconciler.isPaused(),
       links: report && connections?.links(),
       linksError: connections?.lastError(),
+      // While all nodes are silent, the connections are unknown, and each node keeps its last known state.
+      silent: report?.stale === undefined ? report?.silent : undefined,
       failures: dialler?.failures(),
       disputes: dialler?.disputes(),
       wasFormed: readiness?.wasFormed(),

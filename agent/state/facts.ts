@@ -24,6 +24,8 @@ export interface Facts {
   readonly links: ReadonlySet<NodeName> | undefined
   /** Why the last attempt to list them failed, or why its result may be stale. */
   readonly linksError?: ErrorInfo | undefined
+  /** At a controller: since when each node in `links` that has stopped responding is silent. Only its peers still vouch for it. */
+  readonly silent?: ReadonlyMap<NodeName, number> | undefined
   /** The peers whose last dial failed. */
   readonly failures?: ReadonlyMap<NodeName, FailedDial> | undefined
   /** Set if no node is dialled again, as in `rollcall plan`. Each node that is not connected then counts as failing. */

@@ -4,7 +4,7 @@ import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
-import { countConnected, isMissing, type Roster, rosterOf } from './peers.ts'
+import { countConnected, describeSilence, isMissing, type Roster, rosterOf } from './peers.ts'
 import type { Role } from './role.ts'
 
 // A message quotes the errors of at most this many peers. Most peers fail for the same reason, and /v1/plan has every error.
@@ -22,6 +22,7 @@ interface MissingEntry {
 /** What is missing from a roster. A refusal needs an operator, so it comes first and survives the truncation of a list. */
 function missingIn({ peers, unnamed = [] }: Roster): MissingEntry[] {
   const named = peers.filter(isMissing).map(({ node, state, lastError }): MissingEntry => {
+    if (state === 'silent') return { name: node, ...describeSilence(node) }
     const waiting = state === 'backoff' ? `${node} is waiting for its next dial.` : undefined
     return { name: node, code: lastError?.code, message: lastError?.message ?? waiting }
   })

@@ -21,9 +21,10 @@ export function configuredGroups({ topologies }: Pick<Config, 'topologies'>): Gr
 export function judgeGroups(
   report: PlanTopologyReport,
   { wanted, groupOf, minPeers }: { wanted: readonly NodeName[]; groupOf: GroupOf; minPeers: number | undefined },
-  { role, links = new Set(), failures, isDryRun = false }: Facts,
+  { role, links = new Set(), failures, silent, isDryRun = false }: Facts,
 ): { groups: GroupReport[]; formed: boolean } {
   function isFailing(node: NodeName): boolean {
+    if (silent?.has(node)) return true
     const failure = failures?.get(node)
     // A node that has just stopped may be about to be replaced.
     return isDryRun || (failure !== undefined && (!isAbsent(failure.reach) || failure.error.attempt > 1))
@@ -32,7 +33,7 @@ export function judgeGroups(
   const hasEnough = (connected: number) => connected >= role.required(minPeers ?? 1)
   const members = [...new Set([...wanted, ...links])].sort()
   const groups = Array.from(Map.groupBy(members, groupOf), ([name, nodes]): GroupReport => {
-    const outside = nodes.filter((node) => !links.has(node))
+    const outside = nodes.filter((node) => !links.has(node) || silent?.has(node))
     const connected = nodes.length - outside.length
     return { name, formed: hasEnough(connected) || !outside.some(isFailing), nodes, connected }
   })

@@ -1,16 +1,18 @@
 // One state for each peer, from the last plan and the connections. It is what /v1/status shows, so the commands use these functions too.
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan, DialFailure } from './agent-plan.ts'
-import type { UnnamedAddress } from './facts.ts'
+import type { Facts, UnnamedAddress } from './facts.ts'
 import { addressesIn, membersOf } from './members.ts'
 
 /**
  * The state of a member other than this node:
  * - `connected`: it is connected.
+ * - `silent`: it has stopped responding to the controller, although its peers still report a connection to it.
  * - `dialling`: a dial is in progress.
  * - `backoff`: the next dial waits, after a failed dial or a lost connection.
  * - `refused`: the last dial was refused, and will be until an operator changes the configuration.
@@ -21,6 +23,7 @@ import { addressesIn, membersOf } from './members.ts'
  */
 export type PeerConnectionState =
   | 'connected'
+  | 'silent'
   | 'dialling'
   | 'backoff'
   | 'refused'
@@ -44,6 +47,8 @@ export interface PeerReport {
   state: PeerConnectionState
   /** When the next dial is due, in ms since the Unix epoch. Absent if that is not known. */
   until?: number
+  /** When a `silent` peer last responded, in ms since the Unix epoch. */
+  silentSince?: number
   /** Why the last dial failed. Absent for a connected peer. */
   lastError?: DialFailure
   /** Set for a connected peer that is missing from its sources, or that they report as leaving. */
@@ -66,7 +71,11 @@ export type PendingRemoval =
   | { step: 'hold'; reason: HoldReason; until?: number }
 
 /** The members in the plan's state with their states, sorted by name. Empty without a plan. */
-export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName>): PeerReport[] {
+export function peersOf(
+  plan: AgentPlan | undefined,
+  links: ReadonlySet<NodeName>,
+  silent?: Facts['silent'],
+): PeerReport[] {
   if (plan === undefined) return []
   const states = new Map<NodeName, Omit<PeerReport, 'node'>>()
   const dials = plan.connect.map((dial): AgentPlan['hold'][number] => ({ ...dial, reason: 'dialling' }))
@@ -87,6 +96,8 @@ export function peersOf(plan: AgentPlan | undefined, links: ReadonlySet<NodeName
   return others.sort().map((node) => {
     const [removal, own, address] = [removals.get(node), memberships?.get(node), addresses.get(node)]
     const about = { node, ...(own && { topologies: own }), ...(address && { address }) }
+    const silentSince = silent?.get(node)
+    if (silentSince !== undefined) return { ...about, state: 'silent', silentSince, ...(removal && { removal }) }
     if (links.has(node)) return { ...about, state: 'connected', ...(removal && { removal }) }
     return { ...about, state: 'leaving', ...states.get(node) }
   })
@@ -113,7 +124,13 @@ export function peersAt(host: string, peers: readonly PeerReport[]): PeerReport[
   return peers.filter(({ node, address }) => (address?.host ?? hostOf(node)) === host)
 }
 
-/** Whether the plan wants a connection to a peer and has none. It wants none after a leave notice, or where a partial mesh has another path. */
+/** Why a `silent` peer does not count as connected. */
+export function describeSilence(node: NodeName): ErrorInfo {
+  const message = `${node} does not respond to the controller. Its peers still report a connection to it, but they notice a dead host only after net_ticktime.`
+  return { code: 'peer_silent', message }
+}
+
+/** Whether the plan wants a connection to a peer and none is known to work. It wants none after a leave notice, or where a partial mesh has another path. */
 export function isMissing({ state }: PeerReport): boolean {
   return state !== 'connected' && state !== 'not_chosen' && state !== 'leaving'
 }
@@ -131,7 +148,17 @@ export function isInUnreachablePair({ lastError }: PeerReport): boolean {
 
 /** Counts peers by their state. A state without peers has the count 0. */
 export function countPeers(peers: readonly PeerReport[]): Record<PeerConnectionState, number> {
-  const counts = { connected: 0, dialling: 0, backoff: 0, refused: 0, queued: 0, lost: 0, leaving: 0, not_chosen: 0 }
+  const counts = {
+    connected: 0,
+    silent: 0,
+    dialling: 0,
+    backoff: 0,
+    refused: 0,
+    queued: 0,
+    lost: 0,
+    leaving: 0,
+    not_chosen: 0,
+  }
   for (const { state } of peers) counts[state]++
   return counts
 }

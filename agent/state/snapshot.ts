@@ -6,7 +6,7 @@
 // | listed        | It is in the last response of a source, and none reports it as leaving (members.ts)                             |
 // | member        | It is or was listed, and the plan has not forgotten it (members.ts)                                             |
 // | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
-// | connected     | It is in the last list of connections. At a controller, that is the mesh of its group                           |
+// | connected     | It is in the last list of connections. At a controller: in its group's mesh, and not silent                     |
 // | formed        | The sources have responded and `minPeers` members are connected, in each group if there are groups              |
 // | ready         | Every topology is formed, or was and is latched, and the node has not left                                      |
 // | all connected | Every expected member is connected, and no listed address is unnamed                                            |
@@ -22,7 +22,7 @@ import type { Facts, UnnamedAddress } from './facts.ts'
 import { describeConnected, whyNotFormed } from './formation.ts'
 import { judgeGroups } from './groups.ts'
 import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
-import { isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
+import { describeSilence, isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
 import type { Reach } from './reach.ts'
 import type { Role } from './role.ts'
 
@@ -90,12 +90,14 @@ export const TRUE: Condition = { status: 'true' }
 const NO_PLAN = { code: 'no_plan_yet', message: 'The agent has not listed the connections yet.' }
 const HAS_LEFT = { code: 'leaving', message: 'This node has left its cluster, or is about to.' }
 
+const REACH_BY_STATE: Partial<Record<PeerReport['state'], Reach>> = { connected: 'responds', silent: 'silent' }
+
 /** Concludes the state of an agent from its facts. */
 export function snapshotOf(facts: Facts): Snapshot {
   const { now, self, role, topologies, links = new Set<NodeName>(), unnamed = [], unlisted = [], hidden = [] } = facts
   const connections = unknownIf(facts.linksError ?? (facts.links === undefined ? NO_PLAN : undefined)) ?? TRUE
   const decided = facts.plan && withOutcomes(facts.plan, facts.failures, facts.disputes)
-  const peers = peersOf(decided, links)
+  const peers = peersOf(decided, links, facts.silent)
   const roster = { peers, unnamed }
   const expected = expectedMembers(peers, facts)
   const members = viewMembers(peers, { expected, connections, facts })
@@ -177,7 +179,7 @@ function viewMembers(
         isListed: listed?.has(node) ?? false,
         isExpected: expectedSets.some((nodes) => nodes.has(node)),
         connected: connections.status === 'true' ? judgeConnected(peer) : connections,
-        reach: state === 'connected' ? 'responds' : (facts.failures?.get(node)?.reach ?? 'pending'),
+        reach: REACH_BY_STATE[state] ?? facts.failures?.get(node)?.reach ?? 'pending',
       }
       return [node, view]
     }),
@@ -185,10 +187,12 @@ function viewMembers(
 }
 
 function judgeConnected(peer: PeerReport): Condition {
-  return peer.state === 'connected' ? TRUE : { status: 'false', ...whyNotConnected(peer) }
+  if (peer.state === 'connected') return TRUE
+  return { status: peer.state === 'silent' ? 'unknown' : 'false', ...whyNotConnected(peer) }
 }
 
 function whyNotConnected({ node, state, lastError }: PeerReport): ErrorInfo {
+  if (state === 'silent') return describeSilence(node)
   if (lastError !== undefined) return { code: lastError.code, message: lastError.message }
   if (state === 'leaving') return { code: 'leaving', message: `${node} is leaving the cluster.` }
   const reasons: Partial<Record<PeerReport['state'], string>> = {
@@ -202,8 +206,8 @@ function outsidersOf(members: Snapshot['members'], unnamed: readonly UnnamedAddr
   const missing = [...members.values()].filter(({ isExpected, state }) => isExpected && state !== 'connected')
   return [
     ...missing.map((member): Outsider => {
-      const { node, reach, lastError } = member
-      return { name: node, reach, ...whyNotConnected(member), ...(lastError && { since: lastError.since }) }
+      const { node, reach, lastError, silentSince: since = lastError?.since } = member
+      return { name: node, reach, ...whyNotConnected(member), ...(since !== undefined && { since }) }
     }),
     ...unnamed.map(({ host, ...address }) => ({ name: host, ...address })),
   ]

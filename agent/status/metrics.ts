@@ -110,7 +110,7 @@ export function metricsOf(view: StatusView): Metric[] {
     ),
     gauge(
       'node_outside_timestamp_seconds',
-      `Since when a member cannot be connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
+      `Since when a member is silent or cannot be connected to all others, in Unix time, with the code of the last error. Only at a controller, for at most ${MAX_OUTSIDE} nodes.`,
       snapshot.role.answersForAll ? outside(snapshot) : [],
     ),
     gauge(

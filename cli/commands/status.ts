@@ -168,7 +168,9 @@ function describeGroups(groups: readonly GroupReport[]): string[] {
   ]
 }
 
-function describeDialError({ lastError, until }: PeerReport, now: number): string {
+function describeDialError({ lastError, until, silentSince }: PeerReport, now: number): string {
+  if (silentSince !== undefined)
+    return `no response for ${describeDuration(now - silentSince)}, although its peers are still connected to it`
   const next = until === undefined || until <= now ? '' : `next dial in ${describeDuration(until - now)}`
   if (lastError === undefined) return next
   const { at, attempt, message } = lastError

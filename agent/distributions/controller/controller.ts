@@ -30,7 +30,7 @@ import { type Cookies, createCookies } from './cookies.ts'
 import { sendHeartbeats } from './heartbeat.ts'
 import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
-import type { ClusterFacts } from './node-facts.ts'
+import { type ClusterFacts, hasFallenSilent } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
@@ -141,17 +141,24 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     creationOf: (node) => views.get(node)?.creation,
     cookieLabelOf: (node) => cookies.labelOf(cookieOf(records.get(node))),
 
-    report: async () => ({
-      connected: await connected.list(),
-      stale: connected.staleness(),
-      leaveNotices: leaveNotices.ages(),
-      awake: new Set([...records.values()].flatMap(({ node, isAwake }) => (isAwake ? node : []))),
-      unlisted: [
-        ...unlistedPeers(views.values(), (node) => records.has(node)),
-        ...(bootCalls?.unlisted() ?? []),
-      ].sort(),
-      hidden: [...views].flatMap(([node, { isHidden }]) => (isHidden ? [node] : [])).sort(),
-    }),
+    async report() {
+      const nodes = await connected.list()
+      const all = [...records.values()]
+      const namesWhere = (holds: (record: NodeRecord) => unknown) => all.filter(holds).map(({ node }) => node)
+      const silent = all.filter((record) => hasFallenSilent(record) && nodes.includes(record.node))
+      return {
+        connected: nodes,
+        stale: connected.staleness(),
+        leaveNotices: leaveNotices.ages(),
+        awake: new Set(namesWhere(({ isAwake }) => isAwake)),
+        silent: new Map(silent.map(({ node, heardAt = clock.now() }) => [node, heardAt])),
+        unlisted: [
+          ...unlistedPeers(views.values(), (node) => records.has(node)),
+          ...(bootCalls?.unlisted() ?? []),
+        ].sort(),
+        hidden: namesWhere(({ watched }) => watched?.isHidden).sort(),
+      }
+    },
 
     async connect(node, { address }) {
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.

@@ -9,6 +9,7 @@ import { describeLinks, type DrawnMesh } from './mesh.ts'
 // What needs an operator comes first.
 const GROUPS: readonly (readonly [PeerConnectionState, kind: string, title: string])[] = [
   ['refused', 'bad', 'Refused until the configuration changes'],
+  ['silent', 'wait', 'Not responding, although their peers are still connected'],
   ['backoff', 'wait', 'Waiting for the next dial'],
   ['dialling', 'wait', 'Being dialled'],
   ['queued', 'wait', 'Waiting until other dials end'],
@@ -95,8 +96,11 @@ function listNames(peers: readonly PeerReport[], now: number): Html {
   return html`<ul class="names">${peers.map((peer) => html`<li data-key="${peer.node}">${peer.node}${describeAbsence(peer, now)}</li>`)}</ul>`
 }
 
-/** Says how long the dials of a peer have been failing. */
-function describeAbsence({ lastError }: PeerReport, now: number): Html | undefined {
-  if (lastError === undefined) return undefined
-  return html` <time datetime="${new Date(lastError.since).toISOString()}">missing for ${describeDuration(now - lastError.since)}</time>`
+/** Says how long the dials of a peer have been failing, or it has been silent. */
+function describeAbsence(
+  { lastError, silentSince: since = lastError?.since }: PeerReport,
+  now: number,
+): Html | undefined {
+  if (since === undefined) return undefined
+  return html` <time datetime="${new Date(since).toISOString()}">missing for ${describeDuration(now - since)}</time>`
 }
