@@ -34,6 +34,7 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
       leaveNotices: distribution.farewells?.() ?? {},
       awake: distribution.awake?.() ?? NO_NODES,
       silent: new Map(),
+      ended: NO_NODES,
       ...(distribution.oddNodes?.() ?? { unlisted: [], hidden: [] }),
     }
   }

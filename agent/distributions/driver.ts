@@ -20,6 +20,8 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly awake: ReadonlySet<NodeName>
   /** At a controller: since when each of the connected nodes that have stopped responding is silent, in ms since the Unix epoch. */
   readonly silent: ReadonlyMap<NodeName, number>
+  /** At a controller: the nodes that have shut down in order. */
+  readonly ended: ReadonlySet<NodeName>
 }
 
 /** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */

@@ -41,6 +41,7 @@ export function createView(
       linksError: connections?.lastError(),
       // While all nodes are silent, the connections are unknown, and each node keeps its last known state.
       silent: report?.stale === undefined ? report?.silent : undefined,
+      ended: report?.ended,
       failures: dialler?.failures(),
       disputes: dialler?.disputes(),
       wasFormed: readiness?.wasFormed(),

@@ -26,6 +26,8 @@ export interface Facts {
   readonly linksError?: ErrorInfo | undefined
   /** At a controller: since when each node in `links` that has stopped responding is silent. Only its peers still vouch for it. */
   readonly silent?: ReadonlyMap<NodeName, number> | undefined
+  /** At a controller: the nodes that have shut down in order. */
+  readonly ended?: ReadonlySet<NodeName> | undefined
   /** The peers whose last dial failed. */
   readonly failures?: ReadonlyMap<NodeName, FailedDial> | undefined
   /** Set if no node is dialled again, as in `rollcall plan`. Each node that is not connected then counts as failing. */

@@ -16,12 +16,12 @@ export function configuredGroups({ topologies }: Pick<Config, 'topologies'>): Gr
 
 /**
  * Sorts the connected nodes and those in `wanted` into groups. The topology is formed only if the plan says so, one group is a cluster, and none
- * is broken.
+ * is broken. A group whose nodes have all shut down in order is not broken.
  */
 export function judgeGroups(
   report: PlanTopologyReport,
   { wanted, groupOf, minPeers }: { wanted: readonly NodeName[]; groupOf: GroupOf; minPeers: number | undefined },
-  { role, links = new Set(), failures, silent, isDryRun = false }: Facts,
+  { role, links = new Set(), failures, silent, ended, isDryRun = false }: Facts,
 ): { groups: GroupReport[]; formed: boolean } {
   function isFailing(node: NodeName): boolean {
     if (silent?.has(node)) return true
@@ -42,7 +42,9 @@ export function judgeGroups(
   const hasVacancy = notices.some(({ code }) => code === 'address_without_node')
   const isCluster = ({ nodes, connected }: GroupReport) =>
     hasEnough(connected) || (minPeers === undefined && nodes.length === 1 && connected === 1 && !hasVacancy)
-  const formed = report.formed && groups.some(isCluster) && groups.every((group) => group.formed)
+  // A short-lived node with a basename of its own, such as a FLAME runner, is a group until its address leaves the source.
+  const hasEnded = ({ nodes }: GroupReport) => nodes.every((node) => ended?.has(node))
+  const formed = report.formed && groups.some(isCluster) && groups.every((group) => group.formed || hasEnded(group))
   // A single group is the topology.
   return { formed, groups: groups.length === 1 ? groups.map((group) => ({ ...group, formed })) : groups }
 }

@@ -30,7 +30,7 @@ import { type Cookies, createCookies } from './cookies.ts'
 import { sendHeartbeats } from './heartbeat.ts'
 import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
-import { type ClusterFacts, hasFallenSilent } from './node-facts.ts'
+import { type ClusterFacts, hasEnded, hasFallenSilent } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
@@ -152,6 +152,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         leaveNotices: leaveNotices.ages(),
         awake: new Set(namesWhere(({ isAwake }) => isAwake)),
         silent: new Map(silent.map(({ node, heardAt = clock.now() }) => [node, heardAt])),
+        ended: new Set(namesWhere(hasEnded)),
         unlisted: [
           ...unlistedPeers(views.values(), (node) => records.has(node)),
           ...(bootCalls?.unlisted() ?? []),
