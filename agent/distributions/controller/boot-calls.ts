@@ -168,6 +168,7 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     await until(() => respondedAt !== undefined || knowsCluster(group), callSignal)
     const isAlone = requiredPeers(name, group).length === 0
     await Promise.all([isAlone && joinUnreachable(name), until(() => knowsCluster(group), callSignal)])
+    if (table.groupOf(name) !== group) return undefined
     call.waitsFor = 'its connections to the members. Check the firewall between them'
     await connect(name, group).catch(unlessNotJoined)
     call.waitsFor = 'global:sync. Check whether a member is dead or hangs'

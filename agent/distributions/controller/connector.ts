@@ -24,7 +24,7 @@ import { type WatchedNode, type WatchListeners, watchNode } from './watched-node
 /** The limits and listeners of one attempt to connect to a node. */
 export interface AttemptOptions extends WatchListeners {
   readonly signal: AbortSignal
-  readonly onHandshake: (handshake: NodeHandshake) => void
+  readonly onHandshake: (handshake: NodeHandshake & { readonly cookie: string }) => void
   /** Called if it is the controller that ends the connection, so that the node may not know yet. */
   readonly onGivenUp: () => void
 }

@@ -11,7 +11,7 @@
 // docs/design/controller.md gives an overview of the protocols.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -30,10 +30,11 @@ import { type Cookies, createCookies } from './cookies.ts'
 import { sendHeartbeats } from './heartbeat.ts'
 import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
-import { type ClusterFacts, hasEnded, hasFallenSilent } from './node-facts.ts'
+import { type ClusterFacts, hasEnded, hasFallenSilent, isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
+import { followRotation, refreshCookies } from './rotation.ts'
 import type { WatchedNode } from './watched-node.ts'
 import { createWatching } from './watching.ts'
 
@@ -77,14 +78,13 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
   const connector =
     seams.connector ?? createConnector(config, { ...seams, identity, cookies, discoversNames, clock, env })
-  const cookieOf = (record?: Pick<NodeRecord, 'handshake'>) => record?.handshake?.cookie ?? cookies.all()[0]
-  const isInUse = (cookie: string) => [...records.values()].some(({ handshake }) => handshake?.cookie === cookie)
+  const isInUse = (cookie: string) => isCookieInUse(cookie, records)
   const table = createNodeTable({
     clock,
     signal,
-    groupKeyOf: (record) => `${naming?.isSplit ? basenameOf(record.node) : ''}@${cookieOf(record)}`,
+    rules: { isSplit: naming?.isSplit ?? false, cookies: cookies.all },
     onChange() {
-      if (!signal.aborted) cookies.dropUnused(isInUse)
+      if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewCookie()
       noteChange()
     },
   })
@@ -93,18 +93,11 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     connector,
     clock,
     signal,
-    onHandshake: ({ cookie }) => cookies.noteAccepted(cookie, isInUse),
+    onHandshake: (cookie) => cookies.noteAccepted(cookie, isInUse),
     onAwake: noteChange,
   })
-  void cookies.watch({
-    clock,
-    signal,
-    isInUse,
-    onChange() {
-      watching.retryRejected()
-      table.noteNewCookie()
-    },
-  })
+  const rotation = { cookies, clock, signal }
+  if (config.cookieFile !== undefined) void followRotation(table, watching, rotation)
   void sendHeartbeats(table, { clock, signal })
   const joins = createJoins(table, { clock, signal })
   let bootCalls: BootCalls | undefined
@@ -114,7 +107,12 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
   const connected = createConnectedNodes({ table, watching, joins, facts, minPeers, clock, known, addressOf })
-  const marks = createJoinedMarks(table, { facts, refreshCookies: async () => undefined, clock, signal })
+  const marks = createJoinedMarks(table, {
+    facts,
+    refreshCookies: () => refreshCookies(table, rotation),
+    clock,
+    signal,
+  })
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
     const group = table.groupOf(node)
@@ -139,7 +137,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     disconnect: (node, options) => removeNode(table, node, options.signal),
     linksOf: connected.linksOf,
     creationOf: (node) => views.get(node)?.creation,
-    cookieLabelOf: (node) => cookies.labelOf(cookieOf(records.get(node))),
+    cookieLabelOf: (node) => cookies.labelOf(table.groupOf(node).cookie),
 
     async report() {
       const nodes = await connected.list()

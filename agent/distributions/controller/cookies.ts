@@ -1,14 +1,13 @@
 // The cookies of a controller. With `cookieFile` the cookie can change while nodes with the previous one still run.
 //
-// Invariant: a previous cookie is kept exactly as long as a watched node has it, and only in memory.
+// Invariant: a previous cookie is kept exactly as long as a node that may be running has it, and only in memory.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { readCookieFile } from '../../config/cookie-file.ts'
 
-/** Whether a node has this cookie. */
+/** Whether a node that may be running has this cookie. */
 export type IsInUse = (cookie: string) => boolean
 
 /** The cookies that a controller accepts and tries. */
@@ -21,31 +20,29 @@ export interface Cookies {
   labelOf(cookie: string): string | undefined
   /** Call it when a node has accepted a cookie. */
   noteAccepted(cookie: string, isInUse: IsInUse): void
-  dropUnused(isInUse: IsInUse): void
-  /** Polls the file until the signal aborts. */
-  watch(options: { clock: Clock; signal: AbortSignal; isInUse: IsInUse; onChange: () => void }): Promise<void>
+  /** Returns whether it has dropped a previous cookie. */
+  dropUnused(isInUse: IsInUse): boolean
+  /** Reads the file again, if there is one. Returns whether the cookie has changed. */
+  reload(isInUse: IsInUse): boolean
 }
 
-// The kubelet replaces a mounted Secret by renaming a symbolic link above it, which a watch on the file would miss.
-const POLL_MS = 1_000
-
 /** Creates the cookies of one controller. Throws `config` if its `cookieFile` cannot be read. */
-export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log): Cookies {
+export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log, read = readCookieFile): Cookies {
   /** The cookies that the file can stand for: see `readCookieFile`. */
-  let current: readonly [string, ...string[]] = file === undefined ? [cookie] : readCookieFile(file)
+  let current: readonly [string, ...string[]] = file === undefined ? [cookie] : read(file)
   let previous: readonly string[] = []
   let isUnreadable = false
 
-  function dropUnused(isInUse: IsInUse): void {
-    if (previous.every(isInUse)) return
+  function dropUnused(isInUse: IsInUse): boolean {
+    if (previous.every(isInUse)) return false
     previous = previous.filter(isInUse)
-    log.info({}, 'previous cookie no longer accepted: its last node is gone')
+    log.info({}, 'previous cookie no longer accepted: no running node has it')
+    return true
   }
 
-  /** Returns whether the cookie has changed. */
   function reload(path: string, isInUse: IsInUse): boolean {
     try {
-      const next = readCookieFile(path)
+      const next = read(path)
       isUnreadable = false
       if (next.every((each) => current.includes(each))) return false
       previous = [...current, ...previous].filter((each) => !next.includes(each) && isInUse(each))
@@ -72,6 +69,7 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
     all: () => [...current, ...previous],
     challenges: new Set(),
     dropUnused,
+    reload: (isInUse) => file !== undefined && reload(file, isInUse),
 
     labelOf(cookie) {
       const age = previous.indexOf(cookie)
@@ -84,14 +82,6 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
       if (!current.includes(cookie) && !previous.includes(cookie)) previous = [cookie, ...previous]
       if (current.includes(cookie) && !isInUse(current[0]))
         current = [cookie, ...current.filter((each) => each !== cookie)]
-      dropUnused(isInUse)
-    },
-
-    async watch({ clock, signal, isInUse, onChange }) {
-      if (file === undefined) return
-      for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
-        if (reload(file, isInUse)) onChange()
-      }
     },
   }
 }

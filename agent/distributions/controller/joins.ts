@@ -68,10 +68,11 @@ function createGroupJoins(
   let isDue = false
   let isRunning = false
   let arrivals = 0
+  const queue = Symbol('newcomers')
 
-  /** In the order of their arrival. One that has moved to another group meanwhile still ends its attempt here. */
+  /** In the order of their arrival. */
   function newcomers(): NodeRecord[] {
-    const waiting = [...records.values()].filter(({ join }) => join?.group === group.key)
+    const waiting = [...records.values()].filter(({ join }) => join?.queue === queue)
     return waiting.sort((one, other) => (one.join?.order ?? 0) - (other.join?.order ?? 0))
   }
 
@@ -210,7 +211,7 @@ function createGroupJoins(
       const record = records.get(node)
       if (record === undefined) return Promise.reject(notListed(node))
       const join = record.join ?? { done: Promise.withResolvers<void>(), order: arrivals++ }
-      table.update(record, { join: { ...join, group: group.key, isNew: true } })
+      table.update(record, { join: { ...join, queue, isNew: true } })
       void run()
       return join.done.promise
     },

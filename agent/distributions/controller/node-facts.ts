@@ -4,10 +4,10 @@
 //   partition. One that was never seen to run does not count, or a stale DNS record would prevent a cold start.
 // - Vouched for is not heard from. Its peers' reports keep a silent node in the mesh, and so safe from removal. They do not make it joined or ready.
 import { isPersistent } from '../../../core/model/dial-errors.ts'
-import type { NodeName } from '../../../core/model/node-name.ts'
+import { basenameOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { Reach } from '../../state/reach.ts'
 import type { PlannedMembers } from '../distribution.ts'
-import { haveStrayLink } from './cluster-view.ts'
+import { areLinked, haveStrayLink, type Views } from './cluster-view.ts'
 import type { NodeRecord } from './node-record.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
@@ -51,6 +51,60 @@ export function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
 /** Whether a node's applications may be running. Those of a held boot caller have not started. */
 export function mayBeRunning(record: NodeRecord): boolean {
   return reachOfRecord(record) !== 'stopped' && !isUnseen(record) && !record.boot?.isHeld
+}
+
+/** Whether a node that has not stopped has this cookie. */
+export function isCookieInUse(cookie: string, records: ClusterFacts['records']): boolean {
+  return [...records.values()].some(
+    ({ handshake, failure }) => handshake?.cookie === cookie && failure?.reach !== 'stopped',
+  )
+}
+
+/** What decides the groups, besides the records. */
+export interface GroupRules {
+  /** Whether each basename is a cluster of its own. */
+  readonly isSplit: boolean
+  /** The accepted cookies, the current one first. */
+  readonly cookies: () => readonly [string, ...string[]]
+}
+
+/** What the nodes of one group have in common. The basename is empty if it does not matter. */
+export interface GroupIdentity {
+  readonly basename: string
+  readonly cookie: string
+}
+
+/** The group of a node by its own name and cookie. Without a known cookie, it is expected to have the current one. */
+export function ownGroupOf(
+  { node, handshake }: Pick<NodeRecord, 'node' | 'handshake'>,
+  rules: GroupRules,
+): GroupIdentity {
+  const cookies = rules.cookies()
+  return {
+    basename: rules.isSplit ? basenameOf(node) : '',
+    cookie: cookies.find((each) => each === handshake?.cookie) ?? cookies[0],
+  }
+}
+
+/**
+ * The group of each node. Two cookies are one group, that of the newer one, while a node with the one is connected to a node with the other:
+ * `global` would pull a newcomer from the one to the other, so it must be probed with both.
+ */
+export function groupsOf(records: Iterable<NodeRecord>, views: Views, rules: GroupRules): Map<NodeName, GroupIdentity> {
+  const groups = new Map(Array.from(records, (record) => [record.node, ownGroupOf(record, rules)]))
+  const cookies = rules.cookies()
+  for (const [node, { links }] of views) {
+    if (groups.get(node)?.cookie === cookies[0]) continue
+    for (const peer of links.keys()) {
+      const [own, other] = [groups.get(node), groups.get(peer)]
+      if (own === undefined || own.basename !== other?.basename || own.cookie === other.cookie) continue
+      if (!views.has(peer) || !areLinked(views, node, peer)) continue
+      const [newer, older] = cookies.indexOf(own.cookie) < cookies.indexOf(other.cookie) ? [own, other] : [other, own]
+      for (const [each, { basename, cookie }] of groups)
+        if (basename === older.basename && cookie === older.cookie) groups.set(each, newer)
+    }
+  }
+  return groups
 }
 
 /** The nodes of its group that a node itself reports as connected. */

@@ -16,7 +16,8 @@ export type Seen<Value> = Readonly<Value> & { readonly at: number }
 export interface NodeHandshake {
   /** Differs for each incarnation of the node. */
   readonly creation: number
-  readonly cookie: string
+  /** The cookie that it accepted, or has switched to since. Undefined if that is one that the controller does not have. */
+  readonly cookie: string | undefined
   /** The controller under the name that the node accepts. */
   readonly self?: LocalNode | undefined
 }
@@ -33,8 +34,8 @@ export interface Failure {
 /** A node's place in the queue of joins.ts. */
 export interface PendingJoin {
   readonly done: PromiseWithResolvers<void>
-  /** The key of the group that it joins. */
-  readonly group: string
+  /** Stands for the group whose joins will end the attempt, even if the node moves to another. */
+  readonly queue: symbol
   /** Earlier newcomers have lower numbers. */
   readonly order: number
   /** Whether it came after the last refresh of the views. It then waits for the next one. */

@@ -6,7 +6,15 @@ import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Views } from './cluster-view.ts'
-import { hasFallenSilent, reachOfRecord, SILENT_BEATS } from './node-facts.ts'
+import {
+  type GroupIdentity,
+  type GroupRules,
+  groupsOf,
+  hasFallenSilent,
+  ownGroupOf,
+  reachOfRecord,
+  SILENT_BEATS,
+} from './node-facts.ts'
 import type { Failure, NodeAddress, NodeHandshake, NodeProgress, NodeRecord, Seen } from './node-record.ts'
 import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
@@ -39,10 +47,12 @@ export interface NodeTable {
   notePair(a: NodeName, b: NodeName, cause: string | undefined): void
   /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
   noteProber(node: NodeName, prober: NodeName, hasPassed: boolean): void
-  /** Sorts the nodes into their groups again. */
+  /** The node has switched to another cookie, or to an unknown one. */
+  noteCookie(record: NodeRecord, cookie: string | undefined): void
+  /** The controller has another cookie. */
   noteNewCookie(): void
 
-  /** The group of a node. It can change when the node restarts, so ask again after connecting to it. */
+  /** The group of a node. It changes with the node's cookie, so ask again after each wait. */
   readonly groupOf: (node: NodeName) => WatchedGroup
   /** The groups that have a node. */
   groups(): WatchedGroup[]
@@ -59,8 +69,7 @@ export interface NodeTableOptions {
   readonly clock: Clock
   /** Deletes all records. */
   readonly signal: AbortSignal
-  /** Equal for the nodes of one group. @default one group */
-  readonly groupKeyOf?: (record: Pick<NodeRecord, 'node' | 'handshake'>) => string
+  readonly rules: GroupRules
   /** Called after each change of what was observed. */
   readonly onChange: () => void
 }
@@ -80,16 +89,19 @@ const DEBOUNCE_MS = 10
 const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined }
 
 /** Creates an empty table. */
-export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange }: NodeTableOptions): NodeTable {
+export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions): NodeTable {
   const records = new Map<NodeName, StoredRecord>()
   const views = new Map<NodeName, WatchedNode>()
   const groups = new Map<string, GroupState>()
   let changedAt = clock.now()
   let lostAt = -Infinity
+  /** Only then can a new connection between two nodes change their groups. */
+  let hasSeveralCookies = false
   /** Wakes those that wait for a change. */
   let changed: AbortController | undefined
 
-  function noteChange(): void {
+  function noteChange({ mayRegroup = true } = {}): void {
+    if (mayRegroup) regroup()
     for (const group of groups.values()) group.invalidate()
     changedAt = clock.now()
     changed?.abort()
@@ -105,20 +117,23 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
     }
   }
 
-  function groupFor(record: Pick<NodeRecord, 'node' | 'handshake'>): GroupState {
-    const key = groupKeyOf(record)
-    for (const [other, group] of groups) if (group.records.size === 0 && other !== key) groups.delete(other)
-    const group = groups.get(key) ?? createWatchedGroup(key, () => views.size > 0)
+  function groupFor({ basename, cookie }: GroupIdentity): GroupState {
+    const key = `${basename}@${cookie}`
+    const group = groups.get(key) ?? createWatchedGroup(cookie, () => views.size > 0)
     groups.set(key, group)
     return group
   }
 
-  function regroup(record: StoredRecord): void {
-    const group = groupFor(record)
-    if (group === record.group) return
-    record.group.delete(record.node)
-    record.group = group
-    group.add(record)
+  function regroup(): void {
+    for (const [node, identity] of groupsOf(records.values(), views, rules)) {
+      const [record, group] = [records.get(node), groupFor(identity)]
+      if (record === undefined || record.group === group) continue
+      record.group.delete(node)
+      record.group = group
+      group.add(record)
+    }
+    for (const [key, group] of groups) if (group.records.size === 0) groups.delete(key)
+    hasSeveralCookies = new Set(Array.from(records.values(), (record) => ownGroupOf(record, rules).cookie)).size > 1
   }
 
   function noteRunning(record: StoredRecord | undefined): void {
@@ -140,7 +155,7 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       deletion,
       forgotten: deletion.signal,
       outdated: new AbortController(),
-      group: groupFor({ node }),
+      group: groupFor(ownGroupOf({ node }, rules)),
       hasResponded: false,
       missedBeats: 0,
       linkCount: 0,
@@ -183,10 +198,12 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       if (record.handshake?.creation !== handshake.creation) Object.assign(record, NEW_INCARNATION)
       record.handshake = { ...handshake, at: clock.now() }
       record.isGivenUp = false
+      // The failure stays until the watcher has started, but it no longer shows that nothing runs there.
+      if (record.failure?.reach === 'stopped')
+        record.failure = { ...record.failure, reach: 'pending', isRefusal: false }
     }),
 
     noteConnected: writer((record, watched: WatchedNode) => {
-      regroup(record)
       Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
       readFlags(record, watched)
@@ -207,7 +224,7 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       if (other?.stoppingAt === undefined) noteRunning(other)
       if (peer === undefined) group.cluster.set(node, watched)
       else group.cluster.update(node, peer)
-      noteChange()
+      noteChange({ mayRegroup: hasSeveralCookies })
     }),
 
     noteBeat: writer((record) => {
@@ -231,7 +248,6 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
 
     noteFailure: writer((record, failure: Failure) => {
       const before = record.failure
-      regroup(record)
       record.failure = { ...failure, at: clock.now() }
       if (failure.reach === 'stopped') record.runningAt = undefined
       if (before?.isRefusal !== failure.isRefusal || before.reach !== failure.reach) noteChange()
@@ -260,12 +276,15 @@ export function createNodeTable({ clock, signal, groupKeyOf = () => '', onChange
       if (records.has(prober)) records.get(node)?.probedBy[hasPassed ? 'add' : 'delete'](prober)
     },
 
-    noteNewCookie() {
-      for (const record of records.values()) if (record.watched === undefined) regroup(record)
+    noteCookie: writer((record, cookie: string | undefined) => {
+      if (record.handshake === undefined || record.handshake.cookie === cookie) return
+      record.handshake = { ...record.handshake, cookie }
       noteChange()
-    },
+    }),
 
-    groupOf: (node) => records.get(node)?.group ?? groupFor({ node }),
+    noteNewCookie: () => noteChange(),
+
+    groupOf: (node) => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),
     groups: () => [...groups.values()].filter((group) => group.records.size > 0),
     isInMesh: (node) => records.get(node)?.group.mesh().has(node) === true,
     hasLostWithin: (ms) => clock.now() - lostAt < ms,

@@ -1,5 +1,5 @@
 // A group is a set of nodes that a controller connects to each other and to no others: those with one cookie and, if the sources have no basename,
-// one basename. Each group has its own mesh and its own joins. Most controllers have one group.
+// one basename (`groupsOf` in node-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type ClusterView, createClusterView, type Views } from './cluster-view.ts'
@@ -8,8 +8,7 @@ import type { WatchedNode } from './watched-node.ts'
 
 /** The nodes of one group, and the connections that they report. */
 export interface WatchedGroup {
-  /** Not for reports: it contains the cookie. */
-  readonly key: string
+  readonly cookie: string
   readonly records: ReadonlyMap<NodeName, NodeRecord>
   /** Its nodes with a hidden connection. */
   readonly views: Views<WatchedNode>
@@ -41,7 +40,7 @@ export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
 }
 
 /** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
-export function createWatchedGroup(key: string, isAnyResponding: () => boolean): GroupState {
+export function createWatchedGroup(cookie: string, isAnyResponding: () => boolean): GroupState {
   const cluster = createClusterView<WatchedNode>()
   const { views } = cluster
   const records = new Map<NodeName, NodeRecord>()
@@ -68,7 +67,7 @@ export function createWatchedGroup(key: string, isAnyResponding: () => boolean):
   }
 
   return {
-    key,
+    cookie,
     views,
     records,
     cluster,
@@ -77,6 +76,7 @@ export function createWatchedGroup(key: string, isAnyResponding: () => boolean):
 
     add(record) {
       records.set(record.node, record)
+      if (record.watched !== undefined) cluster.set(record.node, record.watched)
       current = undefined
     },
 

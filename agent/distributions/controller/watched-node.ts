@@ -28,6 +28,8 @@ export interface WatchedNode extends JoinView {
   connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
   /** What the node requires in the handshake with a peer. */
   handshakeRules(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules>
+  /** The hash of the cookie that it would require of the controller now. */
+  cookieHash(signal: AbortSignal): Promise<number | undefined>
   /** Makes the node check that it can connect to a peer with these rules. Resolves with the step that fails, if one does. */
   preflight(peer: { node: NodeName; rules: HandshakeRules }, signal: AbortSignal): Promise<FailedStep | undefined>
   /** Makes the node close its connection to a peer, if that connection is hidden. */
@@ -123,6 +125,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(callSignal)), 'true')
     },
     handshakeRules: (peer, callSignal) => readHandshakeRules(connection, peer, limitsOf(callSignal)),
+    cookieHash: async (callSignal) =>
+      (await readHandshakeRules(connection, connection.self.name, limitsOf(callSignal))).cookieHash,
     preflight: (peer, callSignal) => runPreflight(connection, peer, limitsOf(callSignal)),
     async disconnectHidden(peer, callSignal) {
       await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal)

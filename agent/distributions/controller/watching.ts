@@ -6,7 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import { reachOf } from '../../state/reach.ts'
 import { type Connector, isRefusal } from './connector.ts'
-import type { NodeAddress, NodeHandshake, NodeRecord } from './node-record.ts'
+import type { NodeAddress, NodeRecord } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 
@@ -29,7 +29,7 @@ export interface HiddenConnectionOptions {
   readonly clock: Clock
   readonly signal: AbortSignal
   /** Called after each handshake. */
-  readonly onHandshake?: (handshake: NodeHandshake) => void
+  readonly onHandshake?: (cookie: string) => void
   /** Called when a node that was down responds. */
   readonly onAwake?: () => void
 }
@@ -71,7 +71,7 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
         signal: callSignal,
         onHandshake(handshake) {
           table.noteHandshake(record, handshake)
-          onHandshake?.(handshake)
+          onHandshake?.(handshake.cookie)
         },
         onGivenUp: () => table.update(record, { isGivenUp: true }),
         onChange: (peer) => table.noteReport(record, peer),

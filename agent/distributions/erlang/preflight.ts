@@ -8,6 +8,7 @@
 //
 // Invariant: the probe neither opens nor closes a connection between the two nodes. Where it cannot be made, the preflight falls back to a hidden
 // connection that ends at once. That loses what the application or `global` sends over it in that moment, so it is the last resort.
+import { createHash } from 'node:crypto'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Channel } from '../../../beam/channel.ts'
 import { atom, isAtom, isTuple, type Term, tuple } from '../../../beam/etf/term.ts'
@@ -37,7 +38,12 @@ const EXPLANATIONS = {
   dial: () => 'Check the route, the firewall, the cookies and net_kernel:allow/1 between them.',
 } as const satisfies Record<string, (from: NodeName, to: NodeName) => string>
 
-const RULES = '{erlang:phash2(auth:get_cookie(Peer)), net_kernel:allowed() =/= {ok, []}}'
+// The prefix keeps the hash from being a valid response to the challenge of a handshake.
+const HASH = { prefix: 'rollcall', bytes: 4 }
+const RULES = `{
+  binary:decode_unsigned(binary:part(erlang:md5(["${HASH.prefix}", atom_to_list(auth:get_cookie(Peer))]), 0, ${HASH.bytes})),
+  net_kernel:allowed() =/= {ok, []}
+}`
 
 // `Probe` runs in its own process, so that its sockets close when it ends. It reports each step, and each has the timeout of a real dial. It raises
 // an exception where it cannot imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`.
@@ -132,6 +138,11 @@ const PREFLIGHT = `
       Await(Prober, resolution);
     _ -> ConnectHidden()
   end`
+
+/** The `cookieHash` of a node that has this cookie. */
+export function hashOfCookie(cookie: string): number {
+  return createHash('md5').update(`${HASH.prefix}${cookie}`, 'latin1').digest().readUIntBE(0, HASH.bytes)
+}
 
 /** Asks the channel's node what it requires in the handshake with `peer`. Rejects as `call` does. */
 export async function readHandshakeRules(

@@ -19,7 +19,7 @@ for (const [type, whileOpening] of [
       watch: async ({ node }) => (node === A ? { links: new Map([[B, type]]), close() {} } : await toB.promise),
     }
     const seams = { clock: createManualClock(), signal: ending.signal }
-    const table = createNodeTable({ ...seams, onChange() {} })
+    const table = createNodeTable({ ...seams, rules: { isSplit: false, cookies: () => ['one'] }, onChange() {} })
     const watching = createWatching(table, { ...seams, connector })
     const opening = watching.open(B)
     await watching.open(A)
