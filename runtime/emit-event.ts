@@ -24,6 +24,7 @@ export type ComponentEventType =
   | 'eviction_undone'
   | 'leave_not_announced'
   | 'node_ignored'
+  | 'partition_healed'
   | 'similar_basenames'
   | 'state_discarded'
   | 'state_not_written'
@@ -36,6 +37,8 @@ export interface ComponentEvent {
   readonly source?: string
   readonly node?: string
   readonly code?: string
+  readonly sides?: string[][]
+  readonly durationMs?: number
   readonly [detail: string]: unknown
 }
 

@@ -13,6 +13,7 @@ export type AgentEvent =
         | 'nodedown'
         | 'node_silent'
         | 'node_responding'
+        | 'partition_healed'
         | 'formed'
         | 'not_formed'
         | 'dial_failed'
@@ -58,6 +59,9 @@ export type AgentEvent =
       node?: NodeName
       /** The code of the error that the event reports. */
       code?: string
+      /** For `partition_healed`: the nodes of each side, and for how many ms the controller saw them apart. */
+      sides?: NodeName[][]
+      durationMs?: number
       message: string
     }
 
@@ -115,6 +119,7 @@ const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
   nodedown: 'info',
   node_silent: 'warn',
   node_responding: 'info',
+  partition_healed: 'warn',
   dial_failed: 'warn',
   formed: 'info',
   not_formed: 'warn',
@@ -267,13 +272,15 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
 }
 
 /** Drops the fields that are only for the log. */
-function withoutDetails({ type, topology, source, node, code }: ComponentEvent, message: string): AgentEvent {
+function withoutDetails(event: ComponentEvent, message: string): AgentEvent {
+  const { type, topology, source, node, code, sides, durationMs } = event
   return {
     type,
     ...(topology !== undefined && { topology }),
     ...(source !== undefined && { source }),
     ...(node !== undefined && { node }),
     ...(code !== undefined && { code }),
+    ...(type === 'partition_healed' && { sides, durationMs }),
     message,
   }
 }

@@ -64,6 +64,20 @@ tests:
             exp_annotations:
               summary: "a: 4 running members of web are missing from the sources"
               description: They are disconnected after `confirm` (5 minutes), unless more than half are missing. Check the sources now.
+  - name: RollcallPartitionHealed fires for an hour, also if the first scrape has the event already
+    interval: 1m
+    input_series:
+      - { series: 'rollcall_events_total{instance="old", type="partition_healed"}', values: "0x70 1x90" }
+      - { series: 'rollcall_events_total{instance="new", type="partition_healed"}', values: "_x70 1x90" }
+      - { series: 'rollcall_events_total{instance="whole", type="partition_healed"}', values: "0x160" }
+    promql_expr_test:
+      - { expr: "count(ALERTS)", eval_time: 69m, exp_samples: [] }
+      - expr: count by (instance) (ALERTS{alertname="RollcallPartitionHealed", alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - { labels: '{instance="new"}', value: 1 }
+          - { labels: '{instance="old"}', value: 1 }
+      - { expr: "count(ALERTS)", eval_time: 140m, exp_samples: [] }
   - name: RollcallFunctionBlind fires within a minute, and only if all sources of a topology fail
     interval: 15s
     input_series:

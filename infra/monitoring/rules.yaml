@@ -31,6 +31,15 @@ groups:
         annotations:
           summary: "{{ $value }} connections between members are missing"
           description: rollcall status --mesh shows which. A firewall between two nodes is the usual cause.
+      - alert: RollcallPartitionHealed
+        # The second part is for a controller that healed a partition before its first scrape.
+        expr: >
+          increase(rollcall_events_total{type="partition_healed"}[1h]) > 0
+          or (rollcall_events_total{type="partition_healed"} > 0 unless rollcall_events_total{type="partition_healed"} offset 1h)
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: parts of the cluster ran apart, and are connected again"
+          description: The partition_healed event in the controller's log names the sides. Check Mnesia, global names and other shared state.
       - alert: RollcallSourceDown
         # A source that was never queried is not down: it may have `interval: never`.
         expr: rollcall_source_up == 0 and rollcall_source_asked_timestamp_seconds > 0

@@ -15,6 +15,7 @@ import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
+import { emitEvent } from '../../../runtime/emit-event.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { createStream } from '../../../runtime/stream.ts'
 import type { PlannedMembers } from '../distribution.ts'
@@ -33,8 +34,10 @@ import { createJoins, GLOBAL_MS } from './joins.ts'
 import { type ClusterFacts, hasEnded, hasFallenSilent, isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
 import { createNodeTable } from './node-table.ts'
+import { describeHealed, reviewSides } from './partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation, refreshCookies } from './rotation.ts'
+import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import { createWatching } from './watching.ts'
 
@@ -99,7 +102,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   const rotation = { cookies, clock, signal }
   if (config.cookieFile !== undefined) void followRotation(table, watching, rotation)
   void sendHeartbeats(table, { clock, signal })
-  const joins = createJoins(table, { clock, signal })
+  const joins = createJoins(table, { clock, signal, onAdmit: reportPartitions })
   let bootCalls: BootCalls | undefined
   let planned = NO_PLAN
   const facts = (): ClusterFacts => {
@@ -113,6 +116,13 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     clock,
     signal,
   })
+
+  function reportPartitions(group: WatchedGroup): void {
+    const { sides, healed } = reviewSides(group, clock.now())
+    for (const [record, side] of sides) table.noteSide(record, side)
+    for (const each of healed)
+      emitEvent(log, { type: 'partition_healed', sides: each.sides, durationMs: each.durationMs }, describeHealed(each))
+  }
 
   async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
     const group = table.groupOf(node)
@@ -141,6 +151,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
     async report() {
       const nodes = await connected.list()
+      table.groups().forEach(reportPartitions)
       const all = [...records.values()]
       const namesWhere = (holds: (record: NodeRecord) => unknown) => all.filter(holds).map(({ node }) => node)
       const silent = all.filter((record) => hasFallenSilent(record) && nodes.includes(record.node))

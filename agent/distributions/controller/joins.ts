@@ -22,6 +22,14 @@ export interface Joins {
   readonly isConnecting: (group: WatchedGroup) => boolean
 }
 
+/** What {@link createJoins} needs. */
+export interface JoinOptions {
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Called before the first dial of a join. */
+  readonly onAdmit: (group: WatchedGroup) => void
+}
+
 // Nodes that are reached within this time join together.
 const GATHER_MS = 50
 // Probe results that arrive within this time share one plan.
@@ -35,7 +43,7 @@ const START_MS = 5_000
 const SHARED_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
-export function createJoins(table: NodeTable, options: { clock: Clock; signal: AbortSignal }): Joins {
+export function createJoins(table: NodeTable, options: JoinOptions): Joins {
   const byGroup = new WeakMap<WatchedGroup, GroupJoins>()
 
   function joinsOf(node: NodeName): GroupJoins {
@@ -53,11 +61,7 @@ export function createJoins(table: NodeTable, options: { clock: Clock; signal: A
 
 type GroupJoins = Omit<Joins, 'isConnecting'> & { isConnecting(): boolean }
 
-function createGroupJoins(
-  group: WatchedGroup,
-  table: NodeTable,
-  { clock, signal }: { clock: Clock; signal: AbortSignal },
-): GroupJoins {
+function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal, onAdmit }: JoinOptions): GroupJoins {
   const { views } = group
   const { records } = table
   const pairs = createPairs(group, table, { clock, signal })
@@ -163,6 +167,7 @@ function createGroupJoins(
   async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {
     // Include the members: while newcomers are half connected, the largest fully connected set may briefly lack some of them.
     const admission = [...admit, ...mesh]
+    onAdmit(group)
     admissions.add(admission)
     const alone = admit.filter((node) => peersOf(node, group).length === 0)
     const failed = new Set<NodeName>()

@@ -42,6 +42,13 @@ export interface PendingJoin {
   readonly isNew: boolean
 }
 
+/** One side of a partition, or a whole cluster. Nodes are on the same side if they have the same object. See partitions.ts. */
+export interface PartitionSide {
+  readonly since: number
+  /** Whether the controller saw it separate from another side. */
+  readonly wasSeenToSplit: boolean
+}
+
 /** The last boot call of a node. */
 export interface BootProgress {
   readonly caller: BootCaller
@@ -99,6 +106,8 @@ export interface NodeRecord extends NodeProgress {
   readonly stoppingAt?: number | undefined
   /** When this incarnation acknowledged `rollcall_joined`, or reported that it has the term. */
   readonly joinedAt?: number | undefined
+  /** Where this incarnation was last seen, once it has joined. */
+  readonly side?: PartitionSide | undefined
   /** Undefined while it is connected, and until an attempt has ended. */
   readonly failure?: Seen<Failure> | undefined
   /** The peers that it could not connect to at the last attempt. Symmetric. */

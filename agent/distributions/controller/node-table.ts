@@ -15,7 +15,15 @@ import {
   reachOfRecord,
   SILENT_BEATS,
 } from './node-facts.ts'
-import type { Failure, NodeAddress, NodeHandshake, NodeProgress, NodeRecord, Seen } from './node-record.ts'
+import type {
+  Failure,
+  NodeAddress,
+  NodeHandshake,
+  NodeProgress,
+  NodeRecord,
+  PartitionSide,
+  Seen,
+} from './node-record.ts'
 import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 
@@ -43,6 +51,7 @@ export interface NodeTable {
   noteRunning(record: NodeRecord): void
   /** The node has acknowledged `rollcall_joined`. */
   noteJoined(record: NodeRecord): void
+  noteSide(record: NodeRecord, side: PartitionSide): void
   /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
   notePair(a: NodeName, b: NodeName, cause: string | undefined): void
   /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
@@ -86,7 +95,7 @@ type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] }
 // When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
 const DEBOUNCE_MS = 10
 
-const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined }
+const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }
 
 /** Creates an empty table. */
 export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions): NodeTable {
@@ -257,6 +266,10 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 
     noteJoined: writer((record) => {
       record.joinedAt ??= clock.now()
+    }),
+
+    noteSide: writer((record, side: PartitionSide) => {
+      record.side = side
     }),
 
     notePair(a, b, cause) {
