@@ -13,11 +13,18 @@ export interface ListedAddress {
   readonly status: Member['status']
 }
 
+/** Something that an operator should know. */
+export interface NamingWarning {
+  readonly type: 'node_ignored' | 'similar_basenames'
+  /** The address that it is about, if it is about one. */
+  readonly host?: string
+  readonly message: string
+}
+
 /** The members at the listed addresses. */
 export interface NamedMembers {
   readonly members: Member[]
-  /** What an operator should know. */
-  readonly warnings: readonly { readonly type: 'node_ignored' | 'similar_basenames'; readonly message: string }[]
+  readonly warnings: readonly NamingWarning[]
   /** A warning that names the addresses at which no member was found. Undefined if each has one. */
   readonly emptyAddressWarning: string | undefined
   /** The addresses that lack a member, which no member's own dial would show. */
@@ -104,7 +111,7 @@ export function createDirectory({
       scans,
       isSplit,
       hasBasename: (basename) => basenames.has(basename),
-      describeRefusal: (node) => describeRefusals([node], cookieOrigin).join(),
+      describeRefusal: (node) => describeRefusal(node, cookieOrigin),
     }
     const before = new Map(unnamed.map(({ host, since }) => [host, since]))
     return addresses.flatMap(({ host, status }) => {
@@ -152,12 +159,12 @@ export function createDirectory({
       ),
 
     list(addresses) {
-      const ignored: string[] = []
-      const refusing: NodeName[] = []
+      const ignored: { host: string; message: string }[] = []
+      const refusing: { host: string; node: NodeName }[] = []
       const duplicates = new Map<string, string>()
       const claims = addresses.flatMap(({ host, status }) => {
         const scan = scans.get(host)
-        ignored.push(...(scan?.problems.map(({ message }) => message) ?? []))
+        ignored.push(...(scan?.problems.map(({ message }) => ({ host, message })) ?? []))
         return (
           scan?.nodes.map((hosted) => ({ hosted, host, status: status === 'up' ? statusOf(hosted, scan) : status })) ??
           []
@@ -170,20 +177,23 @@ export function createDirectory({
         const first = members.get(node)
         const id = creation?.toString()
         if (!isMember(hosted)) {
-          if (hasCookie === false) refusing.push(node)
+          if (hasCookie === false) refusing.push({ host, node })
         } else if (first === undefined) {
           members.set(node, { node, status, ...(id && { id }), ...(port && { address: { host, port } }) })
         } else if (state === 'running' && status === 'up' && first.id !== id) {
           const message = `Both ${first.address?.host} and ${host} have a node named ${node}. Rename one of them.`
-          ignored.push(message)
+          ignored.push({ host, message })
           duplicates.set(host, message)
         }
       }
-      ignored.push(...describeRefusals(refusing, cookieOrigin))
+      // Only the first message says where the controller's cookie came from, because commands print them together.
+      for (const [index, { host, node }] of refusing.sort((one, other) => (one.node < other.node ? -1 : 1)).entries())
+        ignored.push({ host, message: describeRefusal(node, index === 0 ? cookieOrigin : '') })
+      ignored.sort((one, other) => (one.message < other.message ? -1 : 1))
       const sorted = [...members.values()].sort(byName)
       const hints = isSplit ? suggestPatterns(loneBasenames(sorted)) : []
       const warnings = [
-        ...ignored.sort().map((message) => ({ type: 'node_ignored' as const, message })),
+        ...ignored.map((warning) => ({ type: 'node_ignored' as const, ...warning })),
         ...hints.map((message) => ({ type: 'similar_basenames' as const, message })),
       ]
       unnamed = findUnnamed(addresses, duplicates)
@@ -207,10 +217,6 @@ export function createDirectory({
   }
 }
 
-/** Only the first message says where the controller's cookie came from, because commands print them together. */
-function describeRefusals(nodes: readonly NodeName[], cookieOrigin: string): string[] {
-  return nodes.toSorted().map((node, index) => {
-    const message = `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie.`
-    return index === 0 ? `${message} ${cookieOrigin}`.trimEnd() : message
-  })
+function describeRefusal(node: NodeName, cookieOrigin: string): string {
+  return `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie. ${cookieOrigin}`.trimEnd()
 }

@@ -28,6 +28,7 @@ import { createDirectory, type ListedAddress, type NamedMembers } from './direct
 import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
 import { createNameProbe } from './name-probe.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
+import { createWarningLimit } from './warning-limit.ts'
 
 /** What the sources need to know about their controller. */
 export interface NamingOptions extends SocketSeam {
@@ -105,7 +106,7 @@ async function openNamedSource(
   let addresses: readonly ListedAddress[] = []
   /** The members that are not scanned: those that the source has named itself, and those outside `hosts`, which the plan reports. */
   let others: readonly Member[] = []
-  let reported: ReadonlySet<string> = new Set()
+  const pickWarnings = createWarningLimit(now)
   let lastAt = 0
 
   for (const [host, stored] of Map.groupBy(storedNodes(options.stateOf?.(config.id)), (each) => each.host)) {
@@ -155,9 +156,8 @@ async function openNamedSource(
     at: number,
   ): ScannedObservation {
     // A single lookup prints its notices itself.
-    const unreported = opening.listenMs === undefined ? warnings.filter(({ message }) => !reported.has(message)) : []
+    const unreported = opening.listenMs === undefined ? pickWarnings(warnings) : []
     for (const { type, message } of unreported) emitEvent(log, { type, source: config.id }, message)
-    reported = new Set(warnings.map(({ message }) => message))
     lastAt = Math.max(at, lastAt + 1)
     const { most, holdsMs, ...rest } = given
     const members = mergeMembers([others, named])
