@@ -13,10 +13,34 @@ const CALL_TIMEOUT_MS = 15_000
 // People read these messages. The exit reason of a crashed process can have megabytes.
 const MAX_SHOWN_CHARACTERS = 300
 const MAX_SHOWN_TERMS = 20
-// Source code that a peer has parsed. All releases of OTP have the same abstract format, so it need not be parsed again at each node.
+// Source code that a peer has parsed and compressed. All releases of OTP have the same abstract format, so it need not be parsed again at each node.
 const parsed = new Map<string, Promise<Term>>()
 // Parsing takes some ms.
 const PARSE_MS = 500
+
+// Expressions in that format.
+const literal = (name: string) => tuple(atom('atom'), 0, atom(name))
+const variable = (name: string) => tuple(atom('var'), 0, atom(name))
+const apply = (module: string, name: string, ...args: Term[]) =>
+  tuple(atom('call'), 0, tuple(atom('remote'), 0, literal(module), literal(name)), args)
+const second = (of: Term) => apply('erlang', 'element', tuple(atom('integer'), 0, 2), of)
+/** `term_to_binary(erl_parse:parse_exprs(element(2, erl_scan:string(Source))), Options)` */
+const PARSE = apply(
+  'erlang',
+  'term_to_binary',
+  apply('erl_parse', 'parse_exprs', second(apply('erl_scan', 'string', variable('Source')))),
+  variable('Options'),
+)
+/** Evaluates the result of `PARSE`. Unlike exprs/2, exprs/3 does not lint the code at each call. */
+const RUN = second(
+  apply(
+    'erl_eval',
+    'exprs',
+    second(apply('erlang', 'binary_to_term', variable('Code'))),
+    variable('Bindings'),
+    literal('none'),
+  ),
+)
 
 /**
  * Calls `module:name(...args)` on the peer, as `erpc:call` does (OTP 23 and later), and resolves with the result. Rejects with
@@ -55,15 +79,14 @@ export async function evaluate(
   variables: Readonly<Record<string, Term>>,
   options: CallOptions = {},
 ): Promise<Term> {
-  // erl_eval also returns all variables. The fun keeps those of the source out of the response.
-  const forms = await formsOf(channel, `(fun() -> ${source} end)().`, options)
-  const sorted = Object.entries(variables).toSorted(([one], [other]) => (one < other ? -1 : 1))
-  const bindings = sorted.map(([name, value]) => tuple(atom(name), value))
-  // Unlike exprs/2, exprs/3 does not lint the code at each call.
-  const result = await call(channel, 'erl_eval', 'exprs', [forms, bindings, atom('none')], options)
-  const [, value] = isTuple(result, 3) ? result.elements : []
-  if (value === undefined) throw failed(`erl_eval:exprs/3 at ${channel.peer}`, result)
-  return value
+  const code = await codeOf(channel, `${source}.`, options)
+  return await call(
+    channel,
+    'erl_eval',
+    'expr',
+    argumentsOf(RUN, { Code: code, Bindings: bindingsOf(variables) }),
+    options,
+  )
 }
 
 /**
@@ -76,13 +99,13 @@ export async function evaluateLinked(
   receive: (signal: Signal) => void,
   options: CallOptions = {},
 ): Promise<void> {
-  const forms = await formsOf(channel, source, options)
-  const what = `erl_eval:exprs/2 at ${channel.peer}`
+  const code = await codeOf(channel, source, options)
+  const what = `erl_eval:expr/5 at ${channel.peer}`
   const request = {
     what,
     module: 'erl_eval',
-    name: 'exprs',
-    args: (pid: Pid) => [forms, [tuple(atom('Agent'), pid)]],
+    name: 'expr',
+    args: (pid: Pid) => argumentsOf(RUN, { Code: code, Bindings: bindingsOf({ Agent: pid }) }),
     option: 'link' as const,
   }
   await spawn(channel, request, options, (signal) => {
@@ -93,22 +116,28 @@ export async function evaluateLinked(
 }
 
 /** Has the peer parse Erlang source code, unless another peer has done so. */
-async function formsOf(channel: Channel, source: string, options: CallOptions): Promise<Term> {
+async function codeOf(channel: Channel, source: string, options: CallOptions): Promise<Term> {
   // A peer that hangs must not hold up the others.
   const known = await Promise.race([
     parsed.get(source)?.catch(() => undefined),
     pause(PARSE_MS, undefined, { ref: false }),
   ])
   if (known !== undefined) return known
-  const parsing = parse(channel, source, options)
+  const variables = { Source: charlist(source), Options: [atom('compressed')] }
+  const parsing = call(channel, 'erl_eval', 'expr', argumentsOf(PARSE, variables), options)
   parsing.catch(() => undefined)
   parsed.set(source, parsing)
   return await parsing
 }
 
-async function parse(channel: Channel, source: string, options: CallOptions): Promise<Term> {
-  const tokens = okValue(await call(channel, 'erl_scan', 'string', [charlist(source)], options))
-  return okValue(await call(channel, 'erl_parse', 'parse_exprs', [tokens], options))
+/** The arguments with which `erl_eval:expr/5` returns only the value of an expression. */
+function argumentsOf(expression: Term, variables: Readonly<Record<string, Term>>): Term[] {
+  return [expression, bindingsOf(variables), atom('none'), atom('none'), atom('value')]
+}
+
+function bindingsOf(variables: Readonly<Record<string, Term>>): Term[] {
+  const sorted = Object.entries(variables).toSorted(([one], [other]) => (one < other ? -1 : 1))
+  return sorted.map(([name, value]) => tuple(atom(name), value))
 }
 
 interface SpawnRequest {
@@ -141,12 +170,6 @@ function spawn(
       channel.send([SPAWN_REQUEST, channel.self.createRef(), pid, groupLeader, target, [atom(option)]], payload)
     },
   })
-}
-
-function okValue(result: Term): Term {
-  const [ok, value] = isTuple(result) ? result.elements : []
-  if (isAtom(ok, 'ok') && value !== undefined) return value
-  throw failed('the Erlang parser', result)
 }
 
 function failed(what: string, reason: Term): RollcallError {
