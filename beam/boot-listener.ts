@@ -18,8 +18,9 @@ import { createNode } from './node.ts'
 import { causeOf, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 
-/** A booting node, and the address from which it calls. */
+/** A booting node, the cookie that it has proven, and the address from which it calls. */
 export interface BootCaller extends Introduction {
+  readonly cookie: string
   readonly address: string | undefined
 }
 
@@ -64,7 +65,10 @@ export function handleBootCalls(options: BootCallOptions): (socket: Socket) => v
     else socket.destroy()
   }
 
-  async function holdCaller(caller: Introduction, { socket, reader, headerBytes }: Incoming): Promise<void> {
+  async function holdCaller(
+    caller: Omit<BootCaller, 'address'>,
+    { socket, reader, headerBytes }: Incoming,
+  ): Promise<void> {
     const gone = new AbortController()
     // A waiting node sends nothing, so this read ends only when it returns up.
     const giveUp = () => gone.abort()

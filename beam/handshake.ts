@@ -170,9 +170,10 @@ export async function authenticate(
   socket: Duplex,
   reader: FrameReader,
   options: Omit<HandshakeOptions, 'cookie'> & { readonly cookies: readonly string[] },
-): Promise<Introduction> {
+): Promise<Introduction & { readonly cookie: string }> {
   return await withDialogue(socket, reader, { ...options, peer: 'the dialling node' }, async (dialogue) => {
-    return (await requireProof(dialogue, { ...options, statusFor: () => 'ok' })).peer
+    const { peer, cookie } = await requireProof(dialogue, { ...options, statusFor: () => 'ok' })
+    return { ...peer, cookie }
   })
 }
 
@@ -185,7 +186,7 @@ async function requireProof(
     statusFor,
     challenges = new Set(),
   }: Omit<AcceptOptions, 'admit' | 'cookie'> & { cookies: readonly string[] },
-): Promise<{ peer: Introduction; status: Status; challenge: number }> {
+): Promise<{ peer: Introduction; status: Status; cookie: string; challenge: number }> {
   const peer = decodeName(await receive('name'))
   if (!isErlangName(peer.name))
     throw failure('handshake_garbled', `The dialling node sent an invalid node name, ${JSON.stringify(peer.name)}.`)
@@ -197,8 +198,9 @@ async function requireProof(
   return await challengePeer(challenges, async (challenge) => {
     send(encodeChallenge({ ...self, challenge }))
     const reply = decodeReply(await receive('reply'))
-    if (!cookies.some((cookie) => proves(reply.proof, cookie, challenge))) throw digestWrong(peer.name)
-    return { peer, status, challenge: reply.challenge }
+    const cookie = cookies.find((each) => proves(reply.proof, each, challenge))
+    if (cookie === undefined) throw digestWrong(peer.name)
+    return { peer, status, cookie, challenge: reply.challenge }
   })
 }
 

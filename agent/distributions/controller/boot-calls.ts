@@ -5,6 +5,9 @@
 // connection to the caller, joins it (plan-joins.ts), makes it sync `global`, and sets `rollcall_joined`. Then the listener closes the socket, the
 // ping fails as if nobody had been listening, and the boot continues. agent/loop/boot-rules.ts decides which callers are admitted.
 //
+// The hidden connection takes six round trips. If it is not open soon, the members probe and dial the caller over their own connections, and one of
+// them relays the sync: an early join. Two callers that the controller cannot ask could not probe each other, so only one at a time joins early.
+//
 // Invariants:
 // - No connection to the boot name ever comes up. So the node's `net_setuptime` ends the wait, whatever happens to the controller.
 // - A caller is released as joined only after it has exchanged its `global` names with every member whose applications may be running. That includes
@@ -15,7 +18,7 @@ import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { withDeadline } from '../../../runtime/with-timeout.ts'
+import { withDeadline, withTimeout } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
 import { type JoinedMarks, notWithOthers } from './joined.ts'
 import type { Joins } from './joins.ts'
@@ -64,6 +67,9 @@ const FIRST_ATTEMPT_MS = 2_000
 // While many nodes join, the largest mesh can consist of held callers only. A caller that was released within this time still counts.
 const RECENT_MS = 10_000
 const POLL_MS = 10
+// In a local network, the hidden connection to a caller is open within this time.
+const DIAL_MS = Number(process.env.DIAL_MS ?? 20)
+const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall between them'
 
 /** Creates the boot calls of one controller. */
 export function createBootCalls(options: BootCallsOptions): BootCalls {
@@ -72,7 +78,12 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
   /** When every source had first responded. */
   let respondedAt: number | undefined
 
-  const isRunning = (node: NodeName) => !records.get(node)?.boot?.isHeld && views.get(node)?.isStopping === false
+  function isRunning(node: NodeName): boolean {
+    const { boot, watched } = records.get(node) ?? {}
+    if (boot?.isHeld) return false
+    return watched === undefined ? boot?.isEarly === true && table.isInMesh(node) : !watched.isStopping
+  }
+
   const hasRunningMember = (group: WatchedGroup) => [...group.mesh()].some(isRunning)
   const isRecent = ({ boot }: NodeRecord) => clock.now() - (boot?.releasedAt ?? -Infinity) <= RECENT_MS
 
@@ -92,7 +103,8 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
   }
 
   /** The running nodes, and those that only they or the caller can reach. `global` connects the caller to those of the running nodes. */
-  function requiredPeers(caller: NodeName, group: WatchedGroup): NodeName[] {
+  function requiredPeers(caller: NodeName): NodeName[] {
+    const group = table.groupOf(caller)
     const running = runningNodes(group)
     const reporters = views.get(caller)?.preventsPartitions ? [caller, ...running] : [caller]
     const isUnwatchedMember = (record: NodeRecord) =>
@@ -121,12 +133,13 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
   }
 
   async function watch(call: BootCall): Promise<WatchedNode> {
-    const { name, creation, address } = call
+    const { name, creation, cookie, address } = call
     // The removal of an earlier incarnation can delete the record during the call.
     const record = table.add(name)
     if (record.boot?.caller !== call) table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
     if (views.get(name)?.creation !== creation) views.get(name)?.close()
+    if (record.watched === undefined) watching.noteHandshake(record, { creation, cookie })
     const listedAt = record.address
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
     const dialsCaller =
@@ -158,41 +171,91 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     if (canReachAll) await Promise.all(found.map((other) => joins.join(other).catch(unlessNotJoined)))
   }
 
+  /** Makes the caller sync `global`, through its own watcher or a member's. Resolves with its peers. */
+  async function sync(call: BootCall, via: WatchedNode, callSignal: AbortSignal): Promise<ReadonlySet<NodeName>> {
+    call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
+    const record = records.get(call.name)
+    const members = [...records.values()].filter(hasGlobal).map(({ node }) => node)
+    const required = requiredPeers(call.name)
+    const synced = await via.syncGlobal({ caller: call, members, required }, callSignal)
+    const isMarked = required.length > 0 && required.every((other) => synced.has(other))
+    if (isMarked && record?.handshake?.creation === call.creation) table.noteJoined(record)
+    return synced
+  }
+
+  /** Releases a caller if it has synced with all that it must. It does not wait: the next caller's check must see this one as running. */
+  function release(call: BootCall, synced: ReadonlySet<NodeName>): boolean {
+    const isSynced = table.isInMesh(call.name) && requiredPeers(call.name).every((other) => synced.has(other))
+    if (isSynced) update(call.name, { isHeld: false, releasedAt: clock.now() }, call)
+    return isSynced
+  }
+
   /** Resolves with the number of the caller's peers, or with undefined if the cluster has changed meanwhile. */
-  async function tryJoin(call: BootCall, callSignal: AbortSignal): Promise<number | undefined> {
+  async function joinWatched(
+    call: BootCall,
+    watched: WatchedNode,
+    callSignal: AbortSignal,
+  ): Promise<number | undefined> {
     const { name } = call
-    call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
-    const watched = await watch(call)
     const group = table.groupOf(name)
     call.waitsFor = 'the first response of the sources'
     await until(() => respondedAt !== undefined || knowsCluster(group), callSignal)
-    const isAlone = requiredPeers(name, group).length === 0
+    const isAlone = requiredPeers(name).length === 0
     await Promise.all([isAlone && joinUnreachable(name), until(() => knowsCluster(group), callSignal)])
     if (table.groupOf(name) !== group) return undefined
-    call.waitsFor = 'its connections to the members. Check the firewall between them'
+    call.waitsFor = WAITS_FOR_MEMBERS
     await connect(name, group).catch(unlessNotJoined)
-    call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
-    const members = [...records.values()].filter(hasGlobal).map(({ node }) => node)
-    const synced = peersOf(name, group).length === 0 ? new Set() : await watched.syncGlobal(members, callSignal)
-    // No await between this check and the release: the next caller's check must see this one as running.
+    const synced = peersOf(name, group).length === 0 ? new Set<NodeName>() : await sync(call, watched, callSignal)
     const record = group.records.get(name)
-    if (record?.watched !== watched || !table.isInMesh(name)) return undefined
-    if (!requiredPeers(name, group).every((other) => synced.has(other))) return undefined
-    if (!hasRunningPeer(name, group)) {
+    if (record?.watched !== watched) return undefined
+    if (table.isInMesh(name) && requiredPeers(name).length === 0 && !hasRunningPeer(name, group)) {
       if (!isAlone) return undefined
       const others = runningWithout(name, facts())
       if (others.length > 0) throw notWithOthers(name, others)
     }
-    update(name, { isHeld: false, releasedAt: clock.now() }, call)
-    await marks.mark(record)
+    if (!release(call, synced)) return undefined
+    if (record.joinedAt === undefined) await marks.mark(record)
     return synced.size
   }
 
+  /** Has the members join a caller that the controller is still dialling. Resolves with the number of its peers, or with undefined if they cannot. */
+  async function joinEarly(call: BootCall, callSignal: AbortSignal): Promise<number | undefined> {
+    const { name } = call
+    const group = table.groupOf(name)
+    const [relay] = runningNodes(group).flatMap((node) => views.get(node) ?? [])
+    // Each pair needs a node that the controller can ask to probe it.
+    const isWatched = (node: NodeName) => node === name || views.has(node)
+    const canProbeAll = [...group.mesh(), ...group.earlyCallers()].every(isWatched)
+    if (relay === undefined || !canProbeAll || !knowsCluster(group)) return undefined
+    update(name, { isEarly: true }, call)
+    call.waitsFor = WAITS_FOR_MEMBERS
+    // After a failure the usual join takes over, which knows more about the caller and reports the error.
+    const synced = await connect(name, group)
+      .then(() => sync(call, relay, callSignal))
+      .catch(() => undefined)
+    return synced !== undefined && records.get(name)?.joinedAt !== undefined && release(call, synced)
+      ? synced.size
+      : undefined
+  }
+
   async function join(call: BootCall, callSignal: AbortSignal): Promise<number> {
-    for (; ; await pause(callSignal)) {
-      const peers = await tryJoin(call, callSignal)
-      if (peers !== undefined) return peers
+    let dial = watch(call)
+    const dialled = Promise.allSettled([dial]).then(() => update(call.name, { isEarly: false }, call))
+    const isSlow = await withTimeout({ ms: DIAL_MS, signal: callSignal, clock }, (limit) =>
+      Promise.race([dialled.then(() => false), clock.sleep(Infinity, limit).then(() => true)]),
+    )
+    let peers = isSlow ? await joinEarly(call, callSignal) : undefined
+    while (peers === undefined) {
+      call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
+      peers = await joinWatched(call, await dial, callSignal)
+      if (peers === undefined) dial = pause(callSignal).then(() => watch(call))
     }
+    // Only `doctor` reads this, so the caller does not wait for it.
+    dial.then(
+      (watched) => watched.noteBootJoin(),
+      () => undefined,
+    )
+    return peers
   }
 
   async function admit(call: BootCall, callSignal: AbortSignal): Promise<number | RollcallError> {

@@ -18,13 +18,15 @@ import { epmdOf } from '../erlang/diagnosis.ts'
 import type { Identity } from '../erlang/identity.ts'
 import { retryAfterCollision } from './collisions.ts'
 import { type Cookies, withEachCookie } from './cookies.ts'
-import type { NodeHandshake, NodeRecord } from './node-record.ts'
+import type { NodeRecord, ProvenHandshake } from './node-record.ts'
 import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
 
 /** The limits and listeners of one attempt to connect to a node. */
 export interface AttemptOptions extends WatchListeners {
   readonly signal: AbortSignal
-  readonly onHandshake: (handshake: NodeHandshake & { readonly cookie: string }) => void
+  /** @default that of `dial` */
+  readonly stepTimeoutMs?: number
+  readonly onHandshake: (handshake: ProvenHandshake) => void
   /** Called if it is the controller that ends the connection, so that the node may not know yet. */
   readonly onGivenUp: () => void
 }
@@ -58,7 +60,7 @@ export function createConnector(
 
   async function dial(
     record: NodeRecord,
-    target: { host: string; port: number | undefined; signal: AbortSignal },
+    target: { host: string; port: number | undefined } & Pick<AttemptOptions, 'signal' | 'stepTimeoutMs'>,
   ): Promise<{ connection: Connection; cookie: string }> {
     const { node, handshake, isGivenUp = false } = record
     try {
@@ -77,6 +79,8 @@ export function createConnector(
 
   async function watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode> {
     const { node, address } = record
+    const { signal, stepTimeoutMs } = options
+    const limits = { signal, ...(stepTimeoutMs !== undefined && { stepTimeoutMs }) }
     const { host = hostOf(node), port = config.port } = address ?? {}
     const usesEpmd = (discoversNames ? config.port : port) === undefined
     const isRegistered = async () =>
@@ -85,16 +89,14 @@ export function createConnector(
         Boolean,
         () => false,
       ))
-    const { connection, cookie } = await dial(record, { host, port, signal: options.signal }).catch(
-      async (error: unknown) => {
-        const { code, message } = describeError(error)
-        if (code === 'name_in_use' && record.failure?.code !== code)
-          emitEvent(log, { type: 'agent_replaced', node, code }, message)
-        // The port came from an earlier scan, so only epmd can tell a firewall from a host that is off.
-        const isUnexplained = code === 'port_unreachable' && port !== undefined && reachOf(error) === 'silent'
-        throw isUnexplained && (await isRegistered()) ? markRegistered(error) : error
-      },
-    )
+    const { connection, cookie } = await dial(record, { ...limits, host, port }).catch(async (error: unknown) => {
+      const { code, message } = describeError(error)
+      if (code === 'name_in_use' && record.failure?.code !== code)
+        emitEvent(log, { type: 'agent_replaced', node, code }, message)
+      // The port came from an earlier scan, so only epmd can tell a firewall from a host that is off.
+      const isUnexplained = code === 'port_unreachable' && port !== undefined && reachOf(error) === 'silent'
+      throw isUnexplained && (await isRegistered()) ? markRegistered(error) : error
+    })
     options.onHandshake({ creation: connection.creation, cookie, self: connection.self })
     connection.onEnd(({ code }) => void (code !== 'connection_lost' && options.onGivenUp()))
     const watched = await watchNode(connection, { ...options, clock, isRegistered })

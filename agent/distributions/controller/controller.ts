@@ -96,7 +96,10 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     connector,
     clock,
     signal,
-    onHandshake: (cookie) => cookies.noteAccepted(cookie, isInUse),
+    onHandshake(cookie) {
+      cookies.noteAccepted(cookie, isInUse)
+      if (cookies.all().length > 1) table.noteNewCookie()
+    },
     onAwake: noteChange,
   })
   const rotation = { cookies, clock, signal }

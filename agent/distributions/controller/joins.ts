@@ -117,6 +117,7 @@ function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal
       mesh,
       connecting,
       unreachable: group.unreachable(),
+      earlyCallers: group.earlyCallers(),
       failedPairs: new Map(broken.map(({ node, failedPairs }) => [node, failedPairs])),
       probeOf: (a, b) => records.get(a)?.probes?.get(b) ?? records.get(b)?.probes?.get(a),
     })
@@ -226,7 +227,8 @@ function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal
 /** Calls `work` for each pair. Each joining node works through its own pairs in order, with its share of {@link SHARED_DIALS}. */
 async function forEachPair(pairs: readonly Pair[], work: (pair: Pair) => Promise<void>): Promise<void> {
   const byNode = Map.groupBy(pairs, ([node]) => node)
-  const concurrency = Math.max(1, Math.floor(SHARED_DIALS / byNode.size))
+  // A single node has no more pairs than a cold start has dials at once, and each further wave would cost it a round trip.
+  const concurrency = byNode.size === 1 ? pairs.length : Math.max(1, Math.floor(SHARED_DIALS / byNode.size))
   const workers = [...byNode.values()].flatMap((nodePairs) => {
     const queue = nodePairs.values()
     return Array.from({ length: concurrency }, async () => {

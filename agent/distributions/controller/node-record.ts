@@ -22,6 +22,9 @@ export interface NodeHandshake {
   readonly self?: LocalNode | undefined
 }
 
+/** A handshake that has just happened. */
+export type ProvenHandshake = NodeHandshake & { readonly cookie: string }
+
 /** A failed attempt to connect to a node. */
 export interface Failure {
   readonly code: string
@@ -54,6 +57,8 @@ export interface BootProgress {
   readonly caller: BootCaller
   /** Whether the call is in progress. The node may be in the mesh and still wait for `global`. */
   readonly isHeld: boolean
+  /** Whether the members join it, or have joined it, while the controller is still dialling it. */
+  readonly isEarly?: boolean
   /** When it was released as joined. */
   readonly releasedAt?: number | undefined
   /** Set while the plan does not know the node, so that only the call keeps its record. `overdue`: for longer than `grace`. */

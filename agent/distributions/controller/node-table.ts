@@ -205,8 +205,8 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 
     noteHandshake: writer((record, handshake: NodeHandshake) => {
       if (record.handshake?.creation !== handshake.creation) Object.assign(record, NEW_INCARNATION)
-      record.handshake = { ...handshake, at: clock.now() }
-      record.isGivenUp = false
+      record.handshake = { ...record.handshake, ...handshake, at: clock.now() }
+      Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
       // The failure stays until the watcher has started, but it no longer shows that nothing runs there.
       if (record.failure?.reach === 'stopped')
         record.failure = { ...record.failure, reach: 'pending', isRefusal: false }

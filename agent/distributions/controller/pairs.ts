@@ -3,8 +3,9 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { explainStep, type FailedStep } from '../erlang/preflight.ts'
+import { explainStep, type FailedStep, type HandshakeRules, hashOfCookie } from '../erlang/preflight.ts'
 import { areLinked, haveStrayLink } from './cluster-view.ts'
+import type { NodeRecord } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { WatchedGroup } from './watched-group.ts'
@@ -70,7 +71,7 @@ export function createPairs(
     probe: (a, b) =>
       tryBothWays(a, b, async (prober, { from, to }) => {
         const rules = await views.get(to)?.handshakeRules(from, signal)
-        const peer = { node: to, rules: rules ?? { hasAllowList: false } }
+        const peer = { node: to, rules: rules ?? expectedRules(records.get(to)) }
         const limit = { ms: rules === undefined ? UNREACHABLE_PROBE_MS : Infinity, signal, clock }
         const step = await withTimeout(limit, (callSignal) => prober.preflight(peer, callSignal))
         if (step === undefined && from === b) table.noteProber(a, b, true)
@@ -83,4 +84,10 @@ export function createPairs(
         return (await dialler.connect(to, signal)) ? undefined : 'dial'
       }),
   }
+}
+
+/** The rules of a node that the controller cannot ask. An early caller has proven its cookie in its call. */
+function expectedRules(record: NodeRecord | undefined): HandshakeRules {
+  const cookie = record?.boot?.isEarly ? record.boot.caller.cookie : undefined
+  return { ...(cookie !== undefined && { cookieHash: hashOfCookie(cookie) }), hasAllowList: false }
 }

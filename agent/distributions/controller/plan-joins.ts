@@ -38,6 +38,8 @@ export interface JoinInput {
   readonly connecting: ReadonlySet<NodeName>
   /** Listed nodes that the controller cannot reach, although they may run. Other nodes can probe and dial them. */
   readonly unreachable: ReadonlySet<NodeName>
+  /** Nodes that the controller cannot ask yet, but that are known to have just started. Other nodes can probe and dial them too. @default none */
+  readonly earlyCallers?: ReadonlySet<NodeName>
   /** For each node, the peers that it could not connect to at the last attempt. Symmetric. */
   readonly failedPairs: ReadonlyMap<NodeName, Pick<ReadonlySet<NodeName>, 'has' | 'size'>>
   /** The state of a probe between two nodes, in either direction. Undefined if none was started. */
@@ -65,12 +67,12 @@ type Component = readonly NodeName[]
 
 /** Decides the next step of each newcomer. Pure: the same input gives the same output. */
 export function planJoins(input: JoinInput): JoinPlan {
-  const { views, mesh, connecting, unreachable } = input
+  const { views, mesh, connecting } = input
   const plan: JoinPlan = { probe: [], admit: [], connect: [], out: new Map() }
   const newcomers = input.newcomers.filter((node) => {
     if (mesh.has(node) || connecting.has(node)) return false
     // A node that the controller cannot reach may still be joined by the others, if any of them responds.
-    const canJoinIndirectly = unreachable.has(node) && views.size > 0
+    const canJoinIndirectly = isIndirect(node, input) && views.size > 0
     if (views.get(node)?.isStopping) plan.out.set(node, { reason: 'stopping' })
     else if (!views.has(node) && !canJoinIndirectly) plan.out.set(node, { reason: 'no_response' })
     return !plan.out.has(node)
@@ -106,9 +108,9 @@ function startCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Jo
 
 /** Established members win: a component that fails with one of them stays out, however large it is. */
 function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: JoinPlan): void {
-  const { views, mesh, connecting, unreachable, probeOf } = input
+  const { views, mesh, connecting, probeOf } = input
   // A member that has stopped responding is not probed. It is dead or hangs, and would keep all newcomers out until its tick time has passed.
-  const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || unreachable.has(node))
+  const members = [...new Set([...mesh, ...connecting])].filter((node) => views.has(node) || isIndirect(node, input))
   // A component must pass with the members, and with the newcomers admitted before it (`plan.admit`). It probes every earlier newcomer that has
   // passed with the members, admitted or not, so that those probes run in parallel instead of one component after another.
   const passedWithMembers: NodeName[] = []
@@ -132,6 +134,10 @@ function growCluster(newcomers: readonly NodeName[], input: JoinInput, plan: Joi
       passedWithMembers.push(...component)
     }
   }
+}
+
+function isIndirect(node: NodeName, { unreachable, earlyCallers }: JoinInput): boolean {
+  return unreachable.has(node) || earlyCallers?.has(node) === true
 }
 
 function admit(nodes: Component, pairs: readonly Pair[], plan: JoinPlan): void {
@@ -175,10 +181,10 @@ function outsideNeighbours({ views, mesh, connecting, unreachable }: JoinInput):
  * The probes to start now. Those that will probably fail come first and alone: the pairs that failed before, and one for each node that the
  * controller cannot reach. So a broken node costs one probe for each attempt, not one for each member.
  */
-function nextProbes(pairs: readonly Pair[], { views, failedPairs, probeOf }: JoinInput): Pair[] {
+function nextProbes(pairs: readonly Pair[], { views, earlyCallers, failedPairs, probeOf }: JoinInput): Pair[] {
   const isFirstOfNode = (index: number) => pairs[index - 1]?.[0] !== pairs[index]?.[0]
   const likelyToFail = pairs.filter(
-    ([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && isFirstOfNode(index)),
+    ([a, b], index) => failedPairs.get(a)?.has(b) || (!views.has(a) && !earlyCallers?.has(a) && isFirstOfNode(index)),
   )
   const next = likelyToFail.every(([a, b]) => probeOf(a, b) === 'passed') ? pairs : likelyToFail
   return next.filter(([a, b]) => probeOf(a, b) === undefined)

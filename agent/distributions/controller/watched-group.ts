@@ -12,7 +12,7 @@ export interface WatchedGroup {
   readonly records: ReadonlyMap<NodeName, NodeRecord>
   /** Its nodes with a hidden connection. */
   readonly views: Views<WatchedNode>
-  /** Whether a hidden connection is being opened, other than to a node that was down. */
+  /** Whether a hidden connection is being opened, other than to a node that was down or to an early caller. */
   isOpening(): boolean
   /** The nodes that are all connected to each other. */
   mesh(): ReadonlySet<NodeName>
@@ -23,6 +23,8 @@ export interface WatchedGroup {
   readonly isMeshKnown: () => boolean
   /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
   unreachable(): ReadonlySet<NodeName>
+  /** The boot callers that the members join while the controller is still dialling them. They are not `unreachable`. */
+  earlyCallers(): ReadonlySet<NodeName>
 }
 
 /** The mutable side of a group, for node-table.ts. */
@@ -86,18 +88,27 @@ export function createWatchedGroup(cookie: string, isAnyResponding: () => boolea
       current = undefined
     },
 
-    isOpening: () => [...records.values()].some(({ attempt, isRetrying }) => attempt !== undefined && !isRetrying),
+    isOpening: () =>
+      [...records.values()].some(
+        ({ attempt, isRetrying, boot }) => attempt !== undefined && !isRetrying && !boot?.isEarly,
+      ),
 
     isMeshKnown: () =>
       2 * mesh().size > records.size ||
       [...records.values()].every(({ hasResponded, failure }) => hasResponded || failure),
 
+    earlyCallers: () =>
+      new Set([...records.values()].flatMap(({ node, boot }) => (boot?.isEarly && !views.has(node) ? node : []))),
+
     unreachable() {
       const mayRun = ({ code, isRefusal }: Failure) =>
         !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
       const found = [...records].filter(
-        ([node, { failure, hasResponded }]) =>
-          !views.has(node) && (failure === undefined || mayRun(failure)) && !(hasResponded && mesh().has(node)),
+        ([node, { failure, hasResponded, boot }]) =>
+          !views.has(node) &&
+          !boot?.isEarly &&
+          (failure === undefined || mayRun(failure)) &&
+          !(hasResponded && mesh().has(node)),
       )
       return new Set(found.map(([node]) => node))
     },

@@ -4,13 +4,13 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
-import { call, evaluate } from '../../../beam/rpc.ts'
+import { call, showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
 import { leaveMesh } from '../erlang/leave-mesh.ts'
 import { askForLinks, namesOf, type PeerLinks } from '../erlang/peer-links.ts'
-import { type FailedStep, type HandshakeRules, readHandshakeRules, runPreflight } from '../erlang/preflight.ts'
+import { type FailedStep, failedStepOf, type HandshakeRules, rulesOf, termOfRules } from '../erlang/preflight.ts'
 import type { JoinView } from './plan-joins.ts'
 import { startWatcher } from './watcher.ts'
 
@@ -49,16 +49,28 @@ export interface WatchedNode extends JoinView {
   setListed(isListed: boolean): void
   /** Whether the sources of another controller list the node. The result is correct only for the owner. */
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
-  /** Waits until the node has exchanged its `global` names with those of `members` that it is connected to. Resolves with them. */
-  syncGlobal(members: readonly NodeName[], signal: AbortSignal): Promise<ReadonlySet<NodeName>>
+  /**
+   * Waits until a boot caller, which is this node or one of its peers, has exchanged its `global` names with those of `members` that it is connected
+   * to. Resolves with them. If they include all of `required`, and that is not empty, the caller also gets `rollcall_joined`.
+   */
+  syncGlobal(sync: GlobalSync, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
   /** Sets the persistent term `rollcall_joined` in the node. Resolves when the node has acknowledged that. */
   markJoined(): Promise<void>
+  /** Sets the persistent term `rollcall_joined_at_boot`, without waiting. */
+  noteBootJoin(): void
   /** The response goes to `onHeartbeat`. */
   sendHeartbeat(): void
   /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
   readonly isRegistered: () => Promise<boolean>
   /** Ends the hidden connection. The node keeps all others. */
   close(): void
+}
+
+/** See `syncGlobal`. */
+export interface GlobalSync {
+  readonly caller: { readonly name: NodeName; readonly creation: number }
+  readonly members: readonly NodeName[]
+  readonly required: readonly NodeName[]
 }
 
 /** The controller's listeners for one node. */
@@ -81,12 +93,6 @@ const CONNECT_TIMEOUT_MS = 10_000
 // A healthy node responds within milliseconds. One that hangs would keep newcomers out.
 const RESPONSE_TIMEOUT_MS = 2_000
 
-// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
-const SYNC_GLOBAL = `
-  Peers = [Node || Node <- nodes(), lists:member(Node, Members)],
-  application:get_env(kernel, connect_all, true) andalso global:sync(Peers),
-  Peers`
-
 /**
  * Starts the watcher in the node of a new connection. Resolves when the node has listed its connections. Rejects with `rpc_failed` if it is not an
  * Erlang node, and closes the connection then.
@@ -94,19 +100,21 @@ const SYNC_GLOBAL = `
 export async function watchNode(connection: Connection, options: WatchOptions): Promise<WatchedNode> {
   const { clock, signal, onChange, onHeartbeat, onEnd, isRegistered } = options
   const node = connection.peer
-  const watcher = await adoptTickTime(connection, { signal })
-    .catch((cause: unknown) => explainFirstCall(node, cause))
-    .then(() => startWatcher(connection, { signal, onChange, onHeartbeat }))
-    .catch((error: unknown) => {
-      connection.close()
-      throw error
-    })
+  const [, watcher] = await Promise.all([
+    adoptTickTime(connection, { signal }),
+    startWatcher(connection, { signal, onChange, onHeartbeat }),
+  ]).catch((cause: unknown) => {
+    connection.close()
+    throw explainFirstCall(node, cause)
+  })
   connection.closed.throwIfAborted()
   connection.onEnd(onEnd)
 
   const limitsOf = (callSignal: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: callSignal })
   const ask = (request: Term, timeoutMs: number, callSignal?: AbortSignal) =>
     callServer(connection, watcher.pid, request, { timeoutMs, signal: callSignal })
+  const handshakeRules: WatchedNode['handshakeRules'] = async (peer, callSignal) =>
+    rulesOf(await ask(tuple(atom('rules'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal))
   let isListed = false
 
   return {
@@ -124,10 +132,13 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     async connect(peer, callSignal) {
       return isAtom(await call(connection, 'net_kernel', 'connect_node', [atom(peer)], limitsOf(callSignal)), 'true')
     },
-    handshakeRules: (peer, callSignal) => readHandshakeRules(connection, peer, limitsOf(callSignal)),
-    cookieHash: async (callSignal) =>
-      (await readHandshakeRules(connection, connection.self.name, limitsOf(callSignal))).cookieHash,
-    preflight: (peer, callSignal) => runPreflight(connection, peer, limitsOf(callSignal)),
+    handshakeRules,
+    cookieHash: async (callSignal) => (await handshakeRules(connection.self.name, callSignal)).cookieHash,
+    async preflight({ node: peer, rules }, callSignal) {
+      return failedStepOf(
+        await ask(tuple(atom('preflight'), [atom(peer), termOfRules(rules)]), CONNECT_TIMEOUT_MS, callSignal),
+      )
+    },
     async disconnectHidden(peer, callSignal) {
       await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal)
     },
@@ -156,11 +167,14 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     },
     isListedElsewhere: async (callSignal) =>
       isAtom(await ask(atom('is_listed_elsewhere'), CONNECT_TIMEOUT_MS, callSignal), 'true'),
-    async syncGlobal(members, callSignal) {
-      const limits = { timeoutMs: Infinity, signal: callSignal }
-      return new Set(namesOf(await evaluate(connection, SYNC_GLOBAL, { Members: members.map(atom) }, limits)))
+    async syncGlobal({ caller, members, required }, callSignal) {
+      const args = [atom(caller.name), caller.creation, members.map(atom), required.map(atom)]
+      const result = await ask(tuple(atom('sync_global'), args), Infinity, callSignal)
+      if (Array.isArray(result)) return new Set(namesOf(result))
+      throw new RollcallError('rpc_failed', `global:sync on ${caller.name} failed with ${showTerm(result)}.`)
     },
     markJoined: async () => void (await ask(atom('joined'), RESPONSE_TIMEOUT_MS)),
+    noteBootJoin: () => watcher.send(atom('joined_at_boot')),
     sendHeartbeat: () => watcher.send(atom('heartbeat')),
     isRegistered,
     close: () => connection.close(),
@@ -168,8 +182,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
 }
 
 /** A JavaScript node accepts the handshake but fails the first call, so that failure gets its own message. */
-function explainFirstCall(node: NodeName, cause: unknown): never {
-  if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') throw cause
+function explainFirstCall(node: NodeName, cause: unknown): unknown {
+  if (!(cause instanceof RollcallError) || cause.code !== 'rpc_failed') return cause
   const message = `${node} is not an Erlang node. A JavaScript node connects to the others by itself, and this one has not yet. Check its agent's log.`
-  throw new RollcallError('rpc_failed', message, { cause })
+  return new RollcallError('rpc_failed', message, { cause })
 }

@@ -1,5 +1,6 @@
 // The process that a controller runs in each node. It is interpreted by erl_eval, so no module is loaded, and it is linked to the controller, so it
-// ends with the hidden connection. It reports the node's connections, each `nodeup` and `nodedown`, and the start of a shutdown.
+// ends with the hidden connection. It reports the node's connections, each `nodeup` and `nodedown`, and the start of a shutdown. It also holds the code
+// of a join's probes and sync, which is therefore sent once for each connection.
 //
 // It also settles ownership between several controllers. The watcher that registers `rollcall_controller` makes its controller the node's owner. The
 // others monitor it, and one takes over when it ends. Each watcher stores in its process dictionary whether its controller's sources list the node,
@@ -10,6 +11,7 @@ import { atom, isAtom, isKind, isTuple, type Pid, type Term } from '../../../bea
 import { monitor, sendTo } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
 import { ALL_LINKS, LINK_TYPE, type LinkType, readHiddenFlag, readLinks } from '../erlang/link-types.ts'
+import { PREFLIGHT_FUN, RULES_FUN } from '../erlang/preflight.ts'
 
 /** What a watcher has reported about its node. It changes as reports arrive. */
 export interface ControllerWatcher {
@@ -42,9 +44,26 @@ const SILENCE = { waits: 5, eachMs: 2_000 }
 // before the distribution.
 const ENDS_BEFORE_DISTRIBUTION = 'erl_signal_server'
 
-// It reports `stopping` before a lost connection, so the controller never sees the loss without its cause. It spawns no process: that would fail in
-// a node whose process table is full.
+// Runs in the target, or in one of its peers. There it makes sure that the connection is to the right incarnation, and opens none.
+// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
+const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
+    Call = fun(Module, Name, Arguments, Timeout) ->
+      true = lists:member(Target, nodes([this, visible])),
+      erpc:call(Target, Module, Name, Arguments, Timeout)
+    end,
+    Creation = Call(erlang, system_info, [creation], 1000),
+    Peers = [Node || Node <- Call(erlang, nodes, [], infinity), lists:member(Node, Members)],
+    Call(application, get_env, [kernel, connect_all, true], infinity) andalso Call(global, sync, [Peers], infinity),
+    Required =/= [] andalso Required -- Peers =:= [] andalso Call(persistent_term, put, [rollcall_joined, true], infinity),
+    Peers
+  end`
+
+// It reports `stopping` before a lost connection, so the controller never sees the loss without its cause. Only a probe and a sync get a
+// process of their own, which fails in a node whose process table is full.
 const WATCHER = `
+  Preflight = ${PREFLIGHT_FUN},
+  Rules = ${RULES_FUN},
+  SyncGlobal = ${SYNC_GLOBAL},
   ok = net_kernel:monitor_nodes(true, [{node_type, all}]),
   Is = fun(Key, Value) -> application:get_env(kernel, Key) =:= {ok, Value} end,
   PreventsPartitions = not Is(connect_all, false) andalso Is(prevent_overlapping_partitions, true),
@@ -65,15 +84,20 @@ const WATCHER = `
   Handle = fun
     (ping) -> ReportStop();
     (joined) -> persistent_term:put(rollcall_joined, true);
+    ({rules, Node}) -> Rules(Node);
     (is_listed_elsewhere) -> lists:any(ListsNode, element(2, process_info(self(), monitored_by)));
     ({disconnect_hidden, Node}) -> lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node)
   end,
+  Start = fun(From, Job, Arguments) -> catch spawn_link(fun() -> gen:reply(From, catch apply(Job, Arguments)) end) end,
   Receive = fun
     ({nodeup, Node, Info}) -> Agent ! {up, Node, LinkType(Node, proplists:get_value(node_type, Info))};
     ({nodedown, Node, _}) -> ReportStop(), Agent ! {down, Node};
     ({'DOWN', _, process, _, _}) -> Claim();
+    ({'$gen_call', From, {preflight, Arguments}}) -> Start(From, Preflight, Arguments);
+    ({'$gen_call', From, {sync_global, Arguments}}) -> Start(From, SyncGlobal, Arguments);
     ({'$gen_call', From, Request}) -> gen:reply(From, Handle(Request));
     ({listed, IsListed}) -> put(rollcall_listed, IsListed);
+    (joined_at_boot) -> persistent_term:put(rollcall_joined_at_boot, true);
     (heartbeat) -> Agent ! heartbeat;
     (_) -> ok
   end,

@@ -6,7 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import { reachOf } from '../../state/reach.ts'
 import { type Connector, isRefusal } from './connector.ts'
-import type { NodeAddress, NodeRecord } from './node-record.ts'
+import type { NodeAddress, NodeRecord, ProvenHandshake } from './node-record.ts'
 import type { NodeTable } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 
@@ -19,6 +19,8 @@ export interface HiddenConnections {
   open(node: NodeName, address?: NodeAddress): Promise<WatchedNode>
   /** Dials a node at another address from now on. An attempt at the old one ends, and begins again. */
   move(node: NodeName, address: NodeAddress): void
+  /** Reports a handshake of a node, such as that of its boot call. */
+  readonly noteHandshake: (record: NodeRecord, handshake: ProvenHandshake) => void
   /** Dials the nodes that have rejected the cookie. */
   retryRejected(): void
 }
@@ -43,7 +45,8 @@ const REFUSED_MS = 300_000
 const NAME_IN_USE_MS = 1_000
 // Caps the total rate of retries: each node that is down adds this much to the shortest wait.
 const WAIT_PER_NODE_MS = 5
-const RETRY_TIMEOUT_MS = 2_000
+// For each step of a redial, so that one to a host that was off ends soon, and one across an ocean still completes.
+const RETRY_STEP_MS = 2_000
 // Each step of a dial has its own shorter timeout, with a better error.
 const OPEN_TIMEOUT_MS = 60_000
 
@@ -65,13 +68,19 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     if (hasMoved) outdate(record)
   }
 
-  async function connect(record: NodeRecord, callSignal: AbortSignal): Promise<WatchedNode> {
+  function noteHandshake(record: NodeRecord, handshake: ProvenHandshake): void {
+    table.noteHandshake(record, handshake)
+    onHandshake?.(handshake.cookie)
+  }
+
+  async function connect(record: NodeRecord, callSignal: AbortSignal, stepTimeoutMs?: number): Promise<WatchedNode> {
     try {
       const watched = await connector.watch(record, {
         signal: callSignal,
+        ...(stepTimeoutMs !== undefined && { stepTimeoutMs }),
         onHandshake(handshake) {
-          table.noteHandshake(record, handshake)
-          onHandshake?.(handshake.cookie)
+          table.update(record, { isGivenUp: false })
+          noteHandshake(record, handshake)
         },
         onGivenUp: () => table.update(record, { isGivenUp: true }),
         onChange: (peer) => table.noteReport(record, peer),
@@ -96,12 +105,14 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     }
   }
 
-  function attempt(record: NodeRecord, ms: number): Promise<WatchedNode> {
+  function attempt(record: NodeRecord, stepTimeoutMs?: number): Promise<WatchedNode> {
     async function run(): Promise<WatchedNode> {
       for (;;) {
         const { signal: outdated } = record.outdated
         try {
-          return await withTimeout({ ms, signal: outdated, clock }, (callSignal) => connect(record, callSignal))
+          return await withTimeout({ ms: OPEN_TIMEOUT_MS, signal: outdated, clock }, (callSignal) =>
+            connect(record, callSignal, stepTimeoutMs),
+          )
         } catch (error) {
           if (!outdated.aborted || record.forgotten.aborted) throw error
         }
@@ -119,7 +130,7 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     const startedAt = clock.now()
     while (record.watched === undefined && !record.forgotten.aborted) {
       try {
-        await attempt(record, RETRY_TIMEOUT_MS)
+        await attempt(record, RETRY_STEP_MS)
         table.update(record, { isAwake: true })
         onAwake?.()
       } catch (error) {
@@ -132,17 +143,18 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
 
   return {
     move,
+    noteHandshake,
 
     async open(node, address) {
       signal.throwIfAborted()
       const record = table.add(node, address)
       move(node, address)
       table.update(record, { isAwake: false })
-      // A retry times out before a dial could report what is wrong, so ignore its failure and make a full attempt.
+      // A retry has short timeouts and may have begun before the node ran, so ignore its failure and make a full attempt.
       if (record.isRetrying) await record.attempt?.catch(() => undefined)
       record.forgotten.throwIfAborted()
       try {
-        return record.watched ?? (await attempt(record, OPEN_TIMEOUT_MS))
+        return record.watched ?? (await attempt(record))
       } catch (error) {
         const { code } = describeError(error)
         if (isDown(code) || code === 'timeout' || code === 'name_in_use') void retry(record)

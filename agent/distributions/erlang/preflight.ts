@@ -144,15 +144,18 @@ export function hashOfCookie(cookie: string): number {
   return createHash('md5').update(`${HASH.prefix}${cookie}`, 'latin1').digest().readUIntBE(0, HASH.bytes)
 }
 
+/** Erlang funs for a process that stays in a node, so that their code is sent only once. The functions below convert their terms. */
+export const RULES_FUN = `fun(Peer) -> ${RULES} end`
+/** See {@link RULES_FUN}. */
+export const PREFLIGHT_FUN = `fun(Peer, PeerRules) -> ${PREFLIGHT} end`
+
 /** Asks the channel's node what it requires in the handshake with `peer`. Rejects as `call` does. */
 export async function readHandshakeRules(
   channel: Channel,
   peer: NodeName,
   limits: CallOptions,
 ): Promise<HandshakeRules> {
-  const rules = await evaluate(channel, RULES, { Peer: atom(peer) }, limits)
-  const [cookieHash, hasAllowList] = isTuple(rules, 2) ? rules.elements : []
-  return { cookieHash: Number(cookieHash), hasAllowList: isAtom(hasAllowList, 'true') }
+  return rulesOf(await evaluate(channel, RULES, { Peer: atom(peer) }, limits))
 }
 
 /**
@@ -164,15 +167,23 @@ export async function runPreflight(
   peer: { readonly node: NodeName; readonly rules: HandshakeRules },
   limits: CallOptions,
 ): Promise<FailedStep | undefined> {
-  const { cookieHash, hasAllowList } = peer.rules
-  const variables = {
-    Peer: atom(peer.node),
-    PeerRules: tuple(cookieHash ?? atom('unknown'), atom(String(hasAllowList))),
-  }
+  const variables = { Peer: atom(peer.node), PeerRules: termOfRules(peer.rules) }
   return failedStepOf(await evaluate(channel, PREFLIGHT, variables, limits))
 }
 
-function failedStepOf(result: Term): FailedStep | undefined {
+/** Reads the result of {@link RULES_FUN}. */
+export function rulesOf(result: Term): HandshakeRules {
+  const [cookieHash, hasAllowList] = isTuple(result, 2) ? result.elements : []
+  return { ...(typeof cookieHash === 'number' && { cookieHash }), hasAllowList: isAtom(hasAllowList, 'true') }
+}
+
+/** The second argument of {@link PREFLIGHT_FUN}. */
+export function termOfRules({ cookieHash, hasAllowList }: HandshakeRules): Term {
+  return tuple(cookieHash ?? atom('unknown'), atom(String(hasAllowList)))
+}
+
+/** Reads the result of {@link PREFLIGHT_FUN}. */
+export function failedStepOf(result: Term): FailedStep | undefined {
   if (isAtom(result, 'ok')) return undefined
   return isAtom(result) && Object.hasOwn(EXPLANATIONS, result.name) ? (result.name as FailedStep) : 'dial'
 }
