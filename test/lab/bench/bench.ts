@@ -15,6 +15,7 @@ import { kubernetesFigures } from './kubernetes.ts'
 import { meshFigures } from './mesh.ts'
 import { planFigures, stateFigures } from './plan.ts'
 import { registryFigures, writeFigures } from './registry.ts'
+import { restFigures } from './rest.ts'
 import { startFigures } from './start.ts'
 
 const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped)[]>> = {
@@ -31,7 +32,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   agents: agentsFigures,
   fleet: fleetFigures,
   kubernetes: kubernetesFigures,
-  mesh: meshFigures,
+  mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
   joins: joinFigures,
   start: startFigures,
 }

@@ -4,6 +4,7 @@ import type { RunningRelease } from '../../peers/elixir/releases.ts'
 /**
  * An application that prints when things happen, in ms of the system's clock. Its epmd module notes when the distribution starts, so that no
  * figure has the start of the VM in it. With `DIAL`, it resolves that name and dials each address in `start/2`, as libcluster does.
+ * With `POLLS` it repeats that every 5 s, as libcluster does by default.
  */
 export const TIMED_APP = `
   defmodule App.Epmd do
@@ -23,15 +24,21 @@ export const TIMED_APP = `
 
     def start(_type, _args) do
       if name = System.get_env("DIAL") do
-        server = {{127, 0, 0, 1}, String.to_integer(System.fetch_env!("DNS_PORT"))}
-        for ip <- :inet_res.lookup(to_charlist(name), :in, :a, nameservers: [server]), do: Node.connect(:"app@#{:inet.ntoa(ip)}")
+        dial(name)
+        if System.get_env("POLLS"), do: spawn(fn -> Enum.each(Stream.interval(5000), fn _ -> dial(name) end) end)
       end
 
       tell("application")
       parent = self()
-      spawn(fn -> :net_kernel.monitor_nodes(true); send(parent, :watching); watch() end)
+      spawn(fn -> :net_kernel.monitor_nodes(true); Enum.each(Node.list(), &tell("nodeup #{&1}")); send(parent, :watching); watch() end)
       receive do: (:watching -> tell("distribution", :persistent_term.get(:distribution_at)))
       Supervisor.start_link([], strategy: :one_for_one)
+    end
+
+    defp dial(name) do
+      server = {{127, 0, 0, 1}, String.to_integer(System.fetch_env!("DNS_PORT"))}
+      listed = for ip <- :inet_res.lookup(to_charlist(name), :in, :a, nameservers: [server]), do: :"app@#{:inet.ntoa(ip)}"
+      for peer <- listed -- [node() | Node.list(:connected)], do: Node.connect(peer)
     end
 
     defp watch do

@@ -22,6 +22,7 @@ export interface ReleaseOptions {
 
 export interface RunningRelease {
   readonly node: string
+  readonly pid: number
   /** Its output so far. */
   readonly lines: readonly string[]
   /** Resolves with its exit code. */
@@ -77,7 +78,7 @@ export async function buildRelease(
       const lines: string[] = []
       for (const output of [child.stdout, child.stderr]) createInterface(output).on('line', (line) => lines.push(line))
       const ended = once(child, 'close').then(([code]) => code as number | null)
-      const running = { node, lines, ended, kill: () => kill(child) }
+      const running = { node, pid: child.pid ?? 0, lines, ended, kill: () => kill(child) }
       all.push(running)
       return running
     },
