@@ -5,7 +5,7 @@
 // connection to the caller, joins it (plan-joins.ts), makes it sync `global`, and sets `rollcall_joined`. Then the listener closes the socket, the
 // ping fails as if nobody had been listening, and the boot continues. agent/loop/boot-rules.ts decides which callers are admitted.
 //
-// The hidden connection takes six round trips. If it is not open soon, the members probe and dial the caller over their own connections, and one of
+// The hidden connection takes six round trips. So in a running cluster the members probe and dial the caller without it, and one of
 // them relays the sync: an early join. Two callers that the controller cannot ask could not probe each other, so only one at a time joins early.
 //
 // Invariants:
@@ -18,7 +18,7 @@ import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { withDeadline, withTimeout } from '../../../runtime/with-timeout.ts'
+import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
 import { type JoinedMarks, notWithOthers } from './joined.ts'
 import type { Joins } from './joins.ts'
@@ -67,8 +67,8 @@ const FIRST_ATTEMPT_MS = 2_000
 // While many nodes join, the largest mesh can consist of held callers only. A caller that was released within this time still counts.
 const RECENT_MS = 10_000
 const POLL_MS = 10
-// In a local network, the hidden connection to a caller is open within this time.
-const DIAL_MS = Number(process.env.DIAL_MS ?? 20)
+// In an early join the controller dials the caller once the members have, or after this time. Its dial would compete with theirs for the caller's CPU.
+const HEAD_START_MS = 100
 const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall between them'
 
 /** Creates the boot calls of one controller. */
@@ -132,15 +132,22 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     callSignal.throwIfAborted()
   }
 
-  async function watch(call: BootCall): Promise<WatchedNode> {
-    const { name, creation, cookie, address } = call
+  /** Returns the caller's record, with what its call has shown. */
+  function recordOf(call: BootCall): NodeRecord {
+    const { name, creation, cookie } = call
     // The removal of an earlier incarnation can delete the record during the call.
     const record = table.add(name)
-    if (record.boot?.caller !== call) table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
+    if (record.boot?.caller === call) return record
+    table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
-    if (views.get(name)?.creation !== creation) views.get(name)?.close()
+    if (record.watched?.creation !== creation) record.watched?.close()
     if (record.watched === undefined) watching.noteHandshake(record, { creation, cookie })
-    const listedAt = record.address
+    return record
+  }
+
+  async function watch(call: BootCall): Promise<WatchedNode> {
+    const { name, address } = call
+    const listedAt = recordOf(call).address
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
     const dialsCaller =
       discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
@@ -218,33 +225,34 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
     return synced.size
   }
 
-  /** Has the members join a caller that the controller is still dialling. Resolves with the number of its peers, or with undefined if they cannot. */
-  async function joinEarly(call: BootCall, callSignal: AbortSignal): Promise<number | undefined> {
-    const { name } = call
-    const group = table.groupOf(name)
-    const [relay] = runningNodes(group).flatMap((node) => views.get(node) ?? [])
+  /** The member that relays the sync of an early join. Undefined if the caller cannot join early. */
+  function relayFor({ node, watched, isOutboundOnly }: NodeRecord): WatchedNode | undefined {
+    const group = table.groupOf(node)
     // Each pair needs a node that the controller can ask to probe it.
-    const isWatched = (node: NodeName) => node === name || views.has(node)
-    const canProbeAll = [...group.mesh(), ...group.earlyCallers()].every(isWatched)
-    if (relay === undefined || !canProbeAll || !knowsCluster(group)) return undefined
+    const canProbeAll = [...group.mesh(), ...group.earlyCallers()].every((other) => other === node || views.has(other))
+    if (watched !== undefined || isOutboundOnly || !canProbeAll || !knowsCluster(group)) return undefined
+    return runningNodes(group).flatMap((other) => views.get(other) ?? [])[0]
+  }
+
+  /** Has the members join a caller. If that fails, the usual join takes over, which knows more about the caller and reports the error. */
+  async function joinEarly(call: BootCall, relay: WatchedNode, callSignal: AbortSignal) {
+    const { name } = call
     update(name, { isEarly: true }, call)
     call.waitsFor = WAITS_FOR_MEMBERS
-    // After a failure the usual join takes over, which knows more about the caller and reports the error.
-    const synced = await connect(name, group)
-      .then(() => sync(call, relay, callSignal))
+    const connecting = connect(name, table.groupOf(name))
+    const dial = withDeadline(() => connecting, { ms: HEAD_START_MS, clock, expected: 'the members' })
       .catch(() => undefined)
-    return synced !== undefined && records.get(name)?.joinedAt !== undefined && release(call, synced)
-      ? synced.size
-      : undefined
+      .then(() => watch(call))
+    void Promise.allSettled([dial]).then(() => update(name, { isEarly: false }, call))
+    const synced = await connecting.then(() => sync(call, relay, callSignal)).catch(() => undefined)
+    const isJoined = synced !== undefined && records.get(name)?.joinedAt !== undefined && release(call, synced)
+    return { dial, peers: isJoined ? synced.size : undefined }
   }
 
   async function join(call: BootCall, callSignal: AbortSignal): Promise<number> {
-    let dial = watch(call)
-    const dialled = Promise.allSettled([dial]).then(() => update(call.name, { isEarly: false }, call))
-    const isSlow = await withTimeout({ ms: DIAL_MS, signal: callSignal, clock }, (limit) =>
-      Promise.race([dialled.then(() => false), clock.sleep(Infinity, limit).then(() => true)]),
-    )
-    let peers = isSlow ? await joinEarly(call, callSignal) : undefined
+    const relay = relayFor(recordOf(call))
+    let { dial, peers } =
+      relay === undefined ? { dial: watch(call), peers: undefined } : await joinEarly(call, relay, callSignal)
     while (peers === undefined) {
       call.waitsFor = 'the controller to connect to it. Check that the controller can reach its epmd and its port'
       peers = await joinWatched(call, await dial, callSignal)

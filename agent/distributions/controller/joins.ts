@@ -102,8 +102,10 @@ function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal
     // At the start of a cluster all nodes are reached at about the same time. Those that come later would need probes.
     if (group.mesh().size < 2) await table.settle(() => !group.isOpening(), GLOBAL_MS, START_MS)
     await table.settle(() => !group.isOpening() && !table.hasLostWithin(GATHER_MS), GATHER_MS, GLOBAL_MS)
+    // Each member probes an early caller, which shows as well as a ping that the member responds.
+    const isProbedByAll = newcomers().every(({ node }) => group.earlyCallers().has(node))
     for (const record of newcomers()) table.update(record, { join: record.join && { ...record.join, isNew: false } })
-    await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
+    if (!isProbedByAll) await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
   }
 
   function step(): void {
