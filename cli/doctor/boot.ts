@@ -1,9 +1,10 @@
-// Checks the join at boot from the nodes' side: their kernel flags, and whether they can reach the names that they call.
+// Checks the join at boot from the nodes' side: whether each did join, and whether its next boot can make the call.
 import { listNames } from '../../core/common/excerpt.ts'
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Channel } from '../../beam/channel.ts'
 import { isAtom, isTuple } from '../../beam/etf/term.ts'
 import type { CallOptions } from '../../beam/request.ts'
+import { isLongName } from '../../beam/name-kind.ts'
 import { evaluate } from '../../beam/rpc.ts'
 import { namesOf } from '../../agent/distributions/erlang/peer-links.ts'
 import {
@@ -12,13 +13,20 @@ import {
   readHandshakeRules,
   runPreflight,
 } from '../../agent/distributions/erlang/preflight.ts'
-import { bootFlags } from '../shared/boot-flags.ts'
+import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
 import { type CheckResult, passed, warned } from './check.ts'
 
 /** What a node does at boot. */
 export interface BootView {
   /** The controllers in its `sync_nodes_optional`, in order. */
   readonly names: readonly NodeName[]
+  /** The other nodes in its `sync_nodes_optional` and `sync_nodes_mandatory`. */
+  readonly ownNodes: readonly NodeName[]
+  /** Whether a controller joined this incarnation at its boot. */
+  readonly hasJoined: boolean
+  /** Whether it starts its distribution only after the boot, with `net_kernel:start`. */
+  readonly startsLate: boolean
+  readonly hasLongName: boolean
   /** Its `sync_nodes_timeout`. Undefined if it has none. */
   readonly timeoutMs: number | undefined
   /** Whether it has `dist_auto_connect never`. */
@@ -30,7 +38,11 @@ export interface BootView {
 const FLAGS = `{
   application:get_env(kernel, sync_nodes_optional, []),
   application:get_env(kernel, sync_nodes_timeout, undefined),
-  application:get_env(kernel, dist_auto_connect, undefined)
+  application:get_env(kernel, dist_auto_connect, undefined),
+  application:get_env(kernel, sync_nodes_mandatory, []),
+  persistent_term:get(rollcall_joined_at_boot, false),
+  lists:keymember(net_sup_dynamic, 1, supervisor:which_children(kernel_sup)),
+  net_kernel:longnames()
 }`
 
 // The node gives each step of the probe its `net_setuptime`, 7 s by default.
@@ -41,11 +53,15 @@ const SHORT_TIMEOUT_MS = 100
 /** Asks a node for its flags, and has it probe each controller that it calls. Those are the names with the same basename as `boot`. */
 export async function viewBoot(channel: Channel, boot: NodeName, limits: CallOptions): Promise<BootView> {
   const flags = await evaluate(channel, FLAGS, {}, limits)
-  const [optional, timeout, autoConnect] = isTuple(flags, 3) ? flags.elements : []
+  const [optional, timeout, autoConnect, mandatory, hasJoined, startsLate, hasLongName] = isTuple(flags, 7)
+    ? flags.elements
+    : []
   const names = namesOf(optional).filter((name) => basenameOf(name) === basenameOf(boot))
   const { hasAllowList } = await readHandshakeRules(channel, boot, limits)
   const failures = new Map<NodeName, FailedStep>()
-  const probes = names.map(async (node) => {
+  // A node refuses to dial a name of the other kind, although the probe would pass.
+  const callable = names.filter((name) => isLongName(name) === isAtom(hasLongName, 'true'))
+  const probes = callable.map(async (node) => {
     // With an allow list, the preflight would make a real dial, which the node refuses and logs.
     const step = hasAllowList
       ? 'dial'
@@ -55,8 +71,16 @@ export async function viewBoot(channel: Channel, boot: NodeName, limits: CallOpt
     if (step !== undefined) failures.set(node, step)
   })
   await Promise.all(probes)
-  const timeoutMs = typeof timeout === 'number' ? timeout : undefined
-  return { names, timeoutMs, neverConnects: isAtom(autoConnect, 'never'), failures }
+  return {
+    names,
+    ownNodes: [...namesOf(mandatory), ...namesOf(optional).filter((name) => !names.includes(name))],
+    hasJoined: isAtom(hasJoined, 'true'),
+    startsLate: isAtom(startsLate, 'true'),
+    hasLongName: isAtom(hasLongName, 'true'),
+    timeoutMs: typeof timeout === 'number' ? timeout : isAtom(timeout, 'infinity') ? Infinity : undefined,
+    neverConnects: isAtom(autoConnect, 'never'),
+    failures,
+  }
 }
 
 /** Checks that the nodes join at boot. All findings are warnings: without it, the controller still connects a node after its start. */
@@ -72,28 +96,62 @@ export function checkBoot(views: ReadonlyMap<NodeName, BootView>, boot: NodeName
       warned(`${found} Give all the same list in the same order, or a cold start can form two clusters.`, 'boot_flags'),
     )
   }
-  results.push(...checkReach(views))
-  return results.length > 0 || views.size === 0
-    ? results
-    : [passed(`each node calls ${boot} at boot, and can reach it`)]
+  return [...results, ...checkReach(views), ...checkResults(views, boot)]
+}
+
+/** Says for each node whether it joined at its last boot. It passes only if the next boot can do so too. */
+function checkResults(views: ReadonlyMap<NodeName, BootView>, boot: NodeName): CheckResult[] {
+  const nodesWhere = (holds: (view: BootView) => boolean) =>
+    [...views].flatMap(([node, view]) => (holds(view) ? node : []))
+  const canCall = (view: BootView) => callFault(view, boot) === undefined && !view.failures.has(boot)
+  const confirmed = nodesWhere((view) => view.hasJoined && canCall(view))
+  const earlier = nodesWhere((view) => view.hasJoined && !canCall(view))
+  const missed = nodesWhere(({ hasJoined }) => !hasJoined)
+  const advice =
+    'Look for boot_refused or boot_failed in the log. A node that started while no controller of 0.3.0 or later ran shows the same until it restarts.'
+  return [
+    ...confirmed.map((node) => passed(`${node} joined at boot, and can reach ${boot}`)),
+    ...earlier.map((node) => warned(`${node} joined at boot, but its next call is not confirmed.`, 'boot_unreachable')),
+    ...missed.map((node, index) =>
+      warned(`${node} did not join at boot.${index === 0 ? ` ${advice}` : ''}`, 'boot_missed'),
+    ),
+  ]
 }
 
 /** The first fault in a node's flags, if there is one. */
-function flagFaults({ names, timeoutMs, neverConnects }: BootView, boot: NodeName): string[] {
-  if (!names.includes(boot)) {
-    const lines = bootFlags([...names, boot]).join(' ')
-    return [
-      `no boot call to ${boot}, so applications can start without peers. Add this to vm.args, with each controller's name: ${lines}`,
-    ]
-  }
-  if (neverConnects)
-    return ['with dist_auto_connect never, a node makes no boot call. Remove that flag, or set it to once.']
-  if (timeoutMs === undefined)
-    return ['without sync_nodes_timeout, a node makes no boot call. Add -kernel sync_nodes_timeout 1.']
+function flagFaults(view: BootView, boot: NodeName): string[] {
+  const { timeoutMs = 0, ownNodes } = view
+  const fault = callFault(view, boot)
+  if (fault !== undefined) return [fault]
   if (timeoutMs <= SHORT_TIMEOUT_MS) return []
-  return [
-    `sync_nodes_timeout makes every boot last at least ${timeoutMs} ms. Set it to 1: it is not the timeout of the boot call.`,
-  ]
+  const advice =
+    ownNodes.length === 0
+      ? 'Set it to 1: it is not the timeout of the boot call.'
+      : `It also waits for ${listNames(ownNodes)}. Set it to 1 only after you have removed those: the controller connects them.`
+  return [`sync_nodes_timeout makes every boot last at least ${timeoutMs} ms. ${advice}`]
+}
+
+/** Why a node makes no call to `boot`, and what to change. Undefined if it makes one. */
+function callFault(view: BootView, boot: NodeName): string | undefined {
+  const { names, ownNodes, timeoutMs, hasLongName } = view
+  if (view.startsLate)
+    return 'the distribution starts after the boot, with net_kernel:start, so there is no boot call. Start it with -name or -sname.'
+  if (hasLongName !== isLongName(boot)) {
+    const [kind, host] = hasLongName ? ['long', 'a dot'] : ['short', 'no dot']
+    return `a node with a ${kind} name cannot call ${boot}. Give the boot name a host with ${host}, or rename the node.`
+  }
+  if (view.neverConnects)
+    return 'with dist_auto_connect never, a node makes no boot call. Remove that flag, or set it to once.'
+  if (names.includes(boot) && timeoutMs !== undefined) return undefined
+  if (ownNodes.length > 0 && timeoutMs === undefined)
+    return `there is no boot call without sync_nodes_timeout, but that would also make it wait for ${listNames(ownNodes)}. Remove those from its sync_nodes settings, then use this in vm.args: ${bootFlags([...new Set([...names, boot])]).join(' ')}`
+  if (names.includes(boot))
+    return 'without sync_nodes_timeout, a node makes no boot call. Add -kernel sync_nodes_timeout 1.'
+  const advice =
+    ownNodes.length > 0
+      ? `It already waits for ${listNames(ownNodes)}. ${extendSyncNodes([boot])}`
+      : `Add this to vm.args, with each controller's name: ${bootFlags([...names, boot]).join(' ')}`
+  return `no boot call to ${boot}, so applications can start without peers. ${advice}`
 }
 
 /** One warning for each name and step, however many nodes it affects. */

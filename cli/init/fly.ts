@@ -17,7 +17,7 @@ const GUEST = '/etc/rollcall/rollcall.yaml'
 /** Generates the controller app for the Fly app `app`. */
 export function flyFiles(
   app: FlyApp | undefined,
-  { name: release = 'app', clusterings, release: { node, warnings } }: ElixirProject,
+  { name: release = 'app', clusterings, syncNodes, release: { node, warnings } }: ElixirProject,
   archive: PackageArchive,
 ): ProjectInitOutput {
   const name = app?.name ?? release.replaceAll('_', '-')
@@ -86,7 +86,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       'The cookie must be the same in all builds, but each build makes a new one unless RELEASE_COOKIE is set.',
       `The commands below pin the cookie of the running nodes. They expect the release at /app/bin/${release}.`,
       'Only if no machine is running yet, use COOKIE=$(openssl rand -hex 32) instead: a new cookie splits a running cluster.',
-      ...bootNotes([boot]),
+      ...bootNotes([boot], syncNodes),
     ],
     // Each command names its app, because FLY_APP overrides fly.toml. `fly ssh console` prints lines of its own, so the cookie is marked.
     next: [

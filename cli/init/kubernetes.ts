@@ -34,7 +34,7 @@ export function usesKubernetes(clustering: Clustering): boolean {
  */
 export function kubernetesFiles(
   workloads: readonly Workload[],
-  { clusterings, release }: ElixirProject,
+  { clusterings, release, syncNodes }: ElixirProject,
   archive: PackageArchive,
 ): ProjectInitOutput {
   const image = `${REPOSITORY}:${archive.tag}`
@@ -125,7 +125,7 @@ export function kubernetesFiles(
         ...release.warnings,
       ]),
       `Replace ${REPOSITORY} with your own image name, below and in ${DIRECTORY}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
-      ...bootNotes(BOOT_NAMES),
+      ...bootNotes(BOOT_NAMES, syncNodes),
     ],
     next: [
       `docker build --platform ${PLATFORM} -t ${image} ${DIRECTORY}`,

@@ -7,3 +7,12 @@ export function bootFlags(names: readonly NodeName[]): string[] {
     '-kernel sync_nodes_timeout 1',
   ]
 }
+
+/**
+ * How to add the boot call to a release that already waits for nodes of its own. {@link bootFlags} would replace its list, and with a timeout of 1 a
+ * node with mandatory peers does not boot. A boot name never connects, so the kernel waits for the whole timeout.
+ */
+export function extendSyncNodes(names: readonly NodeName[]): string {
+  const quoted = names.map((name) => `'${name}'`).join(', ')
+  return `Add ${quoted} to its sync_nodes_optional, and keep its sync_nodes_timeout. Every boot then lasts that long, so it must not be infinity. To avoid the wait, remove those settings: see docs/guides/boot.md.`
+}

@@ -32,6 +32,7 @@ export type ErrorCode =
   | 'name_in_use'
   | 'name_in_ring'
   | 'boot_flags'
+  | 'boot_missed'
   | 'boot_unreachable'
   | 'not_joined'
   | 'not_listed'

@@ -15,12 +15,15 @@ export interface ElixirProject {
   /** All clustering setups that were found, with the production config first. */
   readonly clusterings: readonly Clustering[]
   readonly release: ReleaseSettings
+  /** The files with `sync_nodes_*` settings of the kernel, without their comment lines. */
+  readonly syncNodes: readonly ProjectFile[]
 }
 
 // A later config overrides an earlier one, so the last one to be loaded comes first.
 const CONFIGS = ['runtime.exs', 'releases.exs', 'prod.exs', 'config.exs']
 // Deep enough for any module name.
 const MAX_LIB_DEPTH = 8
+const ERLANG_CONFIG = /(\.config|^vm\.args)(\.src)?$/
 const RELEVANT = /cluster|topolog/i
 const LIBRARY = /(?:\{\s*:?|^\s*"?)(libcluster\w*|dns_cluster|peerage|gen_cluster|nessie_cluster)\b/g
 
@@ -42,12 +45,21 @@ export async function readProject(files: ProjectFiles, libraryOf: LibraryOf): Pr
     ...find('', /^(rebar\.config|gleam\.toml)$/),
   ]
   const declared = withoutRepeats([...inCode, ...(await readEach(files, manifests, dependenciesIn))])
+  const releaseFiles = find('rel/', /^(env\.sh|vm\.args)(\.eex)?$/, 1)
   return {
     name: nameIn(mix),
     // A dependency can do the clustering. A lock file also keeps what the project has dropped, so it is the last resort.
     clusterings: declared.length > 0 ? declared : await readEach(files, find('', /^mix\.lock$/), lockedIn),
-    release: readRelease(find('rel/', /^(env\.sh|vm\.args)(\.eex)?$/, 1)),
+    release: readRelease(releaseFiles),
+    syncNodes: withSyncNodes([...releaseFiles, ...configs, ...find('config/', ERLANG_CONFIG, 1)]),
   }
+}
+
+function withSyncNodes(all: readonly ProjectFile[]): ProjectFile[] {
+  return all
+    .filter(({ file }) => !/\/(dev|test)\.\w+$/.test(file))
+    .map(({ file, text }) => ({ file, text: text.replace(/^[ \t]*[#%].*/gm, '') }))
+    .filter(({ text }) => /\bsync_nodes_(mandatory|optional|timeout)\b/.test(text))
 }
 
 function loadOrderOf({ file }: ProjectFile): number {
