@@ -1,6 +1,6 @@
 // Checks the join at boot from the nodes' side: whether each did join, and whether its next boot can make the call.
 import { listNames } from '../../core/common/excerpt.ts'
-import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { basenameOf, hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Channel } from '../../beam/channel.ts'
 import { isAtom, isTuple } from '../../beam/etf/term.ts'
 import type { CallOptions } from '../../beam/request.ts'
@@ -60,7 +60,7 @@ export async function viewBoot(channel: Channel, boot: NodeName, limits: CallOpt
   const { hasAllowList } = await readHandshakeRules(channel, boot, limits)
   const failures = new Map<NodeName, FailedStep>()
   // A node refuses to dial a name of the other kind, although the probe would pass.
-  const callable = names.filter((name) => isLongName(name) === isAtom(hasLongName, 'true'))
+  const callable = names.filter((name) => mayDial(name, isAtom(hasLongName, 'true')))
   const probes = callable.map(async (node) => {
     // With an allow list, the preflight would make a real dial, which the node refuses and logs.
     const step = hasAllowList
@@ -131,12 +131,17 @@ function flagFaults(view: BootView, boot: NodeName): string[] {
   return [`sync_nodes_timeout makes every boot last at least ${timeoutMs} ms. ${advice}`]
 }
 
+/** OTP refuses a host with a dot to a node with a short name, and one without to a node with a long name, unless that is an IPv6 address. */
+function mayDial(name: NodeName, hasLongName: boolean): boolean {
+  return hasLongName ? isLongName(name) : !hostOf(name).includes('.')
+}
+
 /** Why a node makes no call to `boot`, and what to change. Undefined if it makes one. */
 function callFault(view: BootView, boot: NodeName): string | undefined {
   const { names, ownNodes, timeoutMs, hasLongName } = view
   if (view.startsLate)
     return 'the distribution starts after the boot, with net_kernel:start, so there is no boot call. Start it with -name or -sname.'
-  if (hasLongName !== isLongName(boot)) {
+  if (!mayDial(boot, hasLongName)) {
     const [kind, host] = hasLongName ? ['long', 'a dot'] : ['short', 'no dot']
     return `a node with a ${kind} name cannot call ${boot}. Give the boot name a host with ${host}, or rename the node.`
   }
