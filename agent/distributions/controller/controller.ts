@@ -12,6 +12,7 @@
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import type { BootListenerOptions } from '../../../beam/boot-listener.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -61,6 +62,8 @@ export interface ControllerSeams extends SocketSeam {
   cookies?: Cookies | undefined
   /** Opens the hidden connections. @default over the Erlang distribution */
   connector?: Connector
+  /** Accepts the boot calls. @default on a TCP port */
+  listenForBootCalls?: (options: BootListenerOptions) => Promise<number>
   /** @default process.env */
   env?: Record<string, string | undefined>
 }
@@ -207,7 +210,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       const { boot: name, tls, port } = config
       if (name === undefined) return
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
-      const { listenForBootCalls } = await import('../../../beam/boot-listener.ts')
+      const listenForBootCalls =
+        seams.listenForBootCalls ?? (await import('../../../beam/boot-listener.ts')).listenForBootCalls
       const calls = createBootCalls({
         facts,
         marks,

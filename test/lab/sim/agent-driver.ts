@@ -86,11 +86,17 @@ function sourceOf(id: string, environment: AgentEnvironment): Source<unknown> {
   }
 }
 
-/** The real driver of a controller. Only its hidden connections are simulated. */
+/** The real driver of a controller. Only its hidden connections, its boot listener and its cookie file are simulated. */
 function controlled(environment: AgentEnvironment): Driver | undefined {
-  const { self, controls } = environment
-  const seams = { self, log: SILENT, clock: clockOf(environment), env: {}, ...controls }
-  return controls && createController({ mode: 'controller', cookie: 'none' }, seams)
+  const { self, controls, policy } = environment
+  const seams = { self, clock: clockOf(environment), env: {}, minPeers: policy.minPeers, ...controls }
+  if (controls === undefined) return undefined
+  const controller = createController(
+    { mode: 'controller', cookie: '', cookieFile: 'cookie', boot: 'boot@simulated' },
+    seams,
+  )
+  void controller.answerBootCalls(controls.bootRules)
+  return controller
 }
 
 function distributionOf(environment: AgentEnvironment): Distribution {

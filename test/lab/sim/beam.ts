@@ -124,6 +124,8 @@ export function createBeam({ time, network, machine, random, changed, kind }: Be
   function dial(from: NodeName, to: NodeName, ended: DialEnd): void {
     if (links(from).has(to)) return void time.after(network.latencyMs(), () => ended())
     meet(from, to, (error) => {
+      if (error === undefined && machine(from)?.cookie !== machine(to)?.cookie)
+        return ended({ code: 'cookie_rejected', message: `no link to ${to}: another cookie` })
       if (error === undefined) link(from, to)
       ended(error)
     })

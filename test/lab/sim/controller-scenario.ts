@@ -8,10 +8,12 @@ import { HOUR, MINUTE, SECOND, type Step } from './step.ts'
 const CONTROLLERS = ['rollcall@10.1.0.1', 'rollcall@10.1.0.2'] as const
 // Beside so many of the other faults there is one more, of the network or of a controller.
 const MORE = 0.5
+// The shares of the scenarios with boot calls, with a cookie rotation, and with two basenames.
+const [BOOTS, ROTATES, SPLITS] = [0.6, 0.25, 0.25]
 
 /**
  * Creates a random scenario in which one controller or two connect nodes without agents. It has the faults of `randomScenario`, more netsplits, pairs
- * that cannot meet, and faults of the controllers.
+ * that cannot meet, and faults of the controllers. Some have boot calls, a new cookie, or two groups.
  */
 export function controllerScenario(seed: number, options: RandomOptions): Scenario {
   const { mesh: _members, policies: _rollout, ...scenario } = randomScenario(seed, options)
@@ -21,7 +23,45 @@ export function controllerScenario(seed: number, options: RandomOptions): Scenar
     const isMore = next() < MORE
     return [...adapted(step, controllers, next), ...(isMore ? draw(step.at, { ...scenario, controllers, next }) : [])]
   })
-  return { ...scenario, steps: steps.toSorted((a, b) => a.at - b.at), controllers }
+  const variety = randomFor(seed, 'boots, cookies and groups')
+  const [boots, rotates, isSplit] = [variety() < BOOTS, variety() < ROTATES, variety() < SPLITS]
+  const all = [
+    ...steps,
+    ...cutOffBeforeRestart(scenario, controllers, variety),
+    ...(rotates ? rotation(scenario, variety) : []),
+  ]
+  const whole = { ...scenario, steps: all.toSorted((a, b) => a.at - b.at), controllers, boots, isSplit }
+  // Every third node gets another basename, wherever the scenario names it.
+  return isSplit ? renamed(whole, (text) => text.replace(/^app(?=@.*[0369]$)/, 'job')) : whole
+}
+
+function renamed<Value>(value: Value, rename: (text: string) => string): Value {
+  if (typeof value === 'string') return rename(value)
+  if (Array.isArray(value)) return value.map((each) => renamed(each, rename))
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, renamed(each, rename)]))
+}
+
+/** Only the controllers lose all nodes but one, and that one restarts. In half of the cases it is cut off with them. */
+function cutOffBeforeRestart({ nodes }: Scenario, controllers: readonly NodeName[], next: () => number): Step[] {
+  const node = pick(nodes, next)
+  const left = next() < 0.5 ? controllers : [...controllers, node]
+  const fault: NetworkFault = { kind: 'partition', left, right: nodes.filter((other) => other !== node) }
+  const at = Math.floor(between(1 * MINUTE, 2 * MINUTE, next))
+  return [
+    { at, do: 'network', fault, forMs: 2 * MINUTE },
+    { at: at + Math.floor(between(1 * SECOND, 100 * SECOND, next)), do: 'start', node },
+  ]
+}
+
+/** A new cookie, and then each node either switches to it or is restarted with it. */
+function rotation({ nodes }: Scenario, next: () => number): Step[] {
+  const at = 5 * MINUTE
+  const change = next() < 0.5 ? 'setCookie' : 'start'
+  return [
+    { at, do: 'newCookie' },
+    ...nodes.map((node, index): Step => ({ at: at + (index + 1) * 3 * SECOND, do: change, node })),
+  ]
 }
 
 /** What the step means where only the controllers have agents. */

@@ -1,5 +1,5 @@
 import type { ControllerSeams } from '../../../agent/distributions/controller/controller.ts'
-import type { PairProbe } from '../../../agent/distributions/distribution.ts'
+import type { BootRules, PairProbe } from '../../../agent/distributions/distribution.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { MeshShape } from '../../../core/model/mesh-shape.ts'
@@ -51,5 +51,5 @@ export interface AgentEnvironment extends CallWatch {
   readonly pairs: PairProbe | undefined
   readonly decide: Decide
   /** What a controller has instead of connections: see `ControllerSeams`. Undefined for the agent of a node. */
-  readonly controls?: Required<Pick<ControllerSeams, 'connector' | 'known'>> | undefined
+  readonly controls?: (Omit<ControllerSeams, 'self'> & { readonly bootRules: BootRules }) | undefined
 }

@@ -104,7 +104,7 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
     const { promise, resolve, reject } = Promise.withResolvers<Answer>()
     const fail = (code: string) => () => reject(new AnyCodeError(code, `no answer from ${link.node.node}`))
     const [lose, expire, abort] = [fail('connection_lost'), fail('rpc_timeout'), () => reject(signal.reason)]
-    const cancel = time.after(timeoutMs, () => link.here(expire))
+    const cancel = timeoutMs === Infinity ? () => {} : time.after(timeoutMs, () => link.here(expire))
     link.ended.add(lose)
     signal.addEventListener('abort', abort)
     if (signal.aborted) abort()

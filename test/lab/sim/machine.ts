@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../core/model/node-name.ts'
+import { basenameOf, type NodeName } from '../../../core/model/node-name.ts'
 
 /** A node of the simulated mesh, and its machine. */
 export interface Machine {
@@ -10,6 +10,14 @@ export interface Machine {
   power: 'up' | 'down' | 'off'
   /** Its node is in `init:stop`. */
   isStopping?: boolean
+  /** Its kernel waits for a boot call, so no application runs yet. */
+  isBooting?: boolean
+  /** When it got `rollcall_joined`. */
+  joinedAt?: number
+  /** The nodes with which it last synced `global`. */
+  synced?: ReadonlySet<NodeName>
+  /** Undefined without controllers. */
+  cookie?: string
   /** The machine does nothing and does not answer, as in a long GC, after SIGSTOP or in a sleeping laptop. Its work waits in `backlog`. */
   paused: boolean
   /** When its last pause was over. */
@@ -35,4 +43,9 @@ export function on(machine: Machine, run: () => void): void {
   if (machine.power !== 'up') return
   if (machine.paused) machine.backlog.push(run)
   else run()
+}
+
+/** Whether a controller should connect two nodes to each other. */
+export function areInOneGroup(a: Machine | undefined, b: Machine | undefined, isSplit = false): boolean {
+  return a?.cookie === b?.cookie && (!isSplit || basenameOf(a.node) === basenameOf(b.node))
 }

@@ -10,7 +10,7 @@ import { createTotals, MOST_EXEMPT } from './totals.ts'
 
 const USAGE = `usage: npm run sim:many -- [--seeds 10000] [--from N] [--cores N] [--controller]
 
-Runs a random scenario for each seed, on all cores and with the real loop of the agent, and checks the invariants (a) to (r) of
+Runs a random scenario for each seed, on all cores and with the real loop of the agent, and checks the invariants (a) to (u) of
 docs/design/simulation.md. Without --from, the first seed is random; it is printed. --controller: one or two controllers connect the nodes,
 which have no agents.
 10000 seeds are more than 100,000 node-hours. A mesh has 3 to 20 nodes, or 50 in one seed of 100, and runs for 0.5 to 2.5 hours. One seed

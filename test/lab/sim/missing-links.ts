@@ -1,6 +1,6 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { LEAVE_NOTICE_MS } from './bounds.ts'
-import { answers } from './machine.ts'
+import { answers, areInOneGroup } from './machine.ts'
 import { freeSince } from './operator.ts'
 import type { AgentView, Monitor, World } from './world.ts'
 
@@ -57,7 +57,10 @@ export function watchMissingLinks(world: World): MissingLinks {
         })
         return (scenario.controllers === undefined ? [agent.self] : peers).flatMap((self) =>
           peers.flatMap((node): [NodeName, NodeName][] => {
-            const isMissing = node !== self && !beam.links(self).has(node)
+            const isMissing =
+              node !== self &&
+              !beam.links(self).has(node) &&
+              areInOneGroup(machines.get(self), machines.get(node), scenario.isSplit)
             return isMissing && (lostAt.get(`${self} ${node}`) ?? 0) <= since ? [[self, node]] : []
           }),
         )

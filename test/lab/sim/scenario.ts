@@ -28,6 +28,10 @@ export interface Scenario {
   readonly agentless?: readonly NodeName[]
   /** Agents that connect all nodes to each other, each on a machine of its own. The nodes then have no agents. */
   readonly controllers?: readonly NodeName[]
+  /** Whether the nodes call the controllers while they boot. */
+  readonly boots?: boolean
+  /** Whether each basename is a cluster of its own. */
+  readonly isSplit?: boolean
   /** Nodes whose agents neither say that they leave nor ask about pairs, as those of the first releases. */
   readonly older?: readonly NodeName[]
 }

@@ -36,6 +36,7 @@ export interface StepRunnerOptions {
   readonly recheck: () => void
   /** Gives a source another name in the config. Agents use it from their next start on. */
   readonly rename: (source: string, name: string) => void
+  readonly cookieFile: { text: string }
   /** Called when the last fault of the network is over. */
   readonly healed: () => void
 }
@@ -46,7 +47,7 @@ const RECOVERY_MS = 15_000
 /** Creates the step runner of a world. */
 export function createStepRunner(options: StepRunnerOptions): StepRunner {
   const { time, log, machines, agents, platform, network, sources, beam, start, startAgent, end } = options
-  const { recheck, rename, healed } = options
+  const { recheck, rename, healed, cookieFile } = options
   const { now } = time
   let wrong = 0
   let changedAt = 0
@@ -83,6 +84,8 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
     if (step.do === 'pauseAgent') pauseAgent(step.node, step.forMs)
     if (step.do === 'discover') command(agents.get(step.node), ({ controls }) => controls.discover())
     if (step.do === 'failCall') failCall(step.node, step.fault, step.forMs)
+    if (step.do === 'newCookie') cookieFile.text += '+'
+    if (step.do === 'setCookie') Object.assign(machines.get(step.node) ?? {}, { cookie: cookieFile.text })
     if (step.do === 'disconnectNode') beam.disconnectNode(step.from, step.to, 'by hand')
   }
 

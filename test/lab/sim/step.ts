@@ -36,6 +36,10 @@ type Change =
   | { do: 'discover'; node: NodeName }
   /** One kind of call from an agent to its driver fails. The calls of a new agent work. */
   | { do: 'failCall'; node: NodeName; fault: CallFault; forMs: number }
+  /** The controllers' cookie file changes. Nodes that start from now on have the new cookie. */
+  | { do: 'newCookie' }
+  /** A running node switches to the cookie in the file, with `erlang:set_cookie/1`. */
+  | { do: 'setCookie'; node: NodeName }
   /** An operator calls `erlang:disconnect_node/1`. */
   | { do: 'disconnectNode'; from: NodeName; to: NodeName }
 

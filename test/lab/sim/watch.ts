@@ -1,13 +1,15 @@
 import type { Connector } from '../../../agent/distributions/controller/connector.ts'
 import type { LinkType } from '../../../agent/distributions/erlang/link-types.ts'
-import type { WatchedNode, WatchListeners } from '../../../agent/distributions/controller/watched-node.ts'
+import { hashOfCookie } from '../../../agent/distributions/erlang/preflight.ts'
+import type { GlobalSync, WatchedNode, WatchListeners } from '../../../agent/distributions/controller/watched-node.ts'
 import { AnyCodeError, type RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { HiddenLinks } from './hidden-links.ts'
-import type { Machine } from './machine.ts'
+import { answers, type Machine } from './machine.ts'
 import type { Network } from './network.ts'
 import type { VirtualTime } from './virtual-time.ts'
+import type { AgentView } from './world.ts'
 
 export interface WatchOptions {
   time: VirtualTime
@@ -17,6 +19,8 @@ export interface WatchOptions {
   machine: (node: NodeName) => Machine | undefined
   /** Called when a controller has a node connect to a peer. */
   dialled: (node: NodeName, peer: NodeName) => void
+  /** Called when a controller sets `rollcall_joined` in a node for the first time. */
+  marked: (controller: AgentView, node: Machine) => void
   /** Called when a controller takes a node out of the mesh. */
   cut: (controller: NodeName, node: NodeName) => void
 }
@@ -27,11 +31,20 @@ const ANSWER_MS = 2_000
 const EPMD_MS = 1_500
 const RPC_TIMEOUT_MS = 15_000
 const LEAVES = { times: 5, everyMs: 100 }
+// The fixed wait in the locker of `global`.
+const SYNC_MS = 200
 const NEVER = new AbortController().signal
 
+/** The number in a machine's id. */
+export function creationOf({ id }: Machine): number {
+  return Number(/\d+/.exec(id)[0])
+}
+
 /** Returns the connector of a controller, over the simulated BEAM. */
-export function connectorOf(controller: Machine, here: (run: () => void) => void, options: WatchOptions): Connector {
-  const { time, beam, network, hidden, machine, dialled, cut } = options
+export function connectorOf(agent: AgentView, options: WatchOptions): Connector {
+  const { machine: controller, host } = agent
+  const { here } = host
+  const { time, beam, network, hidden, machine, dialled, marked, cut } = options
   /** The nodes that this process has watched. As in connector.ts, it replaces only a connection of its own. */
   const own = new WeakSet<Machine>()
 
@@ -39,6 +52,29 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
     if (times === 0 || beam.links(node).size === 0) return done()
     beam.leave(node)
     time.after(LEAVES.everyMs, () => leave(node, times - 1, done))
+  }
+
+  function mark(node: Machine): void {
+    if (node.joinedAt === undefined) marked(agent, node)
+    node.joinedAt ??= time.now()
+  }
+
+  /** As `SYNC_GLOBAL` in watcher.ts. `global` waits for each connected node that does not respond. Replies with undefined if it fails. */
+  function sync(via: Machine, { caller, members, required }: GlobalSync, reply: (peers?: Set<NodeName>) => void): void {
+    const target = machine(caller.name)
+    const isThere = () => target.power === 'up' && (target === via || beam.links(via.node).has(caller.name))
+    if (creationOf(target) !== caller.creation || !isThere()) return reply()
+    const peers = new Set(members.filter((member) => beam.links(caller.name).has(member)))
+    function finish(): void {
+      if (!isThere()) return reply()
+      const isBlocked = (node: NodeName) =>
+        [...beam.links(node)].some((peer) => !answers(machine(peer)) || !network.isReachable(node, peer))
+      if ([...peers].some(isBlocked) || isBlocked(caller.name)) return void time.after(5 * SYNC_MS, finish)
+      target.synced = peers
+      if (required.length > 0 && required.every((node) => peers.has(node))) mark(target)
+      reply(peers)
+    }
+    time.after(SYNC_MS, finish)
   }
 
   function watched(node: Machine, { onChange, onHeartbeat, onEnd }: WatchListeners): WatchedNode {
@@ -72,11 +108,14 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
           dialled(self, peer)
           beam.dial(self, peer, (error) => reply(error === undefined))
         }),
-      // Simulated nodes share one cookie, and allow every peer.
-      handshakeRules: async () => ({ cookieHash: 0, hasAllowList: false }),
-      preflight: ({ node: peer }, signal) =>
+      // Simulated nodes allow every peer.
+      handshakeRules: async () => ({ cookieHash: hashOfCookie(node.cookie), hasAllowList: false }),
+      cookieHash: (signal) =>
+        link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(hashOfCookie(node.cookie))),
+      preflight: ({ node: peer, rules: { cookieHash } }, signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => {
           if (beam.links(self).has(peer)) reply(undefined)
+          else if (cookieHash !== undefined && cookieHash !== hashOfCookie(node.cookie)) reply('cookie')
           else beam.meet(self, peer, (error) => reply(error === undefined ? undefined : 'port'))
         }),
       leave: (_members, signal) =>
@@ -90,10 +129,15 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
       setListed: link.setListed,
       isListedElsewhere: (signal) =>
         link.ask({ timeoutMs: CONNECT_TIMEOUT_MS, signal }, (reply) => reply(link.isListedElsewhere())),
-      // Simulated nodes make no boot calls, and no application waits for the term.
-      creation: 0,
-      syncGlobal: () => Promise.reject(new Error('The simulator has no boot calls.')),
-      markJoined: async () => undefined,
+      creation: creationOf(node),
+      wasJoined: node.joinedAt !== undefined,
+      async syncGlobal(request, signal) {
+        const peers = await link.ask({ timeoutMs: Infinity, signal }, (reply) => sync(node, request, reply))
+        if (peers === undefined) throw new AnyCodeError('rpc_failed', 'global:sync has failed')
+        return peers
+      },
+      markJoined: () => link.ask({ timeoutMs: ANSWER_MS, signal: NEVER }, (reply) => reply(mark(node))),
+      noteBootJoin() {},
       // Without an event of its own: the heartbeats would be most of a run.
       sendHeartbeat: () => void (link.passes() && onHeartbeat()),
       isRegistered() {
@@ -107,22 +151,36 @@ export function connectorOf(controller: Machine, here: (run: () => void) => void
     }
   }
 
-  const watch: Connector['watch'] = ({ node: name }, { signal, ...listeners }) => {
+  const watch: Connector['watch'] = (record, { signal, stepTimeoutMs, onHandshake, ...listeners }) => {
+    const name = record.node
+    if (host.dialled.get(name)?.record !== record) host.dialled.set(name, { record })
+    if (record.forgotten.aborted && !signal.aborted) throw new Error(`${name} is dialled after it was forgotten`)
     const { promise, resolve, reject } = Promise.withResolvers<WatchedNode>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
-    beam.meet(controller.node, name, (error) =>
-      here(() => {
-        signal.removeEventListener('abort', abort)
-        const node = machine(name)
-        if (signal.aborted) return
-        if (error !== undefined || node === undefined) return reject(dialError(name, error?.code, node?.paused))
-        if (hidden.hasName(controller.node, node) && !own.has(node))
-          return reject(new AnyCodeError('name_in_use', `${name} has a connection to ${controller.node}`))
-        own.add(node)
-        resolve(watched(node, listeners))
-      }),
-    )
+    let isOver = false
+    function end(error): void {
+      if (isOver) return
+      isOver = true
+      signal.removeEventListener('abort', abort)
+      const node = machine(name)
+      if (signal.aborted) return
+      const hangs = node?.paused && network.isReachable(controller.node, name)
+      if (error !== undefined || node === undefined) return reject(dialError(name, error?.code, hangs))
+      if (hidden.hasName(controller.node, node) && !own.has(node))
+        return reject(new AnyCodeError('name_in_use', `${name} has a connection to ${controller.node}`))
+      if (!host.cookies.all().includes(node.cookie))
+        return reject(new AnyCodeError('cookie_rejected', `${name} has another cookie`))
+      own.add(node)
+      host.dialled.set(name, { record, watched: node })
+      onHandshake({ creation: creationOf(node), cookie: node.cookie })
+      resolve(watched(node, listeners))
+    }
+    beam.meet(controller.node, name, (error) => here(() => end(error)))
+    // A redial gives each step less time than `net_setuptime`.
+    const isSilent = machine(name)?.power !== 'down' && !answers(machine(name))
+    if (stepTimeoutMs !== undefined && (isSilent || !network.isReachable(controller.node, name)))
+      time.after(stepTimeoutMs, () => here(() => end({ code: 'connect_timeout' })))
     return promise
   }
 

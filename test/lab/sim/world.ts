@@ -18,7 +18,7 @@ import type { Scenario } from './scenario.ts'
 import { createSource, type SimulatedSource } from './source.ts'
 import type { Decide, AgentEnvironment } from './environment.ts'
 import { createVirtualTime, type VirtualTime } from './virtual-time.ts'
-import { connectorOf, type WatchOptions } from './watch.ts'
+import { boot, type ControllerHost, hostController, type HostOptions } from './controller-host.ts'
 import { pairsOf, type PairsWorld } from './pairs.ts'
 import { createIntents, type Intents } from './leave-notices.ts'
 
@@ -41,6 +41,8 @@ export interface AgentView extends OperatedAgent {
   plan: Plan | undefined
   /** It leaves by itself, because it cannot connect to another member. */
   apart?: boolean
+  /** Only for a controller. */
+  host?: ControllerHost
 }
 
 /** Functions that are called when something happens in a run. */
@@ -59,6 +61,11 @@ export interface Monitor {
   cutRequested?(from: NodeName, to: NodeName): void
   /** An agent disconnects a node, or leaves the mesh itself while it has connections. */
   cut?(from: NodeName, to: NodeName): void
+  /** A controller is about to set `rollcall_joined` in a node. */
+  marked?(controller: AgentView, machine: Machine): void
+  /** A controller releases a boot caller as joined. */
+  bootJoined?(controller: AgentView, node: NodeName): void
+  partitionHealed?(controller: AgentView, sides: NodeName[][]): void
   /** The last fault of the network is over. */
   networkHealed?(): void
   /** Called once in each minute of virtual time. */
@@ -121,7 +128,15 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     kind: scenario.mesh ?? 'beam',
   })
   const hidden = createHiddenLinks({ time, network, random: randomFor(seed, 'hidden') })
-  const watching: WatchOptions = {
+  const cookieFile = { text: 'cookie' }
+  const hosting: HostOptions = {
+    cookieFile,
+    monitors,
+    isSplit: scenario.isSplit === true,
+    marked(controller, machine) {
+      log.note(`joined ${machine.node}`)
+      for (const monitor of monitors) monitor.marked?.(controller, machine)
+    },
     time,
     beam,
     network,
@@ -192,6 +207,9 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     machines.set(node, machine)
     if (!controllers.has(node)) platform.list(node, machine.id)
     if (hasAgent(node)) startAgent(machine, true)
+    if (controllers.size === 0 || controllers.has(node)) return
+    machine.cookie = cookieFile.text
+    if (scenario.boots) boot(machine, [...controllers], { ...hosting, agents })
   }
 
   function startAgent(machine: Machine, keepState: boolean): void {
@@ -357,10 +375,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
         return made
       },
       ...(controllers.has(self) && {
-        controls: {
-          connector: connectorOf(machine, here, watching),
-          known: knownNodes(states.get(self)?.topologies.web),
-        },
+        controls: hostController(view, { here, known: knownNodes(states.get(self)?.topologies.web) }, hosting),
       }),
     }
   }
@@ -393,6 +408,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     startAgent,
     end,
     recheck,
+    cookieFile,
     rename: (source, name) => void sourceNames.set(source, name),
     healed() {
       for (const monitor of monitors) monitor.networkHealed?.()

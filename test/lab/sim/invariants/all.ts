@@ -1,11 +1,13 @@
 import type { Invariant } from '../invariant.ts'
 import { believedCuts } from './believed-cuts.ts'
+import { bootsSynced } from './boots-synced.ts'
 import { boundedState } from './bounded-state.ts'
 import { converges } from './converges.ts'
 import { cutRate } from './cut-rate.ts'
 import { dialRate } from './dial-rate.ts'
 import { heals } from './heals.ts'
 import { keepsLinks } from './keeps-links.ts'
+import { leavesNothing } from './leaves-nothing.ts'
 import { noBusyLoop } from './no-busy-loop.ts'
 import { noRedial } from './no-redial.ts'
 import { obeys } from './obeys.ts'
@@ -16,9 +18,10 @@ import { readersAgree } from './readers-agree.ts'
 import { removalsDone } from './removals-done.ts'
 import { silentSources } from './silent-sources.ts'
 import { trueMembers } from './true-members.ts'
+import { trueReports } from './true-reports.ts'
 import { turns } from './turns.ts'
 
-/** What must hold in every run of rollcall, (a) to (r). */
+/** What must hold in every run of rollcall, (a) to (u). */
 export const invariants: readonly Invariant[] = [
   believedCuts,
   silentSources,
@@ -38,4 +41,7 @@ export const invariants: readonly Invariant[] = [
   noBusyLoop,
   readersAgree,
   obeys,
+  trueReports,
+  bootsSynced,
+  leavesNothing,
 ]

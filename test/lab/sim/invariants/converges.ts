@@ -1,7 +1,7 @@
 import type { NodeName } from '../../../../core/model/node-name.ts'
 import { settlingMs } from '../bounds.ts'
 import type { Invariant } from '../invariant.ts'
-import { answers } from '../machine.ts'
+import { answers, areInOneGroup } from '../machine.ts'
 import { isBeyondLimit, servedBy } from '../ground-truth.ts'
 import type { World } from '../world.ts'
 
@@ -33,11 +33,12 @@ export const converges: Invariant = {
   },
 }
 
-function missingLinkOf(self: NodeName, { platform, machines, beam, agents }: World): string | undefined {
+function missingLinkOf(self: NodeName, { platform, machines, beam, agents, scenario }: World): string | undefined {
   if (platform.entry(self) === undefined || !answers(machines.get(self)) || agents.get(self)?.leaving) return undefined
   const links = beam.links(self)
   const missing = platform.members(0).find(({ node }) => {
-    return node !== self && answers(machines.get(node)) && !links.has(node) && !agents.get(node)?.leaving
+    const isExpected = node !== self && answers(machines.get(node)) && !agents.get(node)?.leaving
+    return isExpected && !links.has(node) && areInOneGroup(machines.get(self), machines.get(node), scenario.isSplit)
   })
   return missing && `${self} has no link to ${missing.node}, which is listed and runs`
 }

@@ -12,7 +12,7 @@ import { answers } from '../machine.ts'
 import type { AgentView } from '../world.ts'
 
 // The errors of simulated dials that show a running node, and those that show none.
-const RUNNING = new Set(['handshake_timeout', 'pair_apart', 'rpc_timeout'])
+const RUNNING = new Set(['cookie_rejected', 'handshake_timeout', 'pair_apart', 'rpc_timeout'])
 const ABSENT = new Set(['not_registered', 'epmd_unreachable', 'node_stopping'])
 // The agents are read this long after each step too, while they are reacting to it.
 const DELAYS_MS = [300, 12_000]
@@ -84,14 +84,17 @@ function rulesOf(
   const connected = status.peers.filter(({ state }) => state === 'connected')
   const missing = status.peers.filter(({ state }) => !['connected', 'leaving', 'not_chosen'].includes(state))
   const isRefused = status.controller === true && missing.some(({ lastError }) => RUNNING.has(lastError?.code))
-  const areAllAbsent = missing.every(({ lastError }) => ABSENT.has(lastError?.code))
+  const areAllAbsent = missing.every(({ state, lastError }) => state === 'silent' || ABSENT.has(lastError?.code))
   const names = (peers) => peers.map(({ node }) => node).join()
   return {
     'a failed list makes the connections unknown': listed !== undefined || !isUp || mayHang,
     'the status has an error while the connections are unknown': isUp === (status.error === undefined),
     'unknown connections are never fine': isUp || !(isFormed || isReady || isHealthy || hasRoundPassed),
     'the status shows the last list':
-      !isUp || !listed || names(connected) === names(status.peers.filter(({ node }) => listed.includes(node))),
+      !isUp ||
+      !listed ||
+      names(status.peers.filter(({ state }) => state === 'connected' || state === 'silent')) ===
+        names(status.peers.filter(({ node }) => listed.includes(node))),
     'the metrics count the connected peers': metric('peers') === (isUp ? connected.length : 0),
     'rollcall_formed follows the status': isFormed === (isUp && status.topologies.web?.formed === true),
     '/readyz follows the status': isReady === (status.missing.length === 0),
