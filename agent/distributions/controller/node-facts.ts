@@ -43,9 +43,10 @@ export function hasEnded(record: NodeRecord): boolean {
   return record.stoppingAt !== undefined && reachOfRecord(record) !== 'refuses'
 }
 
-/** Whether there is no sign yet of what runs at a node's address. */
+/** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
 export function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
-  return runningAt === undefined && watched === undefined && (failure?.reach ?? 'silent') === 'silent'
+  const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
+  return runningAt === undefined && watched === undefined && showsNothing
 }
 
 /** Whether a node's applications may be running. Those of a held boot caller have not started. */
