@@ -86,9 +86,7 @@ export function boot(
     const { node: name, cookie } = machine
     if (error !== undefined || host?.hold === undefined || !host.cookies.all().includes(cookie)) return next()
     time.after(SETUP_MS, next)
-    host.here(async () => {
-      await host.hold({ name, cookie, creation: creationOf(machine), flags: 0n, address: undefined }, gone.signal)
-      time.after(network.latencyMs(), next)
-    })
+    const caller = { name, cookie, creation: creationOf(machine), flags: 0n, address: undefined }
+    host.here(() => void host.hold(caller, gone.signal).then(() => time.after(network.latencyMs(), next)))
   })
 }

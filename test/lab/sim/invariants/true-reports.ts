@@ -16,6 +16,9 @@ export const trueReports: Invariant = {
   watch(world, report) {
     const { scenario, agents, machines, beam, time } = world
     if (scenario.controllers === undefined) return {}
+    const lostAt = new Map<string, number>()
+    const areApart = (a: NodeName, b: NodeName) =>
+      !beam.links(a).has(b) && time.now() - (lostAt.get([a, b].sort().join()) ?? 0) >= NOTICE_MS
 
     function check(agent: AgentView): void {
       const { connections, peers } = agent.controls.view.snapshot()
@@ -32,7 +35,7 @@ export const trueReports: Invariant = {
             each !== one &&
             areInOneGroup(one, each, scenario.isSplit) &&
             hasWatched(agent, each) &&
-            !beam.links(one.node).has(each.node),
+            areApart(one.node, each.node),
         )
         if (other !== undefined)
           report({ message: `${agent.self} shows ${one.node} and ${other.node} as connected, but they are apart` })
@@ -43,13 +46,17 @@ export const trueReports: Invariant = {
     for (const { at } of scenario.steps) time.after(at + NOTICE_MS, checkAll)
     return {
       everyMinute: checkAll,
+      linkChanged(a, b, up) {
+        if (!up) lostAt.set([a, b].sort().join(), time.now())
+      },
       marked(agent, machine) {
         const other = overlooked(agent, machine, world)
         if (other !== undefined)
           report({ message: `${agent.self} marks the lone ${machine.node} as joined, but ${other} is running` })
       },
       partitionHealed(agent, sides) {
-        const isColdStart = scenario.steps.every(({ at }) => at > time.now())
+        // While two controllers start, each can be the only one that a caller reaches before the sources list it. Those callers do run apart.
+        const isColdStart = scenario.steps.every(({ at }) => at > time.now()) && !(scenario.boots && agents.size > 1)
         if (isColdStart) report({ message: `${agent.self} reports a partition in a cold start: ${sides.join(' | ')}` })
       },
     }
