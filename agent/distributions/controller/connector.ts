@@ -3,13 +3,14 @@
 // A node has one connection for each name, and a new one replaces the old. So two controllers with one name could take the node from each other
 // without end. Invariant: a controller replaces only a connection that it gave up itself. The dead connection of another process is ended by its
 // watcher.
+import { Socket } from 'node:net'
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { markRegistered } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
-import type { SocketSeam } from '../../../beam/open-socket.ts'
+import { type OpenSocket, openTcp, type SocketSeam } from '../../../beam/open-socket.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
@@ -49,6 +50,8 @@ export interface ConnectorOptions extends SocketSeam {
 }
 
 const EPMD_TIMEOUT_MS = 1_500
+// heartbeat.ts says why.
+const TCP_KEEPALIVE_MS = 1_000
 
 /** Creates the connector of one controller. */
 export function createConnector(
@@ -56,7 +59,7 @@ export function createConnector(
   { identity, cookies, discoversNames, log, clock, env, openSocket }: ConnectorOptions,
 ): Connector {
   const epmd = { port: epmdOf(config, env).port }
-  const transport = { tls: config.tls, epmd, openSocket, challenges: cookies.challenges }
+  const transport = { tls: config.tls, epmd, openSocket: withKeepalive(openSocket), challenges: cookies.challenges }
 
   async function dial(
     record: NodeRecord,
@@ -106,6 +109,13 @@ export function createConnector(
 
   return {
     watch: (record, options) => retryAfterCollision(() => watch(record, options), { clock, signal: options.signal }),
+  }
+}
+
+function withKeepalive(openSocket: OpenSocket = openTcp): OpenSocket {
+  return async (endpoint, wait) => {
+    const socket = await openSocket(endpoint, wait)
+    return socket instanceof Socket ? socket.setKeepAlive(true, TCP_KEEPALIVE_MS) : socket
   }
 }
 

@@ -36,9 +36,9 @@ export interface WatcherListeners {
   readonly onHeartbeat: () => void
 }
 
-// Without a message for 10 s the watcher ends the connection, which frees the controller's name. It counts short waits instead of one long one, so a
+// Without a message for 10 s the watcher ends the connection, which frees the controller's name. It counts two waits instead of one long one, so a
 // VM that was suspended does not take its own pause for silence.
-const SILENCE = { waits: 5, eachMs: 2_000 }
+const SILENCE = { waits: 2, eachMs: 5_000 }
 
 // In a shutdown the watcher may not run again before its connection ends. The VM itself reports the end of this process, which the kernel stops just
 // before the distribution.

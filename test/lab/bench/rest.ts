@@ -13,8 +13,8 @@ const SIZE = 20
 const NAME = `${SIZE} nodes at rest: CPU time in a minute`
 const TTLS_S = [0, 5]
 // V8 compiles the controller's hot code, and returns memory, in its first minute.
-const WARM_UP_MS = Number(process.env.WARM ?? 60_000)
-const MEASURED_MS = Number(process.env.MEASURED ?? 60_000)
+const WARM_UP_MS = 60_000
+const MEASURED_MS = 60_000
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>
 
