@@ -24,11 +24,13 @@ const variable = (name: string) => tuple(atom('var'), 0, atom(name))
 const apply = (module: string, name: string, ...args: Term[]) =>
   tuple(atom('call'), 0, tuple(atom('remote'), 0, literal(module), literal(name)), args)
 const second = (of: Term) => apply('erlang', 'element', tuple(atom('integer'), 0, 2), of)
-/** `term_to_binary(erl_parse:parse_exprs(element(2, erl_scan:string(Source))), Options)` */
+const requireOk = (result: Term) =>
+  tuple(atom('match'), 0, tuple(atom('tuple'), 0, [literal('ok'), variable('_')]), result)
+/** `term_to_binary({ok, _} = erl_parse:parse_exprs(element(2, erl_scan:string(Source))), Options)` */
 const PARSE = apply(
   'erlang',
   'term_to_binary',
-  apply('erl_parse', 'parse_exprs', second(apply('erl_scan', 'string', variable('Source')))),
+  requireOk(apply('erl_parse', 'parse_exprs', second(apply('erl_scan', 'string', variable('Source'))))),
   variable('Options'),
 )
 /** Evaluates the result of `PARSE`. Unlike exprs/2, exprs/3 does not lint the code at each call. */

@@ -139,7 +139,7 @@ function testDials(otp: string): void {
       evaluateLinked(await dial(node.node, options), 'this is not Erlang', () => {}),
       {
         code: 'rpc_failed',
-        message: /parser/,
+        message: /syntax error/,
       },
     )
   })
