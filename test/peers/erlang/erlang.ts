@@ -39,6 +39,8 @@ export interface PeerOptions {
   cookie: string
   epmdPort: number
   flags?: readonly string[]
+  /** With false, the node boots without its name, and `flags` must start the distribution. */
+  isDistributed?: boolean
   /** The OTP release to run on. By default the one in PATH. */
   otp?: string
   /** Arguments before the program, which run it on another host. */
@@ -128,12 +130,13 @@ export function startElixir(options: PeerOptions): Promise<Peer> {
   return startPeer(options, 'elixir', ['--erl', flags, '-e', ELIXIR_LOOP])
 }
 
-function nodeFlags({ name, cookie }: PeerOptions): string[] {
+function nodeFlags({ name, cookie, isDistributed = true }: PeerOptions): string[] {
   const host = name.slice(name.indexOf('@') + 1)
   const quad = parseIpv4(host)
   const bound = quad === undefined ? [] : ['-kernel', 'inet_dist_use_interface', `{${quad.join(',')}}`]
   // Without -start_epmd false, a node that finds no epmd would start a daemon that keeps running.
-  return [/[.:]/.test(host) ? '-name' : '-sname', name, '-setcookie', cookie, '-start_epmd', 'false', ...bound]
+  const named = isDistributed ? [/[.:]/.test(host) ? '-name' : '-sname', name] : []
+  return [...named, '-setcookie', cookie, '-start_epmd', 'false', ...bound]
 }
 
 async function startPeer(options: PeerOptions, program: string, flags: readonly string[]): Promise<Peer> {

@@ -1,6 +1,8 @@
 // Hosts with a network, an epmd and a node each, as containers have. The first host is for the controller.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import type { TestContext } from 'node:test'
+import { promisify } from 'node:util'
 import { bootFlags } from '../../../../cli/shared/boot-flags.ts'
 import { createNetwork, type Host, type Network } from '../../../support/namespaces.ts'
 import { defaultRelease } from '../../../support/otp.ts'
@@ -17,6 +19,8 @@ import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 export const EPMD_PORT = 4369
 /** A `net_setuptime` that no busy machine reaches, for a call that must end by itself. */
 export const PATIENT_S = 60
+/** The options of a controller that serves HTTP. */
+export const LISTENS = { agent: { listen: '127.0.0.1:8788' } } satisfies ControllerOptions
 
 /** How a node boots. */
 export interface BootOptions extends Partial<PeerOptions> {
@@ -50,6 +54,8 @@ export interface BootLab extends Pick<ControlledMesh, 'list'> {
   boot(number: number, options?: BootOptions): Promise<BootedPeer>
   /** Starts a hidden node beside the node of a host, which may still be booting. Resolves with a function that makes a call in that node. */
   observe(number: number): Promise<(call: string) => Promise<string>>
+  /** The status and the body of a response of the controller on the first host, which has the options {@link LISTENS}. */
+  get(path: string): Promise<string>
   /** Waits until a controller watches the node of a host, which may still be booting. */
   watched(number: number): Promise<void>
 }
@@ -138,6 +144,12 @@ export async function openBootLab(
         },
       )
       return controller
+    },
+
+    async get(path) {
+      const [program = '', ...args] = [...host(0).enter, 'curl', '-sSi', '--noproxy', '*']
+      const { stdout } = await promisify(execFile)(program, [...args, `http://${LISTENS.agent.listen}${path}`])
+      return stdout.replace(/^\S+ (\d+).*?\r\n\r\n/s, '$1 ')
     },
 
     async watched(number) {

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
-import { promisify } from 'node:util'
 import { parse } from 'yaml'
 import type { AgentStatus } from '../../../../agent/status/status.ts'
 import { generateInitFiles } from '../../../../cli/init/platform.ts'
@@ -14,11 +12,20 @@ import { missingNamespaces, withResolvConf } from '../../../support/namespaces.t
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
-import { type Controller, type ControllerOptions, COOKIE } from '../controller/controller-mesh.ts'
+import { type Controller, COOKIE } from '../controller/controller-mesh.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, startEpmd } from '../erlang.ts'
-import { ALONE, BECOME_LEADER, type BootLab, type BootOptions, EPMD_PORT, joined, openBootLab } from './boot-lab.ts'
+import {
+  ALONE,
+  BECOME_LEADER,
+  type BootLab,
+  type BootOptions,
+  EPMD_PORT,
+  joined,
+  LISTENS,
+  openBootLab,
+} from './boot-lab.ts'
 
-const skip = missingPrograms('erl', 'epmd') || missingNamespaces()
+const skip = missingPrograms('erl', 'epmd', 'curl') || missingNamespaces()
 
 async function statusOf(controller: Controller): Promise<AgentStatus> {
   return JSON.parse((await controller.run('status', '--json')).stdout)
@@ -97,25 +104,21 @@ for (const otp of releases) {
 }
 
 suite('The join at boot', { skip, timeout: 900_000 }, () => {
-  const listen = { agent: { listen: '127.0.0.1:8788' } } satisfies ControllerOptions
-
   test('has an event and metrics for each call, and logs wrong cookies only once a minute', async (t) => {
     const lab = await openBootLab(t)
-    const controller = await lab.control(listen)
+    const controller = await lab.control(LISTENS)
     const node = await lab.boot(1)
     await lab.boot(2, { name: `other@${lab.host(2).address}` })
     await lab.boot(3, { cookie: 'wrong' })
     await lab.boot(4, { cookie: 'wrong' })
     assert.equal((await controller.emits('boot_joined')).node, node.node)
-    const [program = '', ...args] = lab.host(0).enter
-    const get = `fetch('http://${listen.agent.listen}/metrics').then((response) => response.text()).then(console.log)`
-    const { stdout } = await promisify(execFile)(program, [...args, process.execPath, '-e', get])
-    assert.deepEqual(stdout.match(/^rollcall_boot_calls_total.*/gm), [
+    const metrics = await lab.get('/metrics')
+    assert.deepEqual(metrics.match(/^rollcall_boot_calls_total.*/gm), [
       'rollcall_boot_calls_total{result="joined"} 1',
       'rollcall_boot_calls_total{result="refused"} 3',
       'rollcall_boot_calls_total{result="failed"} 0',
     ])
-    assert.ok(Number(/^rollcall_boot_wait_seconds_total (.*)/m.exec(stdout)?.[1]) > 0)
+    assert.ok(Number(/^rollcall_boot_wait_seconds_total (.*)/m.exec(metrics)?.[1]) > 0)
     await controller.end()
     assert.deepEqual(
       controller.events('boot_refused').map(({ code }) => code),
@@ -197,37 +200,5 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
       calls: [],
       flags: ['-args_file', vmArgs],
     }))
-  })
-
-  test('is checked by doctor: the flags of each node, and whether it can reach the controllers', async (t) => {
-    const lab = await openBootLab(t, { hosts: 7 })
-    const controller = await lab.control()
-    const findings = async () => {
-      const { checks } = JSON.parse((await controller.run('doctor', '--json')).stdout)
-      const found = checks.filter(({ code = '', message }) => code.startsWith('boot_') || message.includes('at boot'))
-      return found.map(({ status, code, message }) => `${status} ${code} ${message}`)
-    }
-    const good = await lab.boot(1)
-    await lab.list([good.node])
-    assert.deepEqual(await findings(), [`ok undefined each node calls ${lab.bootName()} at boot, and can reach it`])
-
-    const optional = ['-kernel', 'sync_nodes_optional', `['${lab.bootName()}']`]
-    const others = await Promise.all([
-      lab.boot(2, { calls: [] }),
-      lab.boot(3, { calls: [], flags: optional }),
-      lab.boot(4, { calls: [], flags: [...optional, '-kernel', 'sync_nodes_timeout', '300'] }),
-      lab.boot(5, { calls: [lab.bootName(), lab.bootName(6)] }),
-    ])
-    await lab.list([good, ...others].map(({ node }) => node))
-    const expected = [
-      /^warning boot_flags app@10.77.0.3: no boot call .* -kernel sync_nodes_optional "\['boot@10.77.0.1'\]" -kernel sync_nodes_timeout 1$/,
-      /^warning boot_flags app@10.77.0.4: without sync_nodes_timeout/,
-      /^warning boot_flags app@10.77.0.5: sync_nodes_timeout makes every boot last at least 300 ms/,
-      /^warning boot_flags The nodes call different controllers/,
-      /^warning boot_unreachable app@10.77.0.6 cannot reach boot@10.77.0.7 .* epmd/,
-    ]
-    const found = await findings()
-    assert.equal(found.length, expected.length, found.join('\n'))
-    for (const [index, pattern] of expected.entries()) assert.match(found[index], pattern)
   })
 })

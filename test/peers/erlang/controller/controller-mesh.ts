@@ -20,6 +20,8 @@ export interface Logged {
   readonly code?: string
   readonly msg?: string
   readonly url?: string
+  readonly sides?: readonly string[][]
+  readonly durationMs?: number
 }
 
 /** A controller in a process of its own. */
@@ -49,6 +51,8 @@ export interface ControllerOptions {
   /** Replaces options of the topology. */
   topology?: object
   cookie?: string
+  /** The program's entry. @default that of this tree */
+  cli?: string
   /** The list that its source reads. @default the one of all controllers */
   list?: string
 }
@@ -124,8 +128,8 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     return file
   }
 
-  function startCommand(args: readonly string[], file: string, { enter = [] }: ControllerOptions): Running {
-    const [program, ...first] = [...enter, process.execPath, CLI]
+  function startCommand(args: readonly string[], file: string, { enter = [], cli = CLI }: ControllerOptions): Running {
+    const [program, ...first] = [...enter, process.execPath, cli]
     return startCli([...args, '--config', file], { cwd: directory.path, program: [program, ...first] })
   }
 

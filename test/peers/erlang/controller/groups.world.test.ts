@@ -1,0 +1,43 @@
+// A controller asks the nodes for their names, and keeps apart those with different basenames or cookies.
+import assert from 'node:assert/strict'
+import { rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { until } from '../../../support/until.ts'
+import { COOKIE, seen } from './controller-mesh.ts'
+import { LAB_TEST, openLab } from './names-lab.ts'
+
+test('a cluster whose running nodes switch to a new cookie stays one, and refuses the old', LAB_TEST, async (t) => {
+  const lab = await openLab(t, 5)
+  const cookieFile = join(lab.directory, 'cookie')
+  await writeFile(cookieFile, COOKIE)
+  const members = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'app')))
+  const controller = await lab.control({ beam: { cookie: undefined, cookieFile } })
+  await lab.untilFullMesh(members)
+  await seen(members)
+
+  await writeFile(`${cookieFile}.next`, 'rotated')
+  await rename(`${cookieFile}.next`, cookieFile)
+  for (const { evaluate } of members) await evaluate('erlang:set_cookie(rotated)')
+  await lab.untilFullMesh([...members, await lab.start(4, 'app', { cookie: 'rotated' })])
+  assert.deepEqual(await seen(members), ['{1,0,0}', '{1,0,0}', '{1,0,0}'])
+
+  const late = await lab.start(5, 'app')
+  await controller.emits('dial_failed', ({ node, code }) => node === late.node && code === 'cookie_rejected')
+  assert.equal(await late.evaluate('nodes(connected)'), '[]')
+})
+
+test('a short-lived node with its own basename leaves the topology formed when it ends', LAB_TEST, async (t) => {
+  const lab = await openLab(t, 3)
+  const members = await Promise.all([1, 2].map((number) => lab.start(number, 'app')))
+  const controller = await lab.control()
+  await lab.untilFullMesh(members)
+  const runner = await lab.start(3, 'runner-4f2a')
+  await runner.evaluate(`net_kernel:connect_node('${members[0].node}')`)
+  await controller.emits('nodeup', ({ node }) => node === runner.node)
+  await until('a formed topology', async () => (await lab.get('/readyz')).startsWith('200'))
+
+  await runner.evaluate('init:stop()').catch(() => 'ended first')
+  await controller.emits('nodedown', ({ node }) => node === runner.node)
+  assert.match(await lab.get('/readyz'), /^200/)
+})
