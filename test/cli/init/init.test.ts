@@ -219,6 +219,26 @@ describe('rollcall init finds the nodes as the project does', () => {
     }
   })
 
+  it('and does not advise lines that would replace the sync_nodes settings of the release', async (t) => {
+    for (const [file, line] of [
+      ['rel/vm.args.eex', `-kernel sync_nodes_mandatory "['db@a.io']" -kernel sync_nodes_timeout 30000`],
+      ['config/sys.config', "[{kernel, [{sync_nodes_optional, ['db@a.io']}, {sync_nodes_timeout, 5000}]}]."],
+      ['config/prod.exs', 'config :kernel, sync_nodes_optional: [:"db@a.io"], sync_nodes_timeout: 5000'],
+    ]) {
+      for (const place of ['fly', 'kubernetes'] as const) {
+        const { output } = await init(t, { ...PHOENIX, [file]: line }, { place })
+        assert.ok(output.includes(`already has sync_nodes settings, in ${file}`), output)
+        assert.doesNotMatch(output, /sync_nodes_timeout 1/)
+        const commented = await init(
+          t,
+          { ...PHOENIX, [file]: `${file.endsWith('.config') ? '%' : '#'} ${line}` },
+          { place },
+        )
+        assert.match(commented.output, /sync_nodes_timeout 1/)
+      }
+    }
+  })
+
   it('and warns about PostgreSQL even if it found only the dependency', async (t) => {
     const { output } = await init(t, { 'mix.exs': '[{:libcluster_postgres, "~> 0.2"}]' })
     assert.match(output, /through PostgreSQL stop doing so/)

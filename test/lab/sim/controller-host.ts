@@ -81,12 +81,15 @@ export function boot(
     gone.abort()
     boot(machine, others, options)
   }
+  async function hold(host: ControllerHost): Promise<void> {
+    const { node: name, cookie } = machine
+    await host.hold({ name, cookie, creation: creationOf(machine), flags: 0n, address: undefined }, gone.signal)
+    time.after(network.latencyMs(), next)
+  }
   beam.meet(machine.node, controller, (error) => {
     const { host } = agents.get(controller) ?? {}
-    const { node: name, cookie } = machine
-    if (error !== undefined || host?.hold === undefined || !host.cookies.all().includes(cookie)) return next()
+    if (error !== undefined || host?.hold === undefined || !host.cookies.all().includes(machine.cookie)) return next()
     time.after(SETUP_MS, next)
-    const caller = { name, cookie, creation: creationOf(machine), flags: 0n, address: undefined }
-    host.here(() => void host.hold(caller, gone.signal).then(() => time.after(network.latencyMs(), next)))
+    host.here(() => void hold(host))
   })
 }

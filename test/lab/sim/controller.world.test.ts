@@ -131,3 +131,53 @@ describe('a controller of six nodes without agents', () => {
     assert.deepEqual([lost.length, links], [5, WHOLE])
   })
 })
+
+describe('a controller that takes boot calls', () => {
+  /** Returns the partitions that it has reported, and whether each node had `rollcall_joined` after five minutes. */
+  async function boot(steps: Step[]) {
+    const healed: NodeName[][][] = []
+    let isJoined: boolean[] = []
+    const { violations } = await run(
+      { name: 'boots', about: 'of six', nodes: SIX, controllers: [FIRST], boots: true, steps, durationMs: 15 * MINUTE },
+      {
+        seed: 1,
+        invariants,
+        watch({ time, machines }) {
+          time.after(5 * MINUTE, () => (isJoined = SIX.map((node) => machines.get(node).joinedAt !== undefined)))
+          return { partitionHealed: (_agent, sides) => void healed.push(sides) }
+        },
+      },
+    )
+    assert.deepEqual(violations, [])
+    return { healed, isJoined }
+  }
+  const ALL = SIX.map(() => true)
+
+  test('reports no partition for a cold start, a rolling deploy and a scale-up', async () => {
+    const deploy = SIX.flatMap((node, index) => restart(node, AT + index * 10 * SECOND))
+    const scaleUp = nodes(3, 7).map((node): Step => ({ at: 4 * MINUTE, do: 'start', node }))
+    assert.deepEqual(await boot([...deploy, ...scaleUp]), { healed: [], isJoined: ALL })
+  })
+
+  for (const [where, left] of [
+    ['sees both sides', []],
+    ['is on one side', [FIRST]],
+  ] as const) {
+    test(`reports a netsplit once, with its sides, if it ${where}`, async () => {
+      const { healed } = await boot([partition([...LEFT, ...left], RIGHT, 5 * MINUTE)])
+      assert.deepEqual(
+        healed.map((sides) => sides.toSorted((one, other) => one[0].localeCompare(other[0]))),
+        [[LEFT, RIGHT]],
+      )
+    })
+  }
+
+  test('reports no partition if only it was cut off', async () => {
+    assert.deepEqual((await boot([partition([FIRST], SIX, 5 * MINUTE)])).healed, [])
+  })
+
+  test('does not mark a node that restarts on its side of a netsplit, and so has no partition to report', async () => {
+    const split = partition([FIRST, N1], SIX.slice(1), 5 * MINUTE)
+    assert.deepEqual(await boot([split, ...restart(N1, 4 * MINUTE)]), { healed: [], isJoined: ALL.with(0, false) })
+  })
+})

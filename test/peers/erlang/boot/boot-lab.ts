@@ -44,7 +44,7 @@ export interface BootedPeer extends Peer {
 export interface BootLab extends Pick<ControlledMesh, 'list'> {
   readonly network: Network
   /** The host with this number. 0 is that of the controller. */
-  host(number: number): Host
+  readonly host: (number: number) => Host
   bootName(number?: number): string
   /** Starts a controller that serves its epmd, and waits until it accepts calls. */
   control(options?: ControllerOptions & { on?: number }): Promise<Controller>
@@ -147,7 +147,7 @@ export async function openBootLab(
     },
 
     async get(path) {
-      const [program = '', ...args] = [...host(0).enter, 'curl', '-sSi', '--noproxy', '*']
+      const [program, ...args] = [...host(0).enter, 'curl', '-sSi', '--noproxy', '*']
       const { stdout } = await promisify(execFile)(program, [...args, `http://${LISTENS.agent.listen}${path}`])
       return stdout.replace(/^\S+ (\d+).*?\r\n\r\n/s, '$1 ')
     },

@@ -22,8 +22,9 @@ const skip =
 
 /** Unpacks the released source beside today's packages, and returns its entry. */
 async function unpackReleased(t: TestContext): Promise<string> {
-  const { path, remove } = await temporaryDirectory()
-  t.after(() => remove())
+  const directory = await temporaryDirectory()
+  t.after(() => directory.remove())
+  const { path } = directory
   const archive = join(path, 'released.tar')
   execFileSync('git', ['archive', '--output', archive, RELEASED, '--', '.', ':!test', ':!docs'], { cwd: ROOT })
   execFileSync('tar', ['-xf', archive], { cwd: path })
