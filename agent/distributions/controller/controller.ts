@@ -134,8 +134,9 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     const group = table.groupOf(node)
     const isJoined = () => table.isInMesh(node)
     await connected.untilListable(node)
-    // Give the node's owner time to join it. Do not rely on the owner: it may hang, or see a different mesh after a netsplit.
-    if (!watched.isOwned) await table.settle(isJoined, GLOBAL_MS)
+    // Give the node's owner time to join it. Do not rely on the owner: it may hang, or see a different mesh after a netsplit. In a cold start
+    // nobody waits, or each controller would make a cluster of its own nodes.
+    if (!watched.isOwned && group.mesh().size > 1) await table.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
     // In a netsplit, a node that both sides can reach stays on its owner's side.
     const hasUnseenPeer = [...watched.links.keys()].some(
