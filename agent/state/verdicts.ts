@@ -65,11 +65,11 @@ export function whyRoundFailed(snapshot: Snapshot): string | undefined {
  * Whether a controller's cluster is not formed only because nodes are known to have stopped, as one of two may have. That is not so if no node runs,
  * or if the config demands `minPeers`. A node on its own is never excused: its peers may only be listed under wrong names.
  */
-function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, links, outsiders }: Snapshot): boolean {
+function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, peers, outsiders }: Snapshot): boolean {
   return (
     role.answersForAll &&
     allConnected.status === 'false' &&
-    links.size > 0 &&
+    peers.some(({ state }) => state === 'connected') &&
     outsiders.every(({ reach }) => reach === 'stopped') &&
     Object.values(topologies).every(({ policy }) => policy.minPeers === undefined) &&
     Object.values(plan?.topologies ?? {}).every((report) => describeSilentSources(report).length === 0)
