@@ -55,9 +55,14 @@ function cutOffBeforeRestart({ nodes }: Scenario, controllers: readonly NodeName
 }
 
 /** A new cookie, and then each node either switches to it or is restarted with it. */
-function rotation({ nodes }: Scenario, next: () => number): Step[] {
+function rotation({ nodes: first, steps }: Scenario, next: () => number): Step[] {
   const at = 5 * MINUTE
   const change = next() < 0.5 ? 'setCookie' : 'start'
+  // A cluster in which one running node keeps the old cookie accepts no newcomer.
+  const added = steps.flatMap((step) =>
+    change === 'setCookie' && step.do === 'start' && step.at <= at ? step.node : [],
+  )
+  const nodes = [...new Set([...first, ...added])]
   return [
     { at, do: 'newCookie' },
     ...nodes.map((node, index): Step => ({ at: at + (index + 1) * 3 * SECOND, do: change, node })),

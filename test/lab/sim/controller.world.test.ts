@@ -3,6 +3,7 @@ import { describe, test } from 'node:test'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { invariants } from './invariants/all.ts'
 import { run } from './run.ts'
+import { runSeed } from './seed-run.ts'
 import { MINUTE, nodes, SECOND, type Step } from './step.ts'
 
 const SIX = nodes(6)
@@ -123,6 +124,10 @@ describe('a controller of six nodes without agents', () => {
       ...restart(N1, 3 * MINUTE),
     ])
     assert.deepEqual([lost.length, links], [5, WHOLE])
+  })
+
+  test('makes one cluster in a cold start with another controller, which has reached one node first', async () => {
+    assert.deepEqual((await runSeed(175, { isControlled: true, explains: false })).violations, [])
   })
 
   test('passes its work on to another controller when it hangs', async () => {

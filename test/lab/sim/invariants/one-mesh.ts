@@ -27,8 +27,9 @@ export const oneMesh: Invariant = {
 }
 
 /** What it has just learned is on its way. */
-function isDialling({ agents }: World, self: NodeName, peer: NodeName): boolean {
-  return agents.get(self)?.plan?.state.peers[peer]?.dialledAt !== undefined
+function isDialling({ agents, scenario }: World, self: NodeName, peer: NodeName): boolean {
+  const dials = (agent: NodeName, node: NodeName) => agents.get(agent)?.plan?.state.peers[node]?.dialledAt !== undefined
+  return scenario.controllers?.some((each) => dials(each, self) || dials(each, peer)) ?? dials(self, peer)
 }
 
 function components({ machines, beam }: World): Map<NodeName, NodeName> {
