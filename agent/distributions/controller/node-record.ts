@@ -120,3 +120,6 @@ export interface NodeRecord extends NodeProgress {
   /** The peers whose probe of it passed. They make the dial: the other direction was not tested, or failed. */
   readonly probedBy: ReadonlySet<NodeName>
 }
+
+/** Resets the fields that describe one incarnation of a node. */
+export const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }

@@ -15,14 +15,15 @@ import {
   reachOfRecord,
   SILENT_BEATS,
 } from './node-facts.ts'
-import type {
-  Failure,
-  NodeAddress,
-  NodeHandshake,
-  NodeProgress,
-  NodeRecord,
-  PartitionSide,
-  Seen,
+import {
+  type Failure,
+  NEW_INCARNATION,
+  type NodeAddress,
+  type NodeHandshake,
+  type NodeProgress,
+  type NodeRecord,
+  type PartitionSide,
+  type Seen,
 } from './node-record.ts'
 import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
@@ -94,8 +95,6 @@ type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] }
 
 // When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
 const DEBOUNCE_MS = 10
-
-const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }
 
 /** Creates an empty table. */
 export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions): NodeTable {
