@@ -131,8 +131,9 @@ function rowOf(figure: Figure): string[] {
 
 function inUnit({ unit, value }: Figure, amount = value): string {
   if (unit === 'x') return `${amount.toFixed(2)}x`
-  if (unit === 'ms') return `+${amount.toFixed(0)} ms`
-  return unit === 'MB' ? `+${amount.toFixed(1)} MB` : `${amount.toFixed(0)} bytes`
+  const sign = amount < 0 ? '' : '+'
+  if (unit === 'ms') return `${sign}${amount.toFixed(0)} ms`
+  return unit === 'MB' ? `${sign}${amount.toFixed(1)} MB` : `${amount.toFixed(0)} bytes`
 }
 
 process.exitCode = await main()
