@@ -144,6 +144,17 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
 })
 
 suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
+  test('if its packets to one of two controllers are dropped, whichever it calls first', async (t) => {
+    const { lab, members } = await startCluster(t)
+    lab.network.lose({ to: lab.host(4) })
+    const names = [lab.bootName(), lab.bootName(4)]
+    for (const calls of [names, names.toReversed()]) {
+      const node = await lab.boot(3, { waitsS: 10, calls })
+      assert.deepEqual(node.atStart, joined(members))
+      await node.kill()
+    }
+  })
+
   test('that still respond if a member is frozen, and does not count as joined while global waits for that member', async (t) => {
     const { lab, controller, members } = await startCluster(t)
     const caller = `app@${lab.host(3).address}`
