@@ -259,23 +259,22 @@ test('a call ends with its connection, its signal or its timeout, and later call
   await assert.rejects(call(connection, 'erlang', 'node', []), { code: 'connection_lost' })
 })
 
-test('code for the peer is scanned, parsed and run there, and what its process sends comes back', async (t) => {
+test('code for the peer is parsed and run there, and what its process sends comes back', async (t) => {
   const { connection, socket, next } = await connected(t)
   const got: Signal[] = []
   const running = evaluateLinked(connection, 'ok.', (signal) => void got.push(signal))
-  // As the real functions answer: {ok, Tokens, Line}, then {ok, Forms}.
-  for (const result of [tuple(atom('ok'), [1], 1), tuple(atom('ok'), [2])]) {
-    const [control, args] = await next()
-    assert.ok(isTuple(control) && Array.isArray(args))
-    const [, request, from] = control.elements as [Term, Ref, Pid]
-    socket.write(message(tuple(31, request, from, 2, theirs)))
-    socket.write(message(tuple(28, theirs, from, request), tuple(args[0] as Term, atom('return'), result)))
-  }
+  const code = Uint8Array.of(1, 2, 3)
+  const [parsing, parseArgs] = await next()
+  assert.ok(isTuple(parsing) && Array.isArray(parseArgs))
+  const [, parseRequest, parser] = parsing.elements as [Term, Ref, Pid]
+  socket.write(message(tuple(31, parseRequest, parser, 2, theirs)))
+  socket.write(message(tuple(28, theirs, parser, parseRequest), tuple(parseArgs[0] as Term, atom('return'), code)))
+
   const [control, args] = await next()
-  assert.ok(isTuple(control))
+  assert.ok(isTuple(control) && Array.isArray(args))
   const [, request, from, , target, options] = control.elements as [Term, Ref, Pid, Term, Term, Term]
-  assert.deepEqual([target, options], [tuple(atom('erl_eval'), atom('exprs'), 2), [atom('link')]])
-  assert.deepEqual(args, [[2], [tuple(atom('Agent'), from)]])
+  assert.deepEqual([target, options], [tuple(atom('erl_eval'), atom('expr'), 5), [atom('link')]])
+  assert.deepEqual(args[1], [tuple(atom('Bindings'), [tuple(atom('Agent'), from)]), tuple(atom('Code'), code)])
   socket.write(message(tuple(31, request, from, 1, theirs)))
   await soon('the start of the process', running)
   socket.write(message(tuple(22, theirs, from), atom('news')))
