@@ -68,12 +68,13 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
   })
   node.expose({
     net_kernel: { get_net_ticktime: note('tick', () => beam.tick), connect_node: note('connect', () => beam.result) },
-    erl_scan: { string: () => tuple(atom('ok'), [], 1) },
-    erl_parse: { parse_exprs: () => tuple(atom('ok'), []) },
     erl_eval: {
-      async exprs(_forms, bindings) {
+      async expr(_expression, bindings) {
+        const [[name, value]] = (bindings as Tuple[]).map(({ elements }) => elements)
+        // The first call parses the watcher, and the second runs it.
+        if (!isAtom(name, 'Bindings')) return new Uint8Array()
         if (beam.fault !== '') throw new Error(beam.fault)
-        const [binding] = bindings as [Tuple]
+        const [binding] = value as [Tuple]
         const pid = binding.elements[1] as Pid
         beam.agent = pid
         await node.send(pid, tuple(atom('links'), [...beam.links, pid.node].map(atom), node.whereis('watcher') ?? pid))
