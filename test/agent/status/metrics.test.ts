@@ -42,7 +42,7 @@ test('every gauge exists before the first plan, with 0 for each configured topol
   assert.deepEqual(valuesOf(text, 'distribution_up'), [' 0'])
   assert.deepEqual(valuesOf(text, 'mesh_missing_connections'), [' 0'])
   assert.deepEqual(valuesOf(text, 'build_info'), [`{version="${VERSION}",node="${SELF}"} 1`])
-  const states = ['connected', 'dialling', 'backoff', 'refused', 'queued', 'lost', 'leaving', 'not_chosen']
+  const states = ['connected', 'silent', 'dialling', 'backoff', 'refused', 'queued', 'lost', 'leaving', 'not_chosen']
   assert.deepEqual(
     valuesOf(text, 'peers'),
     states.map((state) => `{state="${state}"} 0`),
@@ -161,6 +161,7 @@ test('each member except this node has one state', () => {
   const first = countPeers(peersOf(decided, new Set([B, 'stranger@h'])))
   assert.deepEqual(first, {
     connected: 1,
+    silent: 0,
     dialling: 2,
     backoff: 0,
     refused: 0,
