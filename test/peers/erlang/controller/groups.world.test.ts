@@ -27,6 +27,31 @@ test('a cluster whose running nodes switch to a new cookie stays one, and refuse
   assert.equal(await late.evaluate('nodes(connected)'), '[]')
 })
 
+test('a new node stays out, and status names the cookie, while a member still has the old one', LAB_TEST, async (t) => {
+  const lab = await openLab(t, 4)
+  const cookieFile = join(lab.directory, 'cookie')
+  await writeFile(cookieFile, COOKIE)
+  const members = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'app')))
+  const controller = await lab.control({ beam: { cookie: undefined, cookieFile } })
+  await lab.untilFullMesh(members)
+  await seen(members)
+
+  await writeFile(`${cookieFile}.next`, 'rotated')
+  await rename(`${cookieFile}.next`, cookieFile)
+  for (const { evaluate } of members.slice(1)) await evaluate('erlang:set_cookie(rotated)')
+  const newcomer = await lab.start(4, 'app', { cookie: 'rotated' })
+  await controller.emits('dial_failed', ({ node, code }) => node === newcomer.node && code === 'pair_apart')
+  await until('status to fail and name the cookie', async () => {
+    const { code, stdout, stderr } = await controller.run('status')
+    return code === 1 && /cookie/.test(stdout + stderr)
+  })
+  assert.equal(await newcomer.evaluate('nodes()'), '[]')
+
+  await members[0].evaluate('erlang:set_cookie(rotated)')
+  await lab.untilFullMesh([...members, newcomer])
+  assert.deepEqual(await seen(members), ['{1,0,0}', '{1,0,0}', '{1,0,0}'])
+})
+
 test('a short-lived node with its own basename leaves the topology formed when it ends', LAB_TEST, async (t) => {
   const lab = await openLab(t, 3)
   const members = await Promise.all([1, 2].map((number) => lab.start(number, 'app')))
