@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { until } from '../../../support/until.ts'
 import { COOKIE, seen } from './controller-mesh.ts'
 import { LAB_TEST, openLab } from './names-lab.ts'
 
-test('a cluster whose running nodes switch to a new cookie stays one, and refuses the old', LAB_TEST, async (t) => {
+/** Forms a cluster of three, and then writes the cookie `rotated` to its controller's file. Two more hosts are free. */
+async function rotateCookieFile(t: TestContext) {
   const lab = await openLab(t, 5)
   const cookieFile = join(lab.directory, 'cookie')
   await writeFile(cookieFile, COOKIE)
@@ -18,6 +19,11 @@ test('a cluster whose running nodes switch to a new cookie stays one, and refuse
 
   await writeFile(`${cookieFile}.next`, 'rotated')
   await rename(`${cookieFile}.next`, cookieFile)
+  return { lab, controller, members }
+}
+
+test('a cluster whose running nodes switch to a new cookie stays one, and refuses the old', LAB_TEST, async (t) => {
+  const { lab, controller, members } = await rotateCookieFile(t)
   for (const { evaluate } of members) await evaluate('erlang:set_cookie(rotated)')
   await lab.untilFullMesh([...members, await lab.start(4, 'app', { cookie: 'rotated' })])
   assert.deepEqual(await seen(members), ['{1,0,0}', '{1,0,0}', '{1,0,0}'])
@@ -28,22 +34,13 @@ test('a cluster whose running nodes switch to a new cookie stays one, and refuse
 })
 
 test('a new node stays out, and status names the cookie, while a member still has the old one', LAB_TEST, async (t) => {
-  const lab = await openLab(t, 4)
-  const cookieFile = join(lab.directory, 'cookie')
-  await writeFile(cookieFile, COOKIE)
-  const members = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'app')))
-  const controller = await lab.control({ beam: { cookie: undefined, cookieFile } })
-  await lab.untilFullMesh(members)
-  await seen(members)
-
-  await writeFile(`${cookieFile}.next`, 'rotated')
-  await rename(`${cookieFile}.next`, cookieFile)
+  const { lab, controller, members } = await rotateCookieFile(t)
   for (const { evaluate } of members.slice(1)) await evaluate('erlang:set_cookie(rotated)')
   const newcomer = await lab.start(4, 'app', { cookie: 'rotated' })
   await controller.emits('dial_failed', ({ node, code }) => node === newcomer.node && code === 'pair_apart')
   await until('status to fail and name the cookie', async () => {
-    const { code, stdout, stderr } = await controller.run('status')
-    return code === 1 && /cookie/.test(stdout + stderr)
+    const { code, stdout } = await controller.run('status')
+    return code === 1 && /cannot connect to each other\..*cookie/.test(stdout)
   })
   assert.equal(await newcomer.evaluate('nodes()'), '[]')
 
