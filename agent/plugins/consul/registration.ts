@@ -3,20 +3,20 @@
 import type { ConsulOptions } from '../../../core/sources/consul.ts'
 import { CONSUL_TTL_MS, instanceId, registrationBody } from '../../../core/sources/consul-registration.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { refusal, send } from '../../../runtime/http/request.ts'
-import { createLeaseKeeper, type LeaseClient, type LeaseKeeper } from '../function/lease.ts'
+import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
+import { createLeaseKeeper, type LeaseClient, type LeaseKeeper, ONCE } from '../function/lease.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 
 // The responses are empty.
 const MAX_BYTES = 64 * 1024
 // How long others can see that the node leaves, before it is gone. Blocking queries answer at once, and a source has 2 s to leave.
 const LEAVE_NOTICE_MS = 1_000
-// The id for single lookups, as under cron. With a random id each would count as a restart of the node.
-const ONCE = 'once'
 
 const ADVICE: Readonly<Record<number, string>> = {
   403: 'Check token, and that it has service:write for the service.',
 }
+
+type PutContext = SourceContext & { readonly clock: Clock }
 
 /** Returns the keeper of this node's registration; undefined if the node must not be registered. `isStart`: this is a new start of the node. */
 export type ConsulLease = (
@@ -49,26 +49,13 @@ export function createConsulLease(clock: Clock): ConsulLease {
 }
 
 /** Makes the calls of the Consul agent: https://developer.hashicorp.com/consul/api-docs/agent/service */
-function createLeaseClient(
-  { url, token, timeout, service, tags }: ConsulOptions,
-  context: Pick<SourceContext, 'fetch' | 'now'> & { readonly clock: Clock },
-): LeaseClient {
+function createLeaseClient(options: ConsulOptions, context: PutContext): LeaseClient {
+  const { service, tags } = options
   const { clock } = context
 
   /** Returns false if Consul does not know the instance. */
   async function put(path: string, signal: AbortSignal, body?: object): Promise<boolean> {
-    const response = await send(
-      {
-        target: `${url}/v1/agent${path}`,
-        method: 'PUT',
-        ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
-        ...(body !== undefined && { body: JSON.stringify(body) }),
-        timeoutMs: timeout,
-        maxBytes: MAX_BYTES,
-        clock,
-      },
-      { ...context, signal },
-    )
+    const response = await sendPut({ path: `/agent${path}`, body }, options, { ...context, signal })
     if (response.status === 404 && body === undefined) return false
     if (response.status !== 200) throw refusal(response, { advice: ADVICE })
     return true
@@ -111,24 +98,29 @@ function createLeaseClient(
  * Checks the write permission with a check-and-set transaction whose index matches no instance, so it changes nothing. Rejects with
  * `http_403` if the token may not write the service. https://developer.hashicorp.com/consul/api-docs/txn
  */
-export async function tryRegistration(
-  { url, token, timeout, service }: ConsulOptions,
-  context: SourceContext,
-  clock: Clock,
-): Promise<void> {
-  const Service = { Verb: 'cas', Node: 'rollcall', Service: { ID: 'rollcall', Service: service, ModifyIndex: 1 } }
-  const response = await send(
+export async function tryRegistration(options: ConsulOptions, context: SourceContext, clock: Clock): Promise<void> {
+  const instance = { ID: 'rollcall', Service: options.service, ModifyIndex: 1 }
+  const body = [{ Service: { Verb: 'cas', Node: 'rollcall', Service: instance } }]
+  const response = await sendPut({ path: '/txn', body }, options, { ...context, clock })
+  const isDenied = response.status === 403 || response.text.includes('Permission denied')
+  if (isDenied) throw refusal({ ...response, status: 403 }, { advice: ADVICE, detail: 'Permission denied' })
+}
+
+function sendPut(
+  { path, body }: { path: string; body: object | undefined },
+  { url, token, timeout }: ConsulOptions,
+  context: PutContext,
+): Promise<HttpResponse> {
+  return send(
     {
-      target: `${url}/v1/txn`,
+      target: `${url}/v1${path}`,
       method: 'PUT',
       ...(token !== undefined && { headers: { 'X-Consul-Token': token } }),
-      body: JSON.stringify([{ Service }]),
+      ...(body !== undefined && { body: JSON.stringify(body) }),
       timeoutMs: timeout,
       maxBytes: MAX_BYTES,
-      clock,
+      clock: context.clock,
     },
     context,
   )
-  const isDenied = response.status === 403 || response.text.includes('Permission denied')
-  if (isDenied) throw refusal({ ...response, status: 403 }, { advice: ADVICE, detail: 'Permission denied' })
 }

@@ -45,6 +45,9 @@ export interface LeaseKeeperOptions {
   id: () => string
 }
 
+/** The id for single lookups, as under cron. With a random id each would count as a restart of the node. */
+export const ONCE = 'once'
+
 // The default of a registry. It is used until the registry has granted a lease.
 const TTL_MS = 30_000
 // If a response grants less, renewals would follow each other without a pause.

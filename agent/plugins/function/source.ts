@@ -10,7 +10,7 @@ import { type Asked, type Client, createClient, type Listing } from '../../../cl
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, jitter, spread, systemClock } from '../../../runtime/clock.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
-import { createLeaseKeeper, type LeaseKeeper, withPreflight } from './lease.ts'
+import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from './lease.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 
 // The default interval of a topology, for a context without one.
@@ -21,8 +21,6 @@ const WAIT_MS = 25_000
 const MIN_WAITED_FRACTION = 0.9
 // Twice the default of `confirm`, the longest time that a node must be missing before it is removed.
 const FAST_POLL_MS = 600_000
-// The id for single lookups, as under cron. With a random id each would count as a restart of the node.
-const ONCE = 'once'
 
 /** What a test may replace: the clock, and the random id of each start. */
 export interface FunctionSeams {
