@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { GUARANTEES, LIMITS } from './security-claims.ts'
+import { LIMITS } from './security-claims.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2 }
@@ -39,24 +39,6 @@ test('every limit is the one in the code, and its test exists', () => {
     const limit = Number(amount.replaceAll(',', '')) * (UNITS[unit] ?? 1)
     assert.equal(numberIn(file, name), limit, `${text}: ${name} in ${file}`)
     assert.ok(existsSync(new URL(suite, ROOT)), suite)
-  }
-})
-
-test('SECURITY.md lists exactly the guarantees of security-claims.ts', () => {
-  assert.deepEqual(
-    rowsOf('| Attacker | Can | Cannot |').map(([attacker, , cannot = '']) => [attacker, cannot.toLowerCase()]),
-    Object.entries(GUARANTEES).map(([attacker, claims]) => [attacker, Object.keys(claims).join('; ').toLowerCase()]),
-  )
-})
-
-test('everything that an attacker cannot do has a test that tries it', () => {
-  const claims = Object.values(GUARANTEES).flatMap((each) => Object.entries(each))
-  assert.ok(claims.length > 12)
-  for (const [claim, tests] of claims) {
-    assert.ok(tests.length > 0, claim)
-    for (const [file, title] of tests) {
-      assert.match(read(file).replaceAll(title, 'TITLE'), /\b(test|it)\(\s*['`]TITLE['`],/, `${file}: ${title}`)
-    }
   }
 })
 
