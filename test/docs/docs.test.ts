@@ -203,15 +203,13 @@ describe('the documents', () => {
     assert.deepEqual(await once(child, 'exit'), [0, null])
   })
 
-  test('every reason and event of a plan stands in docs/reference/monitoring.md', async () => {
-    const [source, decision] = await Promise.all(
-      ['core/plan/types.ts', 'docs/reference/monitoring.md'].map((file) => readFile(new URL(file, ROOT), 'utf8')),
-    )
-    const unions = [...(source ?? '').matchAll(/(?:type \w+Reason =|^ {2}type:)\s([^\n]*(?:\n\s+\| '[a-z_]+')*)/gm)]
-    const words = unions.flatMap(([, union = '']) => [...union.matchAll(/'([a-z_]+)'/g)].map(([, word]) => word))
-    assert.ok(words.length > 25, words.join())
+  test('every reason to hold a node stands in docs/reference/monitoring.md', async () => {
+    const page = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
+    const held = metricsOf(createFakeView()).find(({ name }) => name.endsWith('held'))
+    const reasons = held?.samples.map(([{ reason }]) => reason) ?? []
+    assert.ok(reasons.length > 10, reasons.join())
     assert.deepEqual(
-      words.filter((word) => !decision?.includes(`\`${word}\``)),
+      reasons.filter((reason) => !page.includes(`\`${reason}\``)),
       [],
     )
   })

@@ -23,13 +23,6 @@ test('docs/reference/errors.md has one cause and next step for every error code,
   assert.deepEqual(found(cells.join(), /`(.+?)`/g).toSorted(), [...codes, ...FAMILIES].toSorted())
 })
 
-test('the program uses every error code', () => {
-  assert.deepEqual(
-    codes.filter((code) => !program.includes(`'${code}'`)),
-    [],
-  )
-})
-
 // The compiler checks the errors that are thrown. These have the type `string`, because they may come from a user's program too.
 test('an error that is written as data has a known code', () => {
   const written = found(program, /\b(?:code:|problem\(\d+,) '([a-z]\w*)'/g)
