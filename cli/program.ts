@@ -2,10 +2,8 @@
 // are in commands/; init/, doctor/ and config/ have their own directories. docs/reference/cli.md documents them all.
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { readList } from '../core/model/parse-name.ts'
-import { printError } from './shared/print-error.ts'
-import { writeStdout } from './shared/print.ts'
-import { runAsProcess } from './shared/own-process.ts'
-import { endAtSignal } from './shared/signal.ts'
+import { printError, writeStdout } from './shared/print.ts'
+import { runAsProcess, endAtSignal } from './shared/own-process.ts'
 import { findConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/loop/log.ts'
 import { VERSION } from '../runtime/version.ts'
@@ -152,7 +150,7 @@ function createProgram(exit: (code: number) => void): Command {
   command(
     'events',
     'stream the events of the running agent until Ctrl-C',
-    async () => (await import('./commands/events.ts')).events,
+    async () => (await import('./commands/status.ts')).events,
   ).option('--json', 'print each event as one line of JSON')
   command(
     'leave',

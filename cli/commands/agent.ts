@@ -5,7 +5,7 @@ import { assembleAgent } from '../../agent/agent.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadAgentConfig } from '../shared/load-config.ts'
-import { untilSignal } from '../shared/signal.ts'
+import { untilSignal } from '../shared/own-process.ts'
 
 const NO_CONTROL =
   'cannot create a private directory for the control socket, so rollcall leave cannot reach this agent; set agent.control'

@@ -7,7 +7,7 @@ import { serve as listen } from '../../functions/node.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import { batchedStderr } from '../shared/batched-stderr.ts'
 import { type CommonOptions, logLevelOf, loadConfig } from '../shared/load-config.ts'
-import { untilSignal } from '../shared/signal.ts'
+import { untilSignal } from '../shared/own-process.ts'
 
 /** Serves until SIGINT or SIGTERM. Prints example requests. */
 export async function serve(options: CommonOptions & { port: string; host: string }): Promise<number> {

@@ -1,4 +1,6 @@
-// `rollcall status`: fetches the report of the running agent and formats it to fit on one screen, with the problems first.
+// `rollcall status` fetches the report of the running agent and formats it to fit on one screen, with the problems first. `rollcall events` follows
+// the agent's events.
+import type { IncomingMessage } from 'node:http'
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/loop/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
@@ -18,11 +20,12 @@ import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isFullyConnected, type MeshReport } from '../../agent/loop/survey.ts'
 import { type Role, roleOf } from '../../agent/state/role.ts'
-import { describeMesh } from './describe-mesh.ts'
 import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
-import { printJson, printLines } from '../shared/print.ts'
-import { readReport, readStatus } from '../shared/running-agent.ts'
+import { printJson, printLines, writeStdout } from '../shared/print.ts'
+import { readReport, readStatus, requestReport } from '../shared/running-agent.ts'
+import { printableJson } from '../../core/common/excerpt.ts'
+import { describeMesh } from './describe-mesh.ts'
 
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
@@ -83,7 +86,7 @@ function describeAgent(agent: AgentStatus): string {
 }
 
 /** Describes an event in one line: `nodeup  b@10.0.0.2: node connected`. */
-export function describeEvent({ type, topology, source, node, message }: Omit<RecentEvent, 'at'>): string {
+function describeEvent({ type, topology, source, node, message }: Omit<RecentEvent, 'at'>): string {
   const about = [topology, source, node].filter((part) => part !== undefined).join(' ')
   return `${type}  ${about === '' ? '' : `${about}: `}${message}`
 }
@@ -176,4 +179,33 @@ function describeDialError({ lastError, until, silentSince }: PeerReport, now: n
   const { at, attempt, message } = lastError
   const dials = attempt === 1 ? 'a dial' : `${attempt} dials`
   return `${dials} failed, the last ${describeDuration(now - at)} ago${next && `, ${next}`}: ${message}`
+}
+
+/** Prints each event of the running agent from now on, one per line, until Ctrl-C or until the agent stops. */
+export async function events(options: CommonOptions): Promise<number> {
+  const config = await loadControlConfig(options)
+  const response = await requestReport('/v1/events', { config, file: options.config })
+  for await (const line of linesOf(response)) {
+    if (options.json) writeStdout(`${printableJson(line)}\n`)
+    else printLines([describeLine(JSON.parse(line) as RecentEvent)])
+  }
+  return 0
+}
+
+async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
+  let rest = ''
+  try {
+    for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
+      const lines = `${rest}${chunk}`.split('\n')
+      rest = lines.pop() ?? ''
+      yield* lines
+    }
+  } catch (error) {
+    // An agent that stops closes its connections. That ends the stream, and is not an error.
+    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error
+  }
+}
+
+function describeLine(event: RecentEvent): string {
+  return `${new Date(event.at).toISOString()}  ${describeEvent(event)}`
 }

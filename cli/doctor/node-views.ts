@@ -9,9 +9,8 @@ import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { ALL_LINKS, type LinkType, readHiddenFlag, readLinks } from '../../agent/distributions/erlang/link-types.ts'
 import { type BootView, viewBoot } from './boot.ts'
-import { forEachNode } from './concurrency.ts'
+import { forEachNode, dialForCheck, STEP_MS } from './node.ts'
 import { findRings } from './hash-rings.ts'
-import { dialForCheck, STEP_MS } from './node.ts'
 
 /** What a listed node says about itself, or why it could not be asked. */
 export type NodeView =

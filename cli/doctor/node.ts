@@ -33,6 +33,10 @@ export interface LocalNodeChecks {
 
 /** The timeout for each step of a dial, in ms. A node on the same network responds immediately, and a person is waiting. */
 export const STEP_MS = 3_000
+// As many as an agent dials at once.
+const CONCURRENCY = 64
+// About 1,000 dead nodes take this long, and nobody wants to wait longer.
+const DEADLINE_MS = 60_000
 
 /**
  * Returns the names that the checks use on other nodes. They differ from the agent's, or they would replace its connection. They never
@@ -56,6 +60,23 @@ export async function dialForCheck(
       if (!isRefusalOfName(error)) throw error
       return createIdentity(agentNames).dial(node, { ...options, replaces: false })
     })
+}
+
+/** Runs `work` for each item, 64 at a time. After a minute, the remaining items get the result of `late` instead. Keeps the order. */
+export async function forEachNode<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+  late: (item: Item) => Result,
+): Promise<Result[]> {
+  const endsAt = Date.now() + DEADLINE_MS
+  const results: Result[] = []
+  const queue = items.entries()
+  async function take(): Promise<void> {
+    // The workers share one iterator, so each takes the next item.
+    for (const [index, item] of queue) results[index] = Date.now() > endsAt ? late(item) : await work(item)
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY }, take))
+  return results
 }
 
 /** Checks whether the local node runs and lets an agent connect. Asks it for its connections. */

@@ -6,9 +6,8 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, nameKindMismatch } from '../../agent/distributions/erlang/diagnosis.ts'
 import { isMember } from '../../agent/state/members.ts'
-import { forEachNode } from './concurrency.ts'
+import { forEachNode, doctorIdentity, STEP_MS } from './node.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
-import { doctorIdentity, STEP_MS } from './node.ts'
 
 /**
  * Checks each peer that an agent would dial, and closes each connection right away. Connected peers are not dialled. `links` are the

@@ -1,12 +1,11 @@
 // `rollcall init fly`: a separate Fly app that runs the controller, and the commands that give both apps the running cluster's cookie.
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { requiredBasename, patternNotes } from './basename.ts'
+import { requiredBasename, patternNotes, bootNotes, cookieNotes, namingNotes } from './node-notes.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'
 import { translate, withoutVariables } from './strategies/translate.ts'
 import { isOwnAddress, type ReleaseSettings, readRelease } from './project/release.ts'
-import { bootNotes, cookieNotes, namingNotes } from './node-notes.ts'
 import { configText } from './config-text.ts'
 import { dnsLabel, findExistingName, keptNameNote } from './deployment-name.ts'
 import { type ControllerContext, dockerfileFor, type ProjectInitOutput, DIRECTORY, withArchive } from './output.ts'

@@ -1,10 +1,15 @@
 // The notes on what the nodes themselves need: a name, the cookie, and the call at boot. Each is in the form that the project's release reads.
+// If their names vary, the source needs a pattern for them.
 import type { NodeName } from '../../core/model/node-name.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
 import type { ReleaseSettings } from './project/release.ts'
+import type { Clustering } from './project/clustering.ts'
+import { isForProduction } from './strategies/choose.ts'
+import { strategyNamed } from './strategies/table.ts'
 
 const VM_ARGS = { mix: 'rel/vm.args.eex', relx: "the release's vm.args or vm.args.src" }
+const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID|RANDOM|UUID/i
 const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`)
 
 /** Says how the nodes call these controllers at boot. */
@@ -63,4 +68,24 @@ export function cookieNotes({ startedBy, cookieFiles, readsCookie }: ReleaseSett
 function exportFlags(flags: readonly string[]): string {
   // Under `set -u`, a plain $ERL_FLAGS would end the script.
   return `export ERL_FLAGS="\${ERL_FLAGS:-} ${flags.join(' ').replaceAll('"', '\\"')}"`
+}
+
+/**
+ * The `basename` pattern, if one is needed, for a source that lists the addresses of one app. Without it, each basename forms its own cluster. That
+ * would split nodes with per-instance basenames, and builds that an announcing strategy keeps together. `nodes` are the values of RELEASE_NODE.
+ */
+export function requiredBasename(
+  nodes: readonly (string | undefined)[],
+  clusterings: readonly Clustering[],
+): '*' | undefined {
+  const basenames = nodes.map((node) => node?.replace(/@[^@]*$/, '') ?? '')
+  const isAnnounced = clusterings.some((each) => isForProduction(each) && strategyNamed(each.strategy)?.isAnnounced)
+  return basenames.some((each) => PER_INSTANCE.test(each) || (isAnnounced && each.includes('$'))) ? '*' : undefined
+}
+
+/** Says why a source has the pattern of {@link requiredBasename}. */
+export function patternNotes(basename: unknown): string[] {
+  return basename === '*'
+    ? ['The basenames of the nodes vary, so basename "*" makes one cluster of all nodes at the listed addresses.']
+    : []
 }

@@ -2,7 +2,6 @@
 import { isPlaceholder } from '../../core/config/text/placeholders.ts'
 import { type ComposeFile, findComposeFiles } from './project/compose-file.ts'
 import { type FlyApp, readFlyApp } from './project/fly-app.ts'
-import { findOtherPlatforms, type OtherPlatform } from './project/other-platforms.ts'
 import { type BeamProject, readProject } from './project/project.ts'
 import { openProject, type ProjectFiles } from './project/project-files.ts'
 import { readRelease } from './project/release.ts'
@@ -43,6 +42,22 @@ interface PlatformFiles {
   readonly others: readonly OtherPlatform[]
 }
 
+/** A platform for which `init` writes no deployment, and the file that shows it. */
+interface OtherPlatform {
+  readonly name: string
+  readonly file: string
+}
+
+const SIGNS: readonly (readonly [name: string, directory: string, file: RegExp])[] = [
+  ['Render', '', /^render\.ya?ml$/],
+  ['Railway', '', /^railway\.(toml|json)$/],
+  ['Railway', '.railway/', /^railway\./],
+  ['Docker Swarm', '', /^(docker-)?stack([.-]\w+)?\.ya?ml$/],
+  ['Kamal', 'config/', /^deploy(\.\w+)?\.yml$/],
+  ['Gigalixir or Heroku', '', /^elixir_buildpack\.config$/],
+  ['Nomad', '', /\.nomad(\.hcl)?$/],
+]
+
 const UNKNOWN_LANGUAGE =
   'init found no mix.exs, gleam.toml or rebar.config here, so it does not know the language, or how the nodes start.'
 
@@ -80,6 +95,13 @@ async function filesForPlatform(asked: InitPlatform | undefined, context: Projec
   }
   const first = await generate(platform, found, context)
   return { ...first, notes: [...first.notes, ...platformNotes(platform, found)] }
+}
+
+function findOtherPlatforms(files: ProjectFiles): OtherPlatform[] {
+  return SIGNS.flatMap(([name, directory, sign]) => {
+    const file = files.names(directory).find((each) => sign.test(each))
+    return file === undefined ? [] : { name, file: directory + file }
+  })
 }
 
 /**

@@ -1,4 +1,8 @@
 import { printable, printableJson } from '../../core/common/excerpt.ts'
+import { RollcallError } from '../../core/common/error.ts'
+
+// The user can correct these errors in the command line or in the config. They exit with 2, all others with 1.
+const USAGE_ERRORS = new Set(['config', 'usage', 'auth_not_configured'])
 
 let reservedWrite: typeof process.stdout.write | undefined
 
@@ -24,4 +28,18 @@ export function printLines(lines: readonly string[], stream?: NodeJS.WriteStream
 /** Prints one JSON document for a program. */
 export function printJson(document: object): void {
   writeStdout(`${printableJson(JSON.stringify(document, undefined, 2))}\n`)
+}
+
+/** Prints an error on stderr and returns the exit code. With `debug`, it prints the stack trace of an unexpected error. */
+export function printError(error: unknown, { debug = false }: { debug?: boolean | undefined }): number {
+  if (error instanceof RollcallError) {
+    printLines([error.message], process.stderr)
+    return USAGE_ERRORS.has(error.code) ? 2 : 1
+  }
+  const { message, stack } = error instanceof Error ? error : new Error(String(error))
+  const text = debug
+    ? String(stack)
+    : `Internal error: ${message}. Please report this bug, with the stack trace from --debug.`
+  printLines(text.split('\n'), process.stderr)
+  return 1
 }

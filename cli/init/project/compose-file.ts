@@ -1,9 +1,8 @@
 // Finds the project's Compose files, and the services in them that run the app.
 import { delimiter, posix } from 'node:path'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
-import { readEach } from './mentions.ts'
+import { readEach, isGenerated, type ProjectFile, type ProjectFiles } from './project-files.ts'
 import type { BeamProject } from './project.ts'
-import { isGenerated, type ProjectFile, type ProjectFiles } from './project-files.ts'
 import { type ReleaseSettings, readRelease } from './release.ts'
 import { containerSettings, plainSettings, type Variables } from './settings.ts'
 import { isImageOf, RELEASE_VARIABLE } from './workload.ts'

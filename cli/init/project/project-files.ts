@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { decodeText } from '../../../runtime/decode.ts'
+import { yieldToLoop } from '../../../runtime/clock.ts'
 
 /** Where a search stops. */
 export interface SearchLimits {
@@ -36,6 +37,10 @@ export interface ProjectFiles {
 const MAX_BYTES = 1024 * 1024
 // A project need not have every usual directory.
 const ABSENT = new Set(['ENOENT', 'ENOTDIR'])
+// Each mention of a strategy or a library costs some searches of its file. The limit, which applies to each kind, keeps a file's time linear in its
+// size. A real file has a handful.
+const MAX_MENTIONS = 100
+const TOO_MANY = new RangeError(`it mentions clustering more than ${MAX_MENTIONS} times`)
 
 /** Whether a file is in a directory that `init` wrote, also if that was renamed to `rollcall.old` or the like. */
 export function isGenerated(file: string): boolean {
@@ -108,4 +113,30 @@ function realPathOf(path: string): string {
 
 function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException).code ?? 'unknown error'
+}
+
+/** Returns the mentions of one file. If there are too many, {@link readEach} skips the file. */
+export function limited<Mention>(mentions: Iterable<Mention>): Mention[] {
+  const all = [...mentions]
+  if (all.length > MAX_MENTIONS) throw TOO_MANY
+  return all
+}
+
+/** Reads each file, and joins the results. Ctrl-C takes effect between two files. */
+export async function readEach<File extends { readonly file: string }, Found>(
+  files: ProjectFiles,
+  all: readonly File[],
+  read: (file: File) => Found | readonly Found[],
+): Promise<Found[]> {
+  const results: (Found | readonly Found[])[] = []
+  for (const each of all) {
+    try {
+      results.push(read(each))
+    } catch (error) {
+      if (error !== TOO_MANY) throw error
+      files.skip(each.file, TOO_MANY.message)
+    }
+    await yieldToLoop()
+  }
+  return results.flatMap((result) => result)
 }

@@ -2,12 +2,9 @@
 // to report: whatever is seen and not understood stays in the result as undefined, and `init` tells the user about it.
 import { listNames } from '../../../core/common/excerpt.ts'
 import { type Application, readApplication, rootsOf } from './application.ts'
-import type { Clustering } from './clustering.ts'
-import { dnsClusterQueries, dnsClusterUses } from './dns-cluster.ts'
+import { type Clustering, type LibraryOf, libclusterIn, dnsClusterQueries, dnsClusterUses } from './clustering.ts'
 import { elixirCode } from './elixir-code.ts'
-import { type LibraryOf, libclusterIn } from './libcluster.ts'
-import { limited, readEach } from './mentions.ts'
-import type { ProjectFile, ProjectFiles } from './project-files.ts'
+import { limited, readEach, type ProjectFile, type ProjectFiles } from './project-files.ts'
 import { findDockerfiles, plainSettings } from './settings.ts'
 
 /** What the code in a directory says about its nodes. */

@@ -2,9 +2,8 @@
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
 import type { Application } from './application.ts'
 import { createKustomizer, isKustomization, type Kustomized } from './kustomize.ts'
-import { readEach } from './mentions.ts'
+import { readEach, isGenerated, type ProjectFiles } from './project-files.ts'
 import { type PodEnvironment, readEnvironment, variableSourcesIn } from './pod-environment.ts'
-import { isGenerated, type ProjectFiles } from './project-files.ts'
 import { at, listAt, templatedDocumentsIn, type YamlDocument } from './yaml.ts'
 
 /** What a manifest says about the pods of a workload. A value is undefined where the manifest has a template or a variable. */
