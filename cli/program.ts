@@ -1,5 +1,5 @@
-// Declares every command and flag, and the text of `--help`. Each command is a function in its own module that returns the exit code. The simple ones
-// are in commands/; init/, doctor/ and config/ have their own directories. docs/reference/cli.md documents them all.
+// Declares every command and flag, and the text of `--help`. Each command is a function that returns the exit code. The simple ones are in
+// commands/; init/, doctor/ and config/ have their own directories. docs/reference/cli.md documents them all.
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { readList } from '../core/model/parse-name.ts'
 import { printError, writeStdout } from './shared/print.ts'
@@ -35,13 +35,34 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 const PLATFORMS = ['kubernetes', 'fly', 'compose', 'local', 'worker', 'lambda'] as const
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 
+/** Loads the code of each command when it runs: `agent` runs for weeks and should not keep the other commands in memory. */
+const LOADERS = {
+  init: async () => (await import('./init/init.ts')).init,
+  agent: async () => (await import('./commands/agent.ts')).agent,
+  once: async () => (await import('./commands/once.ts')).once,
+  look: async () => (await import('./commands/lookup.ts')).look,
+  plan: async () => (await import('./commands/plan.ts')).plan,
+  doctor: async () => (await import('./doctor/doctor.ts')).doctor,
+  status: async () => (await import('./commands/status.ts')).status,
+  events: async () => (await import('./commands/status.ts')).events,
+  leave: async () => (await import('./commands/leave.ts')).leave,
+  discover: async () => (await import('./commands/control.ts')).discover,
+  pause: async () => (await import('./commands/control.ts')).pause,
+  resume: async () => (await import('./commands/control.ts')).resume,
+  serve: async () => (await import('./commands/serve.ts')).serve,
+  config: async () => (await import('./config/config.ts')).config,
+  schema: async () => (await import('./config/schema.ts')).schema,
+  token: async () => (await import('./commands/token.ts')).token,
+  completion: async () => (await import('./commands/completion.ts')).completion,
+}
+
+/** Runs a command with its options and its argument, if any. Returns the exit code. */
+type Run = (options: object, argument: string | undefined, program: Command) => Promise<number>
+
 /** Normalizes a comma-separated list, which may have spaces after the commas. */
 function list(text: string): string {
   return readList(text).join()
 }
-
-/** Runs a command with its options and its topology, if any. Returns the exit code. */
-type Run<Options> = (options: Options, topology?: string) => Promise<number>
 
 /** Runs the command in `args` as the work of this process, which then ends. */
 export function start(args: readonly string[]): Promise<void> {
@@ -82,52 +103,30 @@ function createProgram(exit: (code: number) => void): Command {
     .showHelpAfterError('(rollcall --help lists the commands and their options)')
     .exitOverride()
 
-  /** Adds a command. Its code is loaded when it runs: `agent` runs for weeks and should not keep the other commands in memory. */
-  function command<Options>(usage: string, description: string, load: () => Promise<Run<Options>>): Command {
-    return program
-      .command(usage)
-      .description(description)
-      .action(async (...args: unknown[]) => {
-        const self = args.at(-1) as Command
-        const run = await load()
-        if (program.getOptionValueSource('config') === 'default') program.setOptionValue('config', findConfig())
-        exit(await run(self.optsWithGlobals() as Options, self.args[0]))
-      })
+  function command(name: keyof typeof LOADERS, description: string): Command {
+    const added = program.command(name).description(description)
+    return added.action(async () => {
+      const run = (await LOADERS[name]()) as Run
+      if (program.getOptionValueSource('config') === 'default') program.setOptionValue('config', findConfig())
+      exit(await run(added.optsWithGlobals(), added.args[0], program))
+    })
   }
   const json = ['--json', 'print the result as JSON'] as const
   const state = ['--state <file>', 'the file that keeps the state between runs'] as const
 
-  command(
-    'init',
-    'write a config for the project in this directory, and print the next steps',
-    async () => (await import('./init/init.ts')).init,
-  )
+  command('init', 'write a config for the project in this directory, and print the next steps')
     .addArgument(
       new Argument('[place]', 'where the nodes or the discovery function run (default: detected)').choices(PLATFORMS),
     )
     .option('--app <name>', 'the name of the app, from which the generated names are made (default: detected)')
-  command(
-    'agent',
-    'keep the nodes connected, as a controller or as a sidecar, until SIGTERM',
-    async () => (await import('./commands/agent.ts')).agent,
-  )
-  command(
-    'once',
-    'run one round: query the sources, then connect and disconnect nodes',
-    async () => (await import('./commands/once.ts')).once,
-  ).option(...state)
-  command(
-    'look [topology]',
-    'query each source once, and print the nodes that it lists',
-    async () => (await import('./commands/lookup.ts')).look,
-  )
+  command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
+  command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)
+  command('look', 'query each source once, and print the nodes that it lists')
+    .argument('[topology]')
     .option('--for <duration>', 'how long to listen to a passive source, such as gossip', '6s')
     .option(...json)
-  command(
-    'plan [topology]',
-    'dry run: print what a round would do, and why',
-    async () => (await import('./commands/plan.ts')).plan,
-  )
+  command('plan', 'dry run: print what a round would do, and why')
+    .argument('[topology]')
     .option(
       '--connected <nodes>',
       'assume these nodes are connected, comma-separated (default: ask the agent or the nodes)',
@@ -135,57 +134,27 @@ function createProgram(exit: (code: number) => void): Command {
     )
     .option(...state)
     .option(...json)
-  command(
-    'doctor',
-    'check the config, the agent, the sources and the nodes; changes nothing',
-    async () => (await import('./doctor/doctor.ts')).doctor,
-  ).option(...json)
-  command(
-    'status',
-    'print the nodes, sources and recent events of the running agent',
-    async () => (await import('./commands/status.ts')).status,
-  )
+  command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing').option(...json)
+  command('status', 'print the nodes, sources and recent events of the running agent')
     .option('--mesh', 'print the missing connections between all nodes')
     .option(...json)
-  command(
-    'events',
-    'stream the events of the running agent until Ctrl-C',
-    async () => (await import('./commands/status.ts')).events,
-  ).option('--json', 'print each event as one line of JSON')
-  command(
-    'leave',
-    'disconnect this node gracefully before it stops',
-    async () => (await import('./commands/leave.ts')).leave,
+  command('events', 'stream the events of the running agent until Ctrl-C').option(
+    '--json',
+    'print each event as one line of JSON',
   )
-  command(
-    'discover',
-    'make the running agent query its sources and connect all nodes now',
-    async () => (await import('./commands/control.ts')).discover,
-  ).option(...json)
-  command(
-    'pause',
-    'stop the running agent from connecting or disconnecting nodes',
-    async () => (await import('./commands/control.ts')).pause,
-  )
-  command('resume', 'resume a paused agent', async () => (await import('./commands/control.ts')).resume)
-  command(
-    'serve',
-    'run the discovery function, which serves the node list over HTTP',
-    async () => (await import('./commands/serve.ts')).serve,
-  )
+  command('leave', 'disconnect this node gracefully before it stops')
+  command('discover', 'make the running agent query its sources and connect all nodes now').option(...json)
+  command('pause', 'stop the running agent from connecting or disconnecting nodes')
+  command('resume', 'resume a paused agent')
+  command('serve', 'run the discovery function, which serves the node list over HTTP')
     .option('--port <port>', 'the port to listen on', '8787')
     .option('--host <address>', 'the address to listen on', '127.0.0.1')
-  command(
-    'config',
-    'print the resolved config, with defaults and without secrets',
-    async () => (await import('./config/config.ts')).config,
-  ).option('--json', 'print the value of ROLLCALL_CONFIG for a discovery function')
-  command('schema', 'print the JSON Schema of the config', async () => (await import('./config/schema.ts')).schema)
-  command(
-    'token',
-    'generate a token for the discovery function, and print its auth entry',
-    async () => (await import('./commands/token.ts')).token,
+  command('config', 'print the resolved config, with defaults and without secrets').option(
+    '--json',
+    'print the value of ROLLCALL_CONFIG for a discovery function',
   )
+  command('schema', 'print the JSON Schema of the config')
+  command('token', 'generate a token for the discovery function, and print its auth entry')
     .option('--name <name>', 'the name of the token', 'agents')
     .option('--topology <names>', 'the topologies that it can access, comma-separated (default: all)', (text) =>
       list(text) === '*' ? undefined : list(text),
@@ -193,9 +162,6 @@ function createProgram(exit: (code: number) => void): Command {
     .option('--verbs <verbs>', 'its scopes, comma-separated: read, plan, register (default: read,plan)', list)
     .option('--nodes <pattern>', 'the node names that it can register, such as app@* (default: all)')
     .option(...json)
-  command('completion', 'print a shell completion script', async () => {
-    const { completion } = await import('./commands/completion.ts')
-    return (_options, shell) => completion(program, shell as (typeof SHELLS)[number])
-  }).addArgument(new Argument('<shell>').choices(SHELLS))
+  command('completion', 'print a shell completion script').addArgument(new Argument('<shell>').choices(SHELLS))
   return program
 }

@@ -14,7 +14,7 @@ interface CompletedCommand {
 }
 
 /** Prints a script that completes the commands and the options of `program` in a shell. */
-export async function completion(program: Command, shell: keyof typeof SCRIPTS): Promise<number> {
+export async function completion(_options: object, shell: keyof typeof SCRIPTS, program: Command): Promise<number> {
   const shared = program.options.filter(({ long }) => long !== '--version')
   const commands = program.commands.map((command) => ({
     name: command.name(),
