@@ -1,6 +1,6 @@
 // Without a running agent, `rollcall plan` asks the nodes themselves, over short-lived hidden connections.
 import type { BeamConfig, Config } from '../../core/config/config.ts'
-import type { Plan, PlanTopology } from '../../core/plan/types.ts'
+import type { PlanTopology } from '../../core/plan/types.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -10,7 +10,7 @@ import type { FailedDial } from '../../agent/state/facts.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { addressesIn, membersOf } from '../../agent/state/members.ts'
-import { forEachNode, queryLinks } from '../doctor/node.ts'
+import { forEachNode, queryLinks, type DialTarget } from '../doctor/node.ts'
 import { viewNodes } from '../doctor/node-views.ts'
 import { probePeer } from '../doctor/peers.ts'
 import { planFromScratch } from '../doctor/sources.ts'
@@ -31,7 +31,6 @@ export interface KnownLinks {
 }
 
 type NodeConfig = Config & { readonly node: NodeName }
-type DialTarget = Pick<Plan['connect'][number], 'node' | 'address'>
 
 // These errors do not mean that a real dial would fail: the node is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
 const INCONCLUSIVE: ReadonlySet<string> = new Set(['rpc_failed', 'name_in_use', 'timeout'])

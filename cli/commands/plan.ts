@@ -11,7 +11,7 @@ import { configuredGroups } from '../../agent/state/groups.ts'
 import { roleOf } from '../../agent/state/role.ts'
 import { snapshotOf } from '../../agent/state/snapshot.ts'
 import { ageState, readState, withoutDials, writeState } from '../../agent/loop/state-file.ts'
-import { queryTopologies, LISTEN_MS } from '../shared/query-sources.ts'
+import { queryTopologies } from '../shared/query-sources.ts'
 import { describePlan } from './describe-plan.ts'
 import { queryNodes, type KnownLinks } from './known-links.ts'
 import { queryAgent, withAgentSteps } from './running-plan.ts'
@@ -37,7 +37,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
     throw new RollcallError('usage', `Cannot use --state with only the topology ${topology}. ${reason}`)
   }
   const ownState = options.state === undefined ? undefined : await readState(options.state, log)
-  const topologies = await queryTopologies(selected, { config, hasCookie: true, log, listenMs: LISTEN_MS })
+  const topologies = await queryTopologies(selected, { config, log })
   const agent = assumed === undefined ? await queryAgent({ config, file: options.config }) : undefined
   // With --connected or --state, the user says where the plan starts.
   const usesHistory = assumed === undefined && options.state === undefined

@@ -3,7 +3,7 @@ import { constants, existsSync } from 'node:fs'
 import { access, lstat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isController } from '../../core/config/config.ts'
-import { AnyCodeError, type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
@@ -16,7 +16,7 @@ import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { describeRemoval } from '../../agent/status/plan-reasons.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isStaleSocket } from '../shared/running-agent.ts'
-import { attempt, type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { attempt, type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
 
 // A clock is corrected by less than this in normal operation.
 const CLOCK_TOLERANCE_MS = 5_000
@@ -44,9 +44,7 @@ export async function checkAgent(
     ...missing.map((cause) =>
       failed(new RollcallError('not_ready', `${roleOf(running.controller).words.notReady}: ${cause}`)),
     ),
-    ...(health.status !== 'true' && missing.length === 0
-      ? [failed(new AnyCodeError(health.code, health.message))]
-      : []),
+    ...(health.status !== 'true' && missing.length === 0 ? [failedWith(health)] : []),
     ...describeCluster(running),
     ...(paused ? [warned('The agent is paused, so no connections change. Run rollcall resume.', 'paused')] : []),
     ...stateFile,
@@ -83,8 +81,7 @@ async function checkSocket(path: string, cause: unknown, isController: boolean):
     throw new RollcallError('control_failed', message)
   }
   if (found !== undefined) {
-    const { code, message } = failed(cause)
-    if (!isStaleSocket(cause)) return { status: 'error', message, ...(code !== undefined && { code }) }
+    if (!isStaleSocket(cause)) return failed(cause)
     return warned(
       `The agent has died and left a stale socket at ${path}. Start rollcall agent, which replaces it.`,
       'agent_dead',

@@ -1,6 +1,6 @@
 // The result of a doctor check, and the context that the checks share.
 import type { Config } from '../../core/config/config.ts'
-import { describeError } from '../../core/common/error.ts'
+import { AnyCodeError, describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
@@ -39,6 +39,11 @@ export function warned(message: string, code?: string): CheckResult {
 export function failed(error: unknown, about?: string): CheckResult {
   const { code, message } = describeError(error)
   return { status: 'error', code, message: `${about === undefined ? '' : `${about}: `}${message}` }
+}
+
+/** Makes the result for an error that arrived as data, from the agent or a source. */
+export function failedWith({ code, message }: ErrorInfo, about?: string): CheckResult {
+  return failed(new AnyCodeError(code, message), about)
 }
 
 /** Runs a check. An error that it throws is its result. */

@@ -2,15 +2,8 @@
 // then for a sidecar the local node, sources and peers, or for a controller the sources and every listed node. Nodes are probed over short-lived hidden
 // connections (node.ts). docs/guides/troubleshooting.md lists the results, and tests reproduce each of them.
 import { styleText } from 'node:util'
-import { type BeamConfig, type Config, isController } from '../../core/config/config.ts'
+import { type Config, isController, controllerOf } from '../../core/config/config.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { checkAgent } from './agent.ts'
-import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
-import { checkListedNodes } from './listed-nodes.ts'
-import { checkNode } from './node.ts'
-import { checkPeers } from './peers.ts'
-import { describeSources, querySourcesForCheck, planFromScratch } from './sources.ts'
-import { describeStart, type StartHelp } from './start-help.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
@@ -18,6 +11,13 @@ import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { readStatus } from '../shared/running-agent.ts'
+import { checkAgent } from './agent.ts'
+import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { checkListedNodes } from './listed-nodes.ts'
+import { checkNode } from './node.ts'
+import { checkPeers } from './peers.ts'
+import { describeSources, querySourcesForCheck, planFromScratch } from './sources.ts'
+import { describeStart, type StartHelp } from './start-help.ts'
 
 /** The results of one group of checks. */
 interface CheckGroup {
@@ -69,45 +69,31 @@ export async function* runChecks(
   const context: CheckContext = { ...location, env: process.env, log, running }
   yield { group: 'agent', results: await checkAgent(context, { control: findControl(config, options.config), cause }) }
 
-  const { distribution } = config
-  if (distribution !== undefined && 'beam' in distribution && distribution.beam.mode === 'controller') {
-    yield* runControllerChecks({ ...context, beam: distribution.beam }, onProgress)
-    return
-  }
-  onProgress('querying the node and the sources, for at most 30 s')
-  const [lookup, { results, links }] = await Promise.all([querySourcesForCheck(context), checkNode(context)])
-  yield { group: 'node', results }
+  // A controller has no local node, so every listed node is checked instead.
+  const beam = controllerOf(config)
+  onProgress(`querying ${beam === undefined ? 'the node and ' : ''}the sources, for at most 30 s`)
+  const [lookup, local] = await Promise.all([
+    querySourcesForCheck(context),
+    beam === undefined ? checkNode(context) : undefined,
+  ])
+  if (local !== undefined) yield { group: 'node', results: local.results }
 
   if ('results' in lookup) {
     yield { group: 'sources', results: lookup.results }
     return
   }
   const { topologies } = lookup
-  const decided = planFromScratch(topologies, { config, links: links ?? [] })
+  const decided = planFromScratch(topologies, { config, links: local?.links ?? [] })
   yield { group: 'sources', results: describeSources(topologies, decided) }
 
-  onProgress(`dialling ${decided.connect.length} nodes, for at most a minute`)
-  yield { group: 'peers', results: await checkPeers(decided, { ...context, links }) }
-}
-
-/** The checks for a controller. It has no local node, so every listed node is checked instead. */
-async function* runControllerChecks(
-  context: CheckContext & { readonly beam: BeamConfig },
-  onProgress: (what: string) => void,
-): AsyncGenerator<CheckGroup> {
-  onProgress('querying the sources, for at most 30 s')
-  const lookup = await querySourcesForCheck(context)
-  if ('results' in lookup) {
-    yield { group: 'sources', results: lookup.results }
-    return
+  const { connect } = decided
+  onProgress(`${beam === undefined ? 'dialling' : 'querying'} ${connect.length} nodes, for at most a minute`)
+  if (beam === undefined) {
+    yield { group: 'peers', results: await checkPeers(decided, { ...context, links: local?.links }) }
+  } else {
+    const unnamed = unnamedIn(Object.values(topologies).flatMap(({ observations }) => observations))
+    yield { group: 'nodes', ...(await checkListedNodes({ connect, unnamed }, { ...context, beam })) }
   }
-  const { topologies } = lookup
-  const decided = planFromScratch(topologies, { config: context.config, links: [] })
-  yield { group: 'sources', results: describeSources(topologies, decided) }
-
-  const unnamed = unnamedIn(Object.values(topologies).flatMap(({ observations }) => observations))
-  onProgress(`querying ${decided.connect.length} nodes, for at most a minute`)
-  yield { group: 'nodes', ...(await checkListedNodes({ connect: decided.connect, unnamed }, context)) }
 }
 
 function describeConfig(config: Config & { node: NodeName }, file: string): CheckResult[] {
@@ -127,13 +113,10 @@ function describeConfig(config: Config & { node: NodeName }, file: string): Chec
 
 function printGroup({ group, results, start }: CheckGroup): void {
   showProgress('')
-  const lines = results.map(({ status, message }) => {
-    const [sign, colour] = SIGNS[status]
-    return { sign: styleText(colour, sign, { stream: process.stdout }), message }
-  })
   process.stdout.write(`${group}\n`)
-  for (const { sign, message } of lines) {
-    process.stdout.write(`  ${sign} `)
+  for (const { status, message } of results) {
+    const [sign, colour] = SIGNS[status]
+    process.stdout.write(`  ${styleText(colour, sign, { stream: process.stdout })} `)
     printLines([message])
   }
   process.stdout.write('\n')

@@ -1,7 +1,7 @@
 // The `nodes` checks of doctor, for a controller: whether each listed node can be reached, and whether the nodes are connected to each other.
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
@@ -13,18 +13,12 @@ import { peersAt } from '../../agent/state/peers.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import { checkBoot } from './boot.ts'
-import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
 import { describeClocks } from './clock.ts'
 import { checkRings } from './hash-rings.ts'
 import { type NodeView, viewNodes } from './node-views.ts'
 import { startHelpFor, type StartHelp } from './start-help.ts'
-
-/** The state of the nodes that a controller connects to each other. */
-export interface ListedNodes {
-  readonly results: readonly CheckResult[]
-  /** Set if a node has to be started differently. */
-  readonly start: StartHelp | undefined
-}
+import { describeReachable } from './node.ts'
 
 // A node that runs without a name looks like one that does not run.
 const UNNAMED = new Set(['epmd_unreachable', 'not_registered'])
@@ -34,11 +28,14 @@ const UNNAMED_ADVICE = 'It may also be running without a name, as with RELEASE_D
 const HANGING = new Set(['handshake_timeout', 'rpc_timeout'])
 const SLOW = new Set(['port_unreachable', ...HANGING])
 
-/** Checks each node that a controller connects: its epmd, its port, its cookie, and whether it is connected. */
+/**
+ * Checks each node that a controller connects: its epmd, its port, its cookie, and whether it is connected. `start` is set if a node has to be
+ * started differently.
+ */
 export async function checkListedNodes(
   { connect, unnamed }: { connect: Plan['connect']; unnamed: readonly UnnamedAddress[] },
   { config, env, running, beam }: CheckContext & { readonly beam: BeamConfig },
-): Promise<ListedNodes> {
+): Promise<{ results: readonly CheckResult[]; start: StartHelp | undefined }> {
   // The running agent may know a node that this lookup could not name, such as one with the previous cookie. It is checked by that name.
   const knownAt = ({ host }: UnnamedAddress) =>
     peersAt(host, running?.peers ?? []).filter(({ node }) => !connect.some((each) => each.node === node))
@@ -66,7 +63,7 @@ export async function checkListedNodes(
       unready.push(node)
       return failed(new RollcallError('name_kind_mismatch', minority.message), node)
     }
-    const accepts = `${node} is reachable and accepts the cookie${beam.tls === undefined ? '' : ', over TLS'}`
+    const accepts = describeReachable(node, beam)
     if ('error' in view) {
       const { code, message } = describeError(view.error)
       // It accepted the cookie, but does not implement Erlang's functions.
@@ -83,8 +80,7 @@ export async function checkListedNodes(
         'not_connected',
       )
     }
-    const { code, message } = lastError
-    return failed(new AnyCodeError(code, message), `${node} is reachable, but not connected`)
+    return failedWith(lastError, `${node} is reachable, but not connected`)
   }
 
   const sorted = [...views].toSorted(([one], [other]) => (one < other ? -1 : 1))
@@ -127,7 +123,7 @@ export async function checkListedNodes(
 }
 
 function describeUnreachable(name: string, { code, message }: ErrorInfo): CheckResult {
-  return failed(new AnyCodeError(code, UNNAMED.has(code) ? joinMessages([message, UNNAMED_ADVICE]) : message), name)
+  return failedWith({ code, message: UNNAMED.has(code) ? joinMessages([message, UNNAMED_ADVICE]) : message }, name)
 }
 
 /** Whether most names are long, and the nodes with the other kind of name. They cannot connect to the others. */

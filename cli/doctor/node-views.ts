@@ -1,6 +1,5 @@
 // Collects what each node reports about itself, over one short-lived hidden connection per node. `doctor`, `plan` and `init` use it.
 import type { BeamConfig } from '../../core/config/config.ts'
-import type { Plan } from '../../core/plan/types.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { atom, textOf } from '../../beam/etf/term.ts'
@@ -9,7 +8,7 @@ import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { ALL_LINKS, type LinkType, readHiddenFlag, readLinks } from '../../agent/distributions/erlang/link-types.ts'
 import { type BootView, viewBoot } from './boot.ts'
-import { forEachNode, dialForCheck, STEP_MS } from './node.ts'
+import { forEachNode, dialForCheck, STEP_MS, type DialTarget } from './node.ts'
 import { findRings } from './hash-rings.ts'
 
 /** What a listed node says about itself, or why it could not be asked. */
@@ -31,7 +30,7 @@ export type NodeView =
   | { readonly error: unknown }
 
 /** How to reach the nodes of a controller. */
-export interface ViewOptions {
+interface ViewOptions {
   readonly beam: BeamConfig
   /** The name of the controller. The check connects under a name derived from it. */
   readonly self: NodeName
@@ -44,14 +43,14 @@ export interface ViewOptions {
 
 /** Asks each of these nodes for its connections. Closes the hidden connection right away, and opens no other. */
 export async function viewNodes(
-  nodes: readonly Pick<Plan['connect'][number], 'node' | 'address'>[],
+  nodes: readonly DialTarget[],
   { beam, self, isDefaultName = false, env, checksBoot = false }: ViewOptions,
 ): Promise<Map<NodeName, NodeView>> {
   const { cookie, tls } = beam
   const agentNames = wireNames(self, { isDefault: isDefaultName })
   const epmd = { port: epmdOf(beam, env).port }
 
-  async function view({ node, address }: (typeof nodes)[number]): Promise<NodeView> {
+  async function view({ node, address }: DialTarget): Promise<NodeView> {
     const { host, port = beam.port } = address ?? {}
     try {
       const connection = await dialForCheck(node, {

@@ -20,16 +20,20 @@ import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { createExecDistribution } from '../../agent/distributions/exec.ts'
 import { namesOf } from '../../agent/distributions/erlang/peer-links.ts'
 import { missingDistributionError } from '../shared/load-config.ts'
+import type { Plan } from '../../core/plan/types.ts'
 import { type CheckContext, type CheckResult, failed, passed } from './check.ts'
 import { checkClocks } from './clock.ts'
 import { checkRings, findRings } from './hash-rings.ts'
 
 /** The state of the local node. */
-export interface LocalNodeChecks {
+interface LocalNodeChecks {
   readonly results: readonly CheckResult[]
   /** The nodes that it is connected to. Undefined if neither the node nor its agent responds. */
   readonly links?: readonly NodeName[]
 }
+
+/** A node to dial, with the address from its source if that has one. */
+export type DialTarget = Pick<Plan['connect'][number], 'node' | 'address'>
 
 /** The timeout for each step of a dial, in ms. A node on the same network responds immediately, and a person is waiting. */
 export const STEP_MS = 3_000
@@ -60,6 +64,11 @@ export async function dialForCheck(
       if (!isRefusalOfName(error)) throw error
       return createIdentity(agentNames).dial(node, { ...options, replaces: false })
     })
+}
+
+/** Says that a dial for a check has succeeded. */
+export function describeReachable(node: NodeName, { tls }: BeamConfig): string {
+  return `${node} is reachable and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
 }
 
 /** Runs `work` for each item, 64 at a time. After a minute, the remaining items get the result of `late` instead. Keeps the order. */
@@ -96,9 +105,7 @@ export async function checkNode(context: CheckContext): Promise<LocalNodeChecks>
   }
 }
 
-/**
- * Asks the local node for its connections, or runs the list command of an `exec` distribution. Throws if the node does not respond.
- */
+/** Asks the local node for its connections, or runs the list command of an `exec` distribution. Throws if the node does not respond. */
 export async function queryLinks(
   distribution: DistributionConfig,
   { self, env }: { self: NodeName; env: CheckContext['env'] },
@@ -135,7 +142,7 @@ function dialLocalNode(
 
 async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContext): Promise<LocalNodeChecks> {
   const { node: self } = config
-  const { port, tls, mode } = beam
+  const { port, mode } = beam
   const isMember = mode === 'member'
   if (isMember && running === undefined)
     return { results: [passed(`${self} is not running: in member mode it starts with rollcall agent`)] }
@@ -149,7 +156,7 @@ async function checkBeam(beam: BeamConfig, { config, env, running }: CheckContex
     }
     const connection = await dialLocalNode(beam, { self, env })
     try {
-      const accepted = `${self} is reachable and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
+      const accepted = describeReachable(self, beam)
       if (isMember) return { results: [...results, passed(accepted)], ...linksOf(running) }
       const reported = await inspectNode(connection, beam)
       return {

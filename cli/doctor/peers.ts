@@ -1,13 +1,13 @@
 // The `peers` checks of doctor, for a sidecar: probes each listed node that the local node is not connected to.
 import type { BeamConfig } from '../../core/config/config.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import { AnyCodeError, describeError, RollcallError, type ErrorInfo } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, nameKindMismatch } from '../../agent/distributions/erlang/diagnosis.ts'
 import { isMember } from '../../agent/state/members.ts'
-import { forEachNode, doctorIdentity, STEP_MS } from './node.ts'
-import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { forEachNode, doctorIdentity, STEP_MS, describeReachable, type DialTarget } from './node.ts'
+import { type CheckContext, type CheckResult, passed, warned, failedWith } from './check.ts'
 
 /**
  * Checks each peer that an agent would dial, and closes each connection right away. Connected peers are not dialled. `links` are the
@@ -40,11 +40,6 @@ export async function checkPeers(
   return [...connectedResults, ...results]
 }
 
-/** The result for a node whose allow list refuses the check's name. It may still allow `self`. */
-function allowListWarning(node: NodeName, self: NodeName): CheckResult {
-  return warned(`${node} has an allow list. Check that its net_kernel:allow/1 includes ${self}.`, 'not_allowed')
-}
-
 interface PeerContext extends CheckContext {
   readonly beam: BeamConfig
   /** Whether the local node could be asked for its connections. */
@@ -52,24 +47,23 @@ interface PeerContext extends CheckContext {
 }
 
 async function checkPeer(
-  peer: Plan['connect'][number],
+  peer: DialTarget,
   { config, env, running, beam, knowsLinks }: PeerContext,
 ): Promise<CheckResult> {
   const { node } = peer
-  const { tls } = beam
   const { node: self } = config
   const { state, lastError } = running?.peers.find((each) => each.node === node) ?? {}
   // The agent has asked the other side too, so it knows more than a dial from here would show.
-  if (lastError?.code === 'pair_apart') return failed(new RollcallError(lastError.code, lastError.message), node)
+  if (lastError?.code === 'pair_apart') return failedWith(lastError, node)
   const error = await probePeer(peer, { self, beam, env })
-  if (error?.code === 'not_allowed') return allowListWarning(node, self)
-  if (error !== undefined) return failed(new AnyCodeError(error.code, error.message), node)
-  const reached = `${node} is reachable and accepts the cookie${tls === undefined ? '' : ', over TLS'}`
-  if (!knowsLinks) return passed(reached)
-  if (lastError !== undefined) {
-    const { code, message } = lastError
-    return failed(new AnyCodeError(code, message), `${reached}, but ${self} cannot connect to it`)
+  if (error?.code === 'not_allowed') {
+    // The list refuses the check's name, but may still allow the local node.
+    return warned(`${node} has an allow list. Check that its net_kernel:allow/1 includes ${self}.`, 'not_allowed')
   }
+  if (error !== undefined) return failedWith(error, node)
+  const reached = describeReachable(node, beam)
+  if (!knowsLinks) return passed(reached)
+  if (lastError !== undefined) return failedWith(lastError, `${reached}, but ${self} cannot connect to it`)
   const next =
     state === 'leaving'
       ? 'One of the two is leaving or is kept out of the cluster.'
@@ -80,7 +74,7 @@ async function checkPeer(
 
 /** Dials a peer of `self` as a hidden node, and closes the connection at once. Returns why that failed, or undefined if the peer accepts it. */
 export async function probePeer(
-  { node, address }: Pick<Plan['connect'][number], 'node' | 'address'>,
+  { node, address }: DialTarget,
   { self, beam, env }: { self: NodeName; beam: BeamConfig; env: CheckContext['env'] },
 ): Promise<ErrorInfo | undefined> {
   if (isLongName(node) !== isLongName(self)) return describeError(nameKindMismatch(self, node))

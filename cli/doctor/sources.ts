@@ -1,15 +1,14 @@
 // The `sources` checks of doctor: one lookup in each source, and whether the results list this node.
 import { isController } from '../../core/config/config.ts'
 import type { Plan, PlanEvent, PlanTopology } from '../../core/plan/types.ts'
-import { AnyCodeError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { queryTopologies, LISTEN_MS } from '../shared/query-sources.ts'
-import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { queryTopologies } from '../shared/query-sources.ts'
+import { type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
 
 // These events have no advice of their own, and every finding of doctor needs a next step.
 const ADVICE: Partial<Record<PlanEvent['type'], string>> = {
@@ -22,8 +21,7 @@ export async function querySourcesForCheck({
   log,
 }: CheckContext): Promise<{ topologies: Record<string, PlanTopology> } | { results: CheckResult[] }> {
   try {
-    const options = { config, hasCookie: true, log, listenMs: LISTEN_MS }
-    return { topologies: await queryTopologies(Object.entries(config.topologies), options) }
+    return { topologies: await queryTopologies(Object.entries(config.topologies), { config, log }) }
   } catch (error) {
     return { results: [failed(error)] }
   }
@@ -52,10 +50,7 @@ export function describeSources(topologies: Record<string, PlanTopology>, decide
 
 function describeObservation(topology: string, observation: Observation): CheckResult[] {
   const about = `${topology}/${observation.source}`
-  if (observation.outcome === 'failed') {
-    const { code, message } = observation.error
-    return [failed(new AnyCodeError(code, message), about)]
-  }
+  if (observation.outcome === 'failed') return [failedWith(observation.error, about)]
   const { length } = observation.members
   const notices = noticesOf(observation, length)
   const warnings = notices.flatMap(({ kind, code = 'source_partial', message }) =>

@@ -26,16 +26,11 @@ const OWN_IPV4 = "$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)"
 const IPV6_IN_HOSTS = "awk -v h=$(hostname) '$1~/:/ && ($2==h || $3==h) {print $1; exit}' /etc/hosts"
 const OWN_IPV6 = `$(hostname -i 2>/dev/null | tr ' ' '\\n' | grep -m1 : || ${IPV6_IN_HOSTS})`
 
-/** What the help depends on. */
-export interface StartOptions {
-  readonly beam: BeamConfig
-  readonly env: Readonly<Record<string, string | undefined>>
-  /** Whether the nodes of this cluster have long names. */
-  readonly isLong: boolean
-}
-
-/** Returns how to start these nodes, with the first one as the example. Returns undefined if there are none. */
-export function startHelpFor(nodes: readonly NodeName[], { beam, env, isLong }: StartOptions): StartHelp | undefined {
+/** Returns how to start these nodes, with the first one as the example, or undefined if there are none. `isLong` is the cluster's kind of name. */
+export function startHelpFor(
+  nodes: readonly NodeName[],
+  { beam, env, isLong }: { beam: BeamConfig; env: NodeJS.ProcessEnv; isLong: boolean },
+): StartHelp | undefined {
   const [listed] = nodes
   if (listed === undefined) return undefined
   const kind = isLong ? 'name' : 'sname'

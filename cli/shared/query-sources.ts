@@ -6,11 +6,11 @@ import type { Log } from '../../runtime/log.ts'
 import { findSelf, ownNode } from '../../agent/config/node-name.ts'
 import { openSource } from '../../agent/plugins/open.ts'
 
-/** How long to listen to a passive source. It is longer than the gossip heartbeat, so that every node is heard. */
-export const LISTEN_MS = 6_000
+// How long a plan listens to a passive source. It is longer than the gossip heartbeat, so that every node is heard.
+const LISTEN_MS = 6_000
 
 /** How to query the sources of a topology once. */
-export interface SourceQueryOptions {
+interface SourceQueryOptions {
   topology: string
   config: Config
   /** Whether the config has the real cookie. Without it, a controller's sources also list nodes that have another one. */
@@ -51,11 +51,11 @@ async function openerOf({ config, hasCookie, log }: SourceQueryOptions): Promise
 /** Queries all sources of these topologies once. Returns the topologies with their observations, as input for `plan()`. */
 export async function queryTopologies(
   topologies: readonly (readonly [string, TopologyConfig])[],
-  options: Omit<SourceQueryOptions, 'topology'>,
+  options: Pick<SourceQueryOptions, 'config' | 'log'>,
 ): Promise<Record<string, PlanTopology>> {
   const names = nameRuleOf(options.config)
   const queried = topologies.map(async ([topology, config]): Promise<[string, PlanTopology]> => {
-    const observations = await querySources(config, { ...options, topology })
+    const observations = await querySources(config, { ...options, topology, hasCookie: true, listenMs: LISTEN_MS })
     return [topology, { ...config, names, sources: config.sources.map(({ id }) => id), observations }]
   })
   return Object.fromEntries(await Promise.all(queried))
