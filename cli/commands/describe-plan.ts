@@ -12,7 +12,7 @@ import type { KnownLinks } from './known-links.ts'
 import { describeOutcome } from './lookup.ts'
 
 /** What a plan was made from. */
-export interface PlanSummary {
+interface PlanSummary {
   readonly self: NodeName
   readonly role: Role
   readonly now: number

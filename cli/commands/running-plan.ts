@@ -9,13 +9,13 @@ import { type AgentLocation, readReport } from '../shared/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'
 
 /** The last plan of the running agent, and its view of each peer. */
-export interface RunningAgent extends Roster {
+interface RunningAgent extends Roster {
   readonly plan: Omit<AgentPlan, 'state'>
   readonly known: KnownLinks
 }
 
 /** What `rollcall plan` prints. */
-export interface ShownPlan {
+interface ShownPlan {
   readonly plan: AgentPlan
   readonly roster: Roster
 }

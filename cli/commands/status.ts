@@ -135,7 +135,6 @@ function describePeers(
   const unchosen = peers.filter(({ state }) => state === 'not_chosen').length
   const shown = [...others.slice(0, MAX_OTHERS), ...connected.slice(0, MAX_CONNECTED)]
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
-  const hidden = peers.length - unchosen - shown.length
   const more = unchosen === 0 ? '' : ` (partial mesh: ${unchosen} more are reached through them)`
   return [
     ...(groups.length > 0 ? describeGroups(groups) : []),
@@ -143,17 +142,16 @@ function describePeers(
     ...shown.map((peer) =>
       `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeDialError(peer, now)}`.trimEnd(),
     ),
-    ...(hidden === 0 ? [] : [`  and ${hidden} more: --json lists them`]),
+    ...andMore(peers.length - unchosen - shown.length),
   ]
 }
 
 function describeUnnamed({ unnamed = [] }: AgentStatus): string[] {
   if (unnamed.length === 0) return []
-  const more = unnamed.length - MAX_OTHERS
   return [
     'addresses without a member',
     ...unnamed.slice(0, MAX_OTHERS).map(({ host, message }) => `  ${host}  ${message}`),
-    ...(more > 0 ? [`  and ${more} more: --json lists them`] : []),
+    ...andMore(unnamed.length - MAX_OTHERS),
   ]
 }
 
@@ -167,8 +165,12 @@ function describeGroups(groups: readonly GroupReport[]): string[] {
   return [
     `${groups.length} groups, each a separate cluster`,
     ...shown.map((group) => `  ${group.name.padEnd(width)}  ${describeGroup(group)}`),
-    ...(groups.length > shown.length ? [`  and ${groups.length - shown.length} more: --json lists them`] : []),
+    ...andMore(groups.length - shown.length),
   ]
+}
+
+function andMore(hidden: number): string[] {
+  return hidden > 0 ? [`  and ${hidden} more: --json lists them`] : []
 }
 
 function describeDialError({ lastError, until, silentSince }: PeerReport, now: number): string {
@@ -192,6 +194,10 @@ export async function events(options: CommonOptions): Promise<number> {
   return 0
 }
 
+function describeLine(event: RecentEvent): string {
+  return `${new Date(event.at).toISOString()}  ${describeEvent(event)}`
+}
+
 async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
   let rest = ''
   try {
@@ -204,8 +210,4 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
     // An agent that stops closes its connections. That ends the stream, and is not an error.
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error
   }
-}
-
-function describeLine(event: RecentEvent): string {
-  return `${new Date(event.at).toISOString()}  ${describeEvent(event)}`
 }

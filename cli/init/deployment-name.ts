@@ -17,7 +17,7 @@ export interface ExistingName {
 }
 
 /** What a name can be made of. */
-export interface NameOrigin {
+interface NameOrigin {
   /** The value of `--app`, which overrides the others. */
   readonly flag?: string | undefined
   readonly existing?: ExistingName | undefined

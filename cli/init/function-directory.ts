@@ -29,7 +29,7 @@ export interface Installation {
 }
 
 /** The content of a directory that deploys a function. Its paths and commands are relative to that directory. */
-export interface FunctionDirectory extends InitOutput {
+interface FunctionDirectory extends InitOutput {
   /** The npm packages that it needs besides rollcall. */
   readonly packages: Readonly<Record<string, string>>
 }

@@ -35,7 +35,7 @@ export function bootNotes(names: readonly NodeName[], { startedBy, syncNodes }: 
 }
 
 /** A name that a platform's nodes need. */
-export interface WantedName {
+interface WantedName {
   readonly kind: 'name' | 'sname'
   /** With shell variables. */
   readonly node: string

@@ -2,7 +2,7 @@
 // It does not call `npm pack`: in an installed package that runs `prepack`, which deletes dist/.
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, readdirSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -29,10 +29,10 @@ interface PackageManifest {
 
 const HASH_DIGITS = 12
 // Besides what it ships, a clone may contain the output of npm, Mix, rebar3 and Gleam.
-const SEARCH = { depth: Infinity, skip: ['node_modules', '_build', 'deps', 'build'] }
+const BUILD_OUTPUT = new Set(['node_modules', '_build', 'deps', 'build'])
 // The name that `npm pack` gives the file.
 const UNAVAILABLE: PackageArchive = { tag: VERSION, file: `rollcall-${VERSION}.tgz` }
-// A project need not have every usual directory, and may have some that belong to another user, such as a database volume.
+// An installed package may lack a directory, and a clone may have one that belongs to another user.
 const UNREADABLE = new Set(['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ELOOP'])
 
 /** Packs the package that this code runs from. In a clone it builds the sources first, and leaves the clone's dist/ alone. */
@@ -74,36 +74,22 @@ export function packDirectory(root: string, buildRoot: string): PackageArchive {
 function pathsOf(root: string, name: string): string[] {
   const path = join(root, name)
   if (statSync(path, { throwIfNoEntry: false })?.isFile()) return [name]
-  return listFiles(path, SEARCH).map((file) => `${name}/${file}`)
-}
-
-/** Where a search stops. */
-interface ListLimits {
-  /** How many levels of subdirectories to search. */
-  readonly depth: number
-  /** The names of directories to skip. */
-  readonly skip?: readonly string[]
+  return listFiles(path).map((file) => `${name}/${file}`)
 }
 
 /**
  * The files below a directory, as sorted paths relative to it, with `/` as separator. Follows symbolic links, and skips hidden entries and
  * those that cannot be read. It stands in for `fs.globSync`, which Node.js 20 lacks.
  */
-function listFiles(directory: string, { depth, skip = [] }: ListLimits): string[] {
-  return namesIn(directory)
+function listFiles(directory: string): string[] {
+  return (unlessUnreadable(() => readdirSync(directory)) ?? [])
+    .filter((name) => !name.startsWith('.'))
     .flatMap((name) => {
       const path = join(directory, name)
-      const entry = unlessUnreadable(() => statSync(path))
-      if (entry?.isFile()) return [name]
-      if (depth === 0 || skip.includes(name)) return []
-      return listFiles(path, { depth: depth - 1, skip }).map((file) => `${name}/${file}`)
+      if (unlessUnreadable(() => statSync(path))?.isFile()) return [name]
+      return BUILD_OUTPUT.has(name) ? [] : listFiles(path).map((file) => `${name}/${file}`)
     })
     .toSorted()
-}
-
-/** The names of the entries in a directory that are not hidden. Empty if it cannot be read. */
-function namesIn(directory: string): string[] {
-  return (unlessUnreadable(() => readdirSync(directory)) ?? []).filter((name) => !name.startsWith('.'))
 }
 
 function unlessUnreadable<Result>(read: () => Result): Result | undefined {

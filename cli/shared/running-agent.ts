@@ -28,10 +28,9 @@ export async function requestReport(path: string, { config, file }: AgentLocatio
   const control = findControl(config, file)
   const { listen, token } = config.agent
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
-  const targets: [string, RequestOptions][] = [
-    ...(control === undefined ? [] : [[control, { socketPath: addressOf(control) }] as [string, RequestOptions]]),
-    ...(listen === undefined ? [] : [[listen, { ...localAddress(listen), headers }] as [string, RequestOptions]]),
-  ]
+  const targets: [address: string, RequestOptions][] = []
+  if (control !== undefined) targets.push([control, { socketPath: addressOf(control) }])
+  if (listen !== undefined) targets.push([listen, { ...localAddress(listen), headers }])
   const failures: string[] = []
   let socketError: unknown
   for (const [address, options] of targets) {

@@ -17,7 +17,7 @@ export interface PodEnvironment {
 }
 
 /** The entries of each ConfigMap and Secret, by its kind and name: `ConfigMap shop-env`. */
-export type VariableSources = ReadonlyMap<string, Fields>
+type VariableSources = ReadonlyMap<string, Fields>
 
 const DISTRIBUTION_VARIABLE = /^(RELEASE_(NODE|DISTRIBUTION|VM_ARGS)|ERL_\w+|ELIXIR_ERL_OPTIONS)$/
 

@@ -4,7 +4,7 @@ import { decodeText } from '../../../runtime/decode.ts'
 import { yieldToLoop } from '../../../runtime/clock.ts'
 
 /** Where a search stops. */
-export interface SearchLimits {
+interface SearchLimits {
   /** How many levels of subdirectories to search. @default 0 */
   readonly depth?: number
   /** The names of directories to skip. */

@@ -59,6 +59,7 @@ export async function readProject(files: ProjectFiles, libraryOf: LibraryOf): Pr
     ...find('config/', ERLANG_CONFIG, 1),
     ...mix.map(({ file, bare }) => ({ file, text: /\bcookie: /.exec(bare)?.[0] ?? '' })),
   ]
+  const lockedIn = (lock: ProjectFile) => withoutRepeats(dependenciesIn(lock))
   return {
     ...app,
     // A dependency can do the clustering. A lock file also keeps what the project has dropped, so it is the last resort.
@@ -103,10 +104,6 @@ function dependenciesIn({ file, text }: ProjectFile): Clustering[] {
     options: undefined,
     evidence: 'dependency',
   }))
-}
-
-function lockedIn(lock: ProjectFile): Clustering[] {
-  return withoutRepeats(dependenciesIn(lock))
 }
 
 /** Drops a module or a dependency if an earlier entry, or any config, already names it. */

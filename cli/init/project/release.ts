@@ -25,7 +25,7 @@ export interface ReleaseSettings {
 }
 
 /** What a platform adds to the settings of the project. */
-export interface ContainerSetup {
+interface ContainerSetup {
   /** Its variables and commands, from {@link containerSettings}. */
   readonly settings?: readonly ProjectFile[] | undefined
   /** @default the project's Dockerfiles for production */

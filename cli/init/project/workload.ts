@@ -106,7 +106,7 @@ function workloadIn(
     name,
     title: name === undefined ? kind : `${kind} ${name}`,
     // A Job runs a task of the release, such as a migration.
-    isRelease: kind !== 'Job' && (isNamedAlike || hasReleaseVariable(environment)),
+    isRelease: kind !== 'Job' && (isNamedAlike || environment.names.some((each) => RELEASE_VARIABLE.test(each))),
     namespaces: namespaces.every((each) => each === undefined) ? [] : namespaces.map(literal),
     selector: selectorOf(fieldsOf(at(content, 'spec', 'selector') ?? at(pod, 'metadata', 'labels'))),
     environment,
@@ -114,10 +114,6 @@ function workloadIn(
     secret: secret && { name: literal(secret.name), key: literal(secret.key) },
     isRenamed: overlays.renames,
   }
-}
-
-function hasReleaseVariable({ names }: PodEnvironment): boolean {
-  return names.some((name) => RELEASE_VARIABLE.test(name))
 }
 
 /** Older kinds have the labels directly in their selector. */

@@ -15,7 +15,7 @@ export function text(value: ElixirTerm): string | undefined {
 }
 
 /** A string without variables. */
-export function literalText(value: ElixirTerm): string | undefined {
+function literalText(value: ElixirTerm): string | undefined {
   return text(value)?.includes('${') ? undefined : text(value)
 }
 

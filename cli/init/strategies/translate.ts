@@ -14,7 +14,7 @@ export interface FoundSource {
 }
 
 /** A source that finds the nodes as a strategy does, and what the user has to check about it. */
-export interface Translation {
+interface Translation {
   readonly source: FoundSource
   readonly warnings: readonly string[]
 }
