@@ -1,0 +1,92 @@
+// What must happen in which order between the loop and the world. A sequence of `await`s gives these for free, and a state machine does not.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createAgent } from '../../agent/agent.ts'
+import { configOf, createFakeLog, createFakeMesh, listing } from '../support/fakes.ts'
+import { createManualClock } from '../support/manual-clock.ts'
+
+const [SELF, B, C, D] = ['a@10.0.0.1', 'b@10.0.0.2', 'c@10.0.0.3', 'd@10.0.0.4']
+const HOUR = 3_600_000
+
+/** An agent after its first 100 ms. `wall.offsetMs` moves its wall clock, but not its timers. */
+async function start(t, source, { mesh: behaviour = {}, ...topology } = {}) {
+  const [clock, mesh, wall] = [createManualClock(), createFakeMesh(SELF, behaviour), { offsetMs: 0 }]
+  const { config, loadSource } = configOf({ source }, topology)
+  const now = () => clock.now() + wall.offsetMs
+  const agent = createAgent(config, { log: createFakeLog(), clock: { ...clock, now }, distribution: mesh, loadSource })
+  const seen = []
+  agent.on('*', ({ type }) => void seen.push(type))
+  t.after(() => agent.stop())
+  await agent.start()
+  await clock.advance(100)
+  return { agent, clock, mesh, wall, seen }
+}
+
+test('a dial that ends while the connections are being listed is judged by the next list', async (t) => {
+  const [dial, list] = [Promise.withResolvers(), Promise.withResolvers()]
+  const source = listing(() => [SELF, B])
+  const { agent, clock, mesh } = await start(t, source, { mesh: { connect: () => dial.promise } })
+  const { list: realList } = mesh
+  mesh.list = () => list.promise
+  agent.resume()
+  await clock.advance(1)
+  dial.resolve()
+  await clock.advance(1)
+  mesh.list = realList
+  list.resolve([])
+  await clock.advance(1)
+  const holds = agent.plan().hold.map(({ reason, lastError }) => [reason, lastError])
+  assert.deepEqual(holds, [['dialling', undefined]])
+})
+
+test('no round disconnects a node whose leave is still being announced', async (t) => {
+  const announced = Promise.withResolvers()
+  const { agent, clock, mesh } = await start(t, { ...listing(() => [SELF, B]), leave: () => announced.promise })
+  const left = agent.leave()
+  await clock.advance(100)
+  agent.resume()
+  await clock.advance(100)
+  assert.deepEqual([agent.plan().leave, [...mesh.links]], [true, [B]])
+  announced.resolve()
+  await left
+  assert.deepEqual([...mesh.links], [])
+})
+
+test('a listener that pauses the agent on an event of a plan stops the disconnects of that plan', async (t) => {
+  let nodes = [SELF, B, C, D]
+  const source = listing(() => nodes)
+  const { agent, clock, mesh, seen } = await start(t, source)
+  agent.on('member_absent', () => agent.pause())
+  nodes = [SELF, C, D]
+  await clock.advance(3 * 60_000)
+  assert.deepEqual([seen.includes('paused'), mesh.links.has(B)], [true, true])
+})
+
+test('a clock that is set back delays neither a requested round nor the next list', async (t) => {
+  const { agent, clock, mesh, wall } = await start(
+    t,
+    listing(() => [SELF]),
+    { intervalMs: 0 },
+  )
+  const listsIn = async (ms) => {
+    mesh.calls.length = 0
+    await clock.advance(ms)
+    return mesh.calls.length
+  }
+  wall.offsetMs -= HOUR
+  agent.resume()
+  assert.equal(await listsIn(1), 1)
+  await clock.advance(1_000)
+  wall.offsetMs -= HOUR
+  assert.equal(await listsIn(60_000), 1)
+})
+
+test('a leave that is waiting for its next check ends when the agent stops', async (t) => {
+  const source = listing(() => [SELF, B])
+  const { agent, clock } = await start(t, source, { mesh: { list: async () => [B] } })
+  const left = assert.rejects(agent.leave(), { code: 'aborted' })
+  await clock.advance(100)
+  await agent.stop()
+  await left
+  assert.equal(clock.sleeping(), 0)
+})
