@@ -11,6 +11,7 @@ const LAYERS = [['core'], ['runtime'], ['sources', 'clients', 'beam'], ['functio
 // The protocol is an independent library. It may only use these modules of the core.
 const BEAM_NEEDS = [
   'core/common/added.ts',
+  'core/common/backoff.ts',
   'core/common/error.ts',
   'core/common/host-port.ts',
   'core/common/excerpt.ts',

@@ -1,7 +1,8 @@
 // The connections, as the loop sees them: the last report of the driver, and the events that follow from it.
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { backoffMs, type Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { backoffMs } from '../../core/common/backoff.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { ConnectionReport, Driver } from '../distributions/driver.ts'
 import { describeSilence } from '../state/peers.ts'

@@ -18,7 +18,8 @@
 // This is not consensus: reports can be stale, and until one gets through, `global` still disconnects healthy nodes.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { backoffMs, type Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { backoffMs } from '../../core/common/backoff.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { FailedDial } from '../state/facts.ts'
 import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'

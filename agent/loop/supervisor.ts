@@ -1,7 +1,8 @@
 // Restarts a stream that fails, as an OTP supervisor restarts a process, but with backoff and without a restart limit. A broken source must neither
 // stop the agent nor affect the other sources.
 import { RollcallError } from '../../core/common/error.ts'
-import { backoffMs, type Clock, yieldToLoop } from '../../runtime/clock.ts'
+import { type Clock, yieldToLoop } from '../../runtime/clock.ts'
+import { backoffMs } from '../../core/common/backoff.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 
 /** What the supervision of a stream needs. */

@@ -15,7 +15,8 @@ import {
   problemSchema,
   registeredDocumentSchema,
 } from '../../core/api/documents.ts'
-import { backoffMs, type Clock, spread, systemClock } from '../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { backoffMs, spread } from '../../core/common/backoff.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
 
 /** Which function to call, for which topology, and how. */

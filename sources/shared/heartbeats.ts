@@ -3,7 +3,8 @@
 // `complete`, because a silent node may still be running, so lost heartbeats alone disconnect nobody.
 import { describeError, type RollcallError } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
-import { type Clock, jitter } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { jitter } from '../../core/common/backoff.ts'
 import type { SourceContext } from '../source.ts'
 
 // The heartbeats that arrive within this time make one observation.

@@ -1,4 +1,5 @@
-import { backoffMs, type Clock, spread } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { backoffMs, spread } from '../../core/common/backoff.ts'
 
 // The maximum backoff, so that a recovery is noticed in time.
 const MAX_BACKOFF_MS = 30_000

@@ -3,7 +3,8 @@
 // rejected cookie. The next attempt shows the real cause: it succeeds, finds the name in use, or fails in the same way.
 import { describeError } from '../../../core/common/error.ts'
 import type { ErrorCode } from '../../../core/common/error-code.ts'
-import { type Clock, spread } from '../../../runtime/clock.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { spread } from '../../../core/common/backoff.ts'
 
 /** How many attempts may end with each error. A rejected cookie gets the fewest, because the node logs each one. */
 const MAX_ATTEMPTS: ReadonlyMap<string, number> = new Map<ErrorCode, number>([

@@ -6,7 +6,8 @@ import type { Member, Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Listing, Registered, Registration } from '../../../clients/typescript/client.ts'
 import type { Log } from '../../../runtime/log.ts'
-import { backoffMs, type Clock } from '../../../runtime/clock.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { backoffMs } from '../../../core/common/backoff.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 
 /** The lease that a node holds with a function, under one id. */

@@ -1,5 +1,6 @@
 import { createClient } from '../../../clients/typescript/client.ts'
-import { jitter, systemClock } from '../../../runtime/clock.ts'
+import { systemClock } from '../../../runtime/clock.ts'
+import { jitter } from '../../../core/common/backoff.ts'
 
 // `node agents-peer.ts URL TOPOLOGY COUNT WAIT_MS INTERVAL_MS` runs COUNT clients. Like agents, each waits for changes, or polls at the
 // interval if it may not wait. The program prints `ready` when every client has its first list and waits, and `heard REVISION MS` for each
