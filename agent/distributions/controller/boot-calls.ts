@@ -17,40 +17,27 @@ import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules, PlannedMembers } from '../distribution.ts'
 import { type JoinedMarks, notWithOthers } from './joined.ts'
 import type { Joins } from './joins.ts'
-import { type ClusterFacts, hasRunningPeer, mayBeRunning, peersOf, runningWithout } from './node-facts.ts'
+import { hasRunningPeer, mayBeRunning, peersOf, runningWithout } from './node-facts.ts'
 import type { BootProgress, NodeRecord } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import type { ControllerContext } from './node-table.ts'
 import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { HiddenConnections } from './watching.ts'
 
 /** The calls of booting nodes, and the callers that no source lists yet. */
-export interface BootCalls {
-  /** Joins a caller. Its applications start when this resolves. `gone` aborts when it has stopped waiting. Never rejects. */
-  readonly hold: (caller: BootCaller, gone: AbortSignal) => Promise<void>
-  /** Called after each plan. */
-  notePlan(members: PlannedMembers): void
-  /** The callers in the mesh that no source has listed within `grace`. */
-  unlisted(): NodeName[]
-}
+export type BootCalls = ReturnType<typeof createBootCalls>
 
-/** What {@link createBootCalls} needs. */
-export interface BootCallsOptions {
-  readonly table: NodeTable
+interface BootCallsOptions {
   readonly watching: HiddenConnections
   readonly joins: Joins
   readonly marks: JoinedMarks
-  readonly facts: () => ClusterFacts
   readonly rules: BootRules
   /** Whether the controller asks the nodes for their names. It may then be unable to resolve the hosts in those names. */
   readonly discoversNames: boolean
-  readonly clock: Clock
-  readonly signal: AbortSignal
   /** Called when `unlisted` has another node. */
   readonly onChange: () => void
 }
@@ -72,8 +59,8 @@ const HEAD_START_MS = 100
 const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall between them'
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls(options: BootCallsOptions): BootCalls {
-  const { table, watching, joins, marks, facts, rules, discoversNames, clock, signal, onChange } = options
+export function createBootCalls({ table, facts, clock, signal }: ControllerContext, options: BootCallsOptions) {
+  const { watching, joins, marks, rules, discoversNames, onChange } = options
   const { views, records } = table
   /** When every source had first responded. */
   let respondedAt: number | undefined
@@ -287,7 +274,8 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
   }
 
   return {
-    async hold(caller, gone) {
+    /** Joins a caller. Its applications start when this resolves. `gone` aborts when it has stopped waiting. Never rejects. */
+    async hold(this: void, caller: BootCaller, gone: AbortSignal): Promise<void> {
       const call: BootCall = { ...caller, waitsFor: 'the first response of the sources' }
       const startedAt = clock.now()
       const ended = () => ({ node: call.name, waitedMs: clock.now() - startedAt })
@@ -305,7 +293,8 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
       }
     },
 
-    notePlan(members) {
+    /** Called after each plan. */
+    notePlan(members: PlannedMembers): void {
       if (members.sources === 'answered') respondedAt ??= clock.now()
       for (const { node, boot } of records.values()) {
         if (boot?.unlisted === undefined) continue
@@ -314,7 +303,8 @@ export function createBootCalls(options: BootCallsOptions): BootCalls {
       }
     },
 
-    unlisted: () =>
+    /** The callers in the mesh that no source has listed within `grace`. */
+    unlisted: (): NodeName[] =>
       [...records.values()].flatMap(({ node, boot }) =>
         boot?.unlisted === 'overdue' && table.isInMesh(node) ? node : [],
       ),

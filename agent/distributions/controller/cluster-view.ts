@@ -27,28 +27,12 @@ export function areLinked(views: Views, a: NodeName, b: NodeName): boolean {
   return ofA !== false && ofB !== false && (ofA ?? ofB) === true && !haveStrayLink(views, a, b)
 }
 
-/** The views of a cluster's nodes, indexed so that the work for one change is at most linear in the nodes. */
-export interface ClusterView<View extends LinkView> {
-  readonly views: Views<View>
-  /** Adds a node, or reads all its connections again. */
-  set(node: NodeName, view: View): void
-  /** Reads the connection between two nodes again, after one of their views has changed. */
-  update(node: NodeName, peer: NodeName): void
-  delete(node: NodeName): void
-  /**
-   * The largest set of nodes that are all connected to each other. A `listed` node that does not respond belongs to it if all others report a
-   * connection to it.
-   */
-  mesh(listed?: Iterable<NodeName>): Set<NodeName>
-}
-
-/** Creates the view of a cluster that begins with these nodes. */
-export function createClusterView<View extends LinkView>(
-  initial: Iterable<readonly [NodeName, View]> = [],
-): ClusterView<View> {
+/** Creates the view of a cluster that begins with these nodes. It is indexed, so the work for one change is at most linear in the nodes. */
+export function createClusterView<View extends LinkView>(initial: Iterable<readonly [NodeName, View]> = []) {
   const views = new Map<NodeName, View>()
   const graph = new Map<NodeName, Set<NodeName>>()
 
+  /** Reads the connection between two nodes again, after one of their views has changed. */
   function update(node: NodeName, peer: NodeName): void {
     const [ofNode, ofPeer] = [graph.get(node), graph.get(peer)]
     if (ofNode === undefined || ofPeer === undefined || node === peer) return
@@ -57,6 +41,7 @@ export function createClusterView<View extends LinkView>(
     ofPeer[change](node)
   }
 
+  /** Adds a node, or reads all its connections again. */
   function set(node: NodeName, view: View): void {
     views.set(node, view)
     if (!graph.has(node)) graph.set(node, new Set())
@@ -65,17 +50,21 @@ export function createClusterView<View extends LinkView>(
 
   for (const [node, view] of initial) set(node, view)
   return {
-    views,
+    views: views as Views<View>,
     set,
     update,
 
-    delete(node) {
+    delete(node: NodeName): void {
       for (const peer of graph.get(node) ?? []) graph.get(peer)?.delete(node)
       graph.delete(node)
       views.delete(node)
     },
 
-    mesh(listed = []) {
+    /**
+     * The largest set of nodes that are all connected to each other. A `listed` node that does not respond belongs to it if all others report a
+     * connection to it.
+     */
+    mesh(listed: Iterable<NodeName> = []): Set<NodeName> {
       // A stopping node must lose a tie. Otherwise it could be the mesh, and the healthy node would be connected to it again.
       const rank = ([node]: [NodeName, unknown]) => (views.get(node)?.isStopping === true ? 1 : 0)
       const responding = [...largestMesh(new Map([...graph].sort((a, b) => rank(a) - rank(b))))]

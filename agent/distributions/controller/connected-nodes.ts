@@ -3,40 +3,20 @@
 import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
 import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import type { ClusterDriver } from '../driver.ts'
 import type { PeerLinks } from '../erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins.ts'
-import { type ClusterFacts, peersOf, runningWithout } from './node-facts.ts'
+import { peersOf, runningWithout } from './node-facts.ts'
 import type { NodeAddress } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import { type ControllerContext, notResponding } from './node-table.ts'
 import { meshOf } from './watched-group.ts'
 import type { HiddenConnections } from './watching.ts'
 
-/** The read side of a controller's driver. */
-export interface ConnectedNodes {
-  /** The nodes that are connected to all others of their group. Rejects with `name_in_use` if another agent with this name has the nodes. */
-  readonly list: () => Promise<NodeName[]>
-  /** Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the cause if not. */
-  readonly confirm: (node: NodeName) => Promise<void>
-  /** Why the last `list` may be stale. Undefined if it is up to date. */
-  readonly staleness: () => ErrorInfo | undefined
-  /** Asks these nodes for their connections. A node without a hidden connection, such as a JavaScript node, is asked through one of its peers. */
-  readonly linksOf: ClusterDriver['linksOf']
-  /** `list` has no node of a mesh that is not known yet. Waits until that does not apply to this node. */
-  readonly untilListable: (node: NodeName) => Promise<void>
-}
-
-/** What {@link createConnectedNodes} needs. */
-export interface ConnectedNodesOptions {
-  readonly table: NodeTable
+interface ConnectedNodesOptions {
   readonly watching: HiddenConnections
   readonly joins: Joins
-  readonly facts: () => ClusterFacts
   readonly minPeers: number
-  readonly clock: Clock
   /** The nodes that an earlier run listed. */
   readonly known: readonly NodeName[]
   /** Where that run found a node. */
@@ -55,8 +35,8 @@ const FIRST_ATTEMPT_MS = 30_000
 const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
-export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedNodes {
-  const { table, watching, joins, facts, minPeers, clock, known, addressOf } = options
+export function createConnectedNodes({ table, facts, clock }: ControllerContext, options: ConnectedNodesOptions) {
+  const { watching, joins, minPeers, known, addressOf } = options
   const { views, records } = table
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
@@ -117,7 +97,8 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
   }
 
   return {
-    async list() {
+    /** The nodes that are connected to all others of their group. Rejects with `name_in_use` if another agent with this name has the nodes. */
+    async list(): Promise<NodeName[]> {
       await (opened ??= openKnown())
       await table.settle(
         () => !table.groups().some(joins.isConnecting) && !table.hasLostWithin(QUIET_MS),
@@ -134,7 +115,8 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
       return [...connected]
     },
 
-    async confirm(node) {
+    /** Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the cause if not. */
+    async confirm(this: void, node: NodeName): Promise<void> {
       const peers = await confirmedPeers(node)
       const isIn = isStillIn(node) && (table.isInMesh(node) || peers.length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
@@ -144,14 +126,16 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
       throw new RollcallError('not_connected', `${shortage}, and ${listNames(others)} may be running.`)
     },
 
-    staleness() {
+    /** Why the last `list` may be stale. Undefined if it is up to date. */
+    staleness(): ErrorInfo | undefined {
       const size = views.size > 0 ? 0 : meshOf(table.groups()).length
       if (size === 0) return undefined
       const message = `None of the ${size} nodes responds. Check this machine's network. No node counts as down until one responds.`
       return { code: 'no_node_answers', message }
     },
 
-    async linksOf(asked, limits) {
+    /** Asks these nodes for their connections. A node without a hidden connection, such as a JavaScript node, is asked through one of its peers. */
+    async linksOf(this: void, asked: readonly NodeName[], limits: { timeoutMs: number; signal: AbortSignal }) {
       const unwatched = asked.filter((node) => !views.has(node))
       const results = new Map(
         await Promise.all(asked.map(async (node) => [node, await ownLinksOf(node, limits.timeoutMs)] as const)),
@@ -167,13 +151,10 @@ export function createConnectedNodes(options: ConnectedNodesOptions): ConnectedN
       return [...results.values()]
     },
 
-    async untilListable(node) {
+    /** `list` has no node of a mesh that is not known yet. Waits until that does not apply to this node. */
+    async untilListable(node: NodeName): Promise<void> {
       const group = table.groupOf(node)
       await table.settle(() => !table.isInMesh(node) || group.isMeshKnown(), Infinity, FIRST_ATTEMPT_MS)
     },
   }
-}
-
-function notResponding(node: NodeName): RollcallError {
-  return new RollcallError('peer_silent', `${node} does not respond to the controller.`)
 }

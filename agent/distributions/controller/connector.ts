@@ -25,7 +25,7 @@ import type { NodeRecord, ProvenHandshake } from './node-record.ts'
 import { type WatchedNode, type WatchListeners, watchNode } from './watched-node.ts'
 
 /** The limits and listeners of one attempt to connect to a node. */
-export interface AttemptOptions extends WatchListeners {
+interface AttemptOptions extends WatchListeners {
   readonly signal: AbortSignal
   /** @default that of `dial` */
   readonly stepTimeoutMs?: number
@@ -40,8 +40,7 @@ export interface Connector {
   watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode>
 }
 
-/** What {@link createConnector} needs besides the config. */
-export interface ConnectorOptions extends SocketSeam {
+interface ConnectorOptions extends SocketSeam {
   readonly identity: Identity
   readonly cookies: Cookies
   /** Whether the controller asks the nodes for their names and ports. A node that restarts may then have a different port or name. */
@@ -67,6 +66,8 @@ export function createConnector(
 ): Connector {
   const epmd = { port: epmdOf(config, env).port }
   const transport = { tls: config.tls, epmd, openSocket: withKeepalive(openSocket), challenges: cookies.challenges }
+  const portOf = (node: NodeName, host: string) =>
+    lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS })
 
   /**
    * A node to which the controller is already connected refuses a handshake before it sends its name. That happens when a new container gets the
@@ -78,8 +79,7 @@ export function createConnector(
     const { host, port: known, ...limits } = target
     const self = createNode(nodeName('remsh-rollcall-identify', hostOf(identity.nodes[0].name)))
     try {
-      const port =
-        known ?? (await lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS }))
+      const port = known ?? (await portOf(node, host))
       return (await identifyAt({ host, port }, { ...limits, tls: config.tls, openSocket, self })).name !== node
     } catch {
       // The caller reports the refusal itself.
@@ -112,12 +112,7 @@ export function createConnector(
     const limits = { signal, ...(stepTimeoutMs !== undefined && { stepTimeoutMs }) }
     const { host = hostOf(node), port = config.port } = address ?? {}
     const usesEpmd = (discoversNames ? config.port : port) === undefined
-    const isRegistered = async () =>
-      usesEpmd &&
-      (await lookUpPort(basenameOf(node), { ...epmd, host, openSocket, timeoutMs: EPMD_TIMEOUT_MS }).then(
-        Boolean,
-        () => false,
-      ))
+    const isRegistered = async () => usesEpmd && (await portOf(node, host).then(Boolean, () => false))
     const { connection, cookie } = await dial(record, { ...limits, host, port }).catch(async (error: unknown) => {
       const { code, message } = describeError(error)
       if (code === 'name_in_use' && record.failure?.code !== code)

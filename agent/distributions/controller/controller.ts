@@ -34,10 +34,10 @@ import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
 import { type ClusterFacts, hasEnded, hasFallenSilent, isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
-import { createNodeTable } from './node-table.ts'
+import { type ControllerContext, createNodeTable, type NodeTable } from './node-table.ts'
 import { describeHealed, reviewSides } from './partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
-import { followRotation, refreshCookies } from './rotation.ts'
+import { followRotation } from './rotation.ts'
 import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import { createWatching } from './watching.ts'
@@ -84,44 +84,30 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
   const connector =
     seams.connector ?? createConnector(config, { ...seams, identity, cookies, discoversNames, clock, env })
-  const isInUse = (cookie: string) => isCookieInUse(cookie, records)
-  const table = createNodeTable({
+  const table: NodeTable = createNodeTable({
     clock,
     signal,
     rules: { isSplit: naming?.isSplit ?? false, cookies: cookies.all },
     onChange() {
+      const isInUse = (cookie: string) => isCookieInUse(cookie, records)
       if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewCookie()
       noteChange()
     },
   })
   const { views, records } = table
-  const watching = createWatching(table, {
-    connector,
-    clock,
-    signal,
-    onHandshake(cookie) {
-      cookies.noteAccepted(cookie, isInUse)
-      if (cookies.all().length > 1) table.noteNewCookie()
-    },
-    onAwake: noteChange,
-  })
-  const rotation = { cookies, clock, signal }
-  if (config.cookieFile !== undefined) void followRotation(table, watching, rotation)
-  void sendHeartbeats(table, { clock, signal })
-  const joins = createJoins(table, { clock, signal, onAdmit: reportPartitions })
   let bootCalls: BootCalls | undefined
   let planned = NO_PLAN
   const facts = (): ClusterFacts => {
     const left = leaveNotices.ages()
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
-  const connected = createConnectedNodes({ table, watching, joins, facts, minPeers, clock, known, addressOf })
-  const marks = createJoinedMarks(table, {
-    facts,
-    refreshCookies: () => refreshCookies(table, rotation),
-    clock,
-    signal,
-  })
+  const context: ControllerContext = { table, facts, cookies, clock, signal }
+  const watching = createWatching(context, connector, noteChange)
+  if (config.cookieFile !== undefined) void followRotation(context, watching)
+  void sendHeartbeats(context)
+  const joins = createJoins(context, reportPartitions)
+  const connected = createConnectedNodes(context, { watching, joins, minPeers, known, addressOf })
+  const marks = createJoinedMarks(context)
 
   function reportPartitions(group: WatchedGroup): void {
     const { sides, healed } = reviewSides(group, clock.now())
@@ -213,19 +199,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const listenForBootCalls =
         seams.listenForBootCalls ?? (await import('../../../beam/boot-listener.ts')).listenForBootCalls
-      const calls = createBootCalls({
-        facts,
-        marks,
-        table,
-        watching,
-        joins,
-        rules,
-        discoversNames,
-        clock,
-        signal,
-        onChange: noteChange,
-      })
-      bootCalls = calls
+      bootCalls = createBootCalls(context, { watching, joins, marks, rules, discoversNames, onChange: noteChange })
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const bound = await listenForBootCalls({
         name,
@@ -234,7 +208,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         port,
         epmd,
         challenges: cookies.challenges,
-        hold: calls.hold,
+        hold: bootCalls.hold,
         onFailure: rules.onStranger,
         signal,
         clock,

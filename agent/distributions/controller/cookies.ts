@@ -8,31 +8,19 @@ import { emitEvent } from '../../../runtime/emit-event.ts'
 import { readCookieFile } from '../../config/cookie-file.ts'
 
 /** Whether a node that may be running has this cookie. */
-export type IsInUse = (cookie: string) => boolean
+type IsInUse = (cookie: string) => boolean
 
 /** The cookies that a controller accepts and tries. */
-export interface Cookies {
-  /** The current cookie first. */
-  readonly all: () => readonly [string, ...string[]]
-  /** The open challenges of all handshakes with these cookies. See `HandshakeOptions`. */
-  readonly challenges: Set<number>
-  /** The label of a cookie in reports, such as `previous cookie`. Undefined if it is the current cookie. */
-  labelOf(cookie: string): string | undefined
-  /** Call it when a node has accepted a cookie. */
-  noteAccepted(cookie: string, isInUse: IsInUse): void
-  /** Returns whether it has dropped a previous cookie. */
-  dropUnused(isInUse: IsInUse): boolean
-  /** Reads the file again, if there is one. Returns whether the cookie has changed. */
-  reload(isInUse: IsInUse): boolean
-}
+export type Cookies = ReturnType<typeof createCookies>
 
 /** Creates the cookies of one controller. Throws `config` if its `cookieFile` cannot be read. */
-export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log, read = readCookieFile): Cookies {
+export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log, read = readCookieFile) {
   /** The cookies that the file can stand for: see `readCookieFile`. */
   let current: readonly [string, ...string[]] = file === undefined ? [cookie] : read(file)
   let previous: readonly string[] = []
   let isUnreadable = false
 
+  /** Returns whether it has dropped a previous cookie. */
   function dropUnused(isInUse: IsInUse): boolean {
     if (previous.every(isInUse)) return false
     previous = previous.filter(isInUse)
@@ -40,9 +28,11 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
     return true
   }
 
-  function reload(path: string, isInUse: IsInUse): boolean {
+  /** Reads the file again, if there is one. Returns whether the cookie has changed. */
+  function reload(isInUse: IsInUse): boolean {
+    if (file === undefined) return false
     try {
-      const next = read(path)
+      const next = read(file)
       isUnreadable = false
       if (next.every((each) => current.includes(each))) return false
       previous = [...current, ...previous].filter((each) => !next.includes(each) && isInUse(each))
@@ -50,7 +40,7 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
       emitEvent(
         log,
         { type: 'cookie_changed' },
-        `The cookie in ${path} has changed. Nodes that have the previous one stay connected to each other.`,
+        `The cookie in ${file} has changed. Nodes that have the previous one stay connected to each other.`,
       )
       return true
     } catch (error) {
@@ -66,18 +56,22 @@ export function createCookies({ cookie, cookieFile: file }: BeamConfig, log: Log
   }
 
   return {
-    all: () => [...current, ...previous],
-    challenges: new Set(),
+    /** The current cookie first. */
+    all: (): readonly [string, ...string[]] => [...current, ...previous],
+    /** The open challenges of all handshakes with these cookies. See `HandshakeOptions`. */
+    challenges: new Set<number>(),
     dropUnused,
-    reload: (isInUse) => file !== undefined && reload(file, isInUse),
+    reload,
 
-    labelOf(cookie) {
+    /** The label of a cookie in reports, such as `previous cookie`. Undefined if it is the current cookie. */
+    labelOf(cookie: string): string | undefined {
       const age = previous.indexOf(cookie)
       if (age >= 0) return age === 0 ? 'previous cookie' : `previous cookie ${age + 1}`
       return cookie === current[0] ? undefined : 'cookie with another line ending'
     },
 
-    noteAccepted(cookie, isInUse) {
+    /** Call it when a node has accepted a cookie. */
+    noteAccepted(cookie: string, isInUse: IsInUse): void {
       // The file may have changed during the handshake.
       if (!current.includes(cookie) && !previous.includes(cookie)) previous = [cookie, ...previous]
       if (current.includes(cookie) && !isInUse(current[0]))

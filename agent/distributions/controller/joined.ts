@@ -6,40 +6,21 @@
 import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { type ClusterFacts, expectedPeers, hasRunningPeer, isJoined, reachOfRecord } from './node-facts.ts'
+import { expectedPeers, hasRunningPeer, isJoined, reachOfRecord } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import { type ControllerContext, notResponding } from './node-table.ts'
+import { refreshCookies } from './rotation.ts'
 
 /** Tells nodes that they have joined. */
-export interface JoinedMarks {
-  /**
-   * Looks for the cluster of a node that has no peer. Resolves with the expected peers that it can reach although the controller cannot. Never
-   * rejects.
-   */
-  findPeers(node: NodeName): Promise<NodeName[]>
-  /** Sets the term. Rejects if the node does not acknowledge that. */
-  mark(record: NodeRecord): Promise<void>
-  /** Sets the term in a node if it has joined, and is not a held boot caller. After a failure, the next call tries again. */
-  markIfJoined(record: NodeRecord): void
-}
-
-/** What {@link createJoinedMarks} needs. */
-export interface JoinedMarkOptions {
-  readonly facts: () => ClusterFacts
-  /** Brings the cookies of the nodes, and so their groups, up to date. */
-  readonly refreshCookies: () => Promise<void>
-  readonly clock: Clock
-  readonly signal: AbortSignal
-}
+export type JoinedMarks = ReturnType<typeof createJoinedMarks>
 
 // A running node responds to a probe within this time, also across an ocean. The first node of a cluster waits for it if a listed host is off.
 const PROBE_MS = 2_000
 
 /** Creates the marks of one controller. */
-export function createJoinedMarks(table: NodeTable, options: JoinedMarkOptions): JoinedMarks {
-  const { facts, refreshCookies, clock, signal } = options
+export function createJoinedMarks(context: ControllerContext) {
+  const { table, facts, clock, signal } = context
   const { records, views } = table
 
   async function canReach(node: NodeName, other: NodeRecord): Promise<boolean> {
@@ -52,8 +33,13 @@ export function createJoinedMarks(table: NodeTable, options: JoinedMarkOptions):
     return step === undefined
   }
 
+  /**
+   * Looks for the cluster of a node that has no peer. Resolves with the expected peers that it can reach although the controller cannot. Never
+   * rejects.
+   */
   async function findPeers(node: NodeName): Promise<NodeName[]> {
-    await refreshCookies()
+    // The cookies of the nodes decide their groups.
+    await refreshCookies(context)
     const silent = expectedPeers(node, facts())
       .flatMap((other) => records.get(other) ?? [])
       .filter(
@@ -64,9 +50,10 @@ export function createJoinedMarks(table: NodeTable, options: JoinedMarkOptions):
     return found.flat()
   }
 
+  /** Sets the term. Rejects if the node does not acknowledge that. */
   async function mark(record: NodeRecord): Promise<void> {
     const { watched, node } = record
-    if (watched === undefined) throw new RollcallError('peer_silent', `${node} does not respond to the controller.`)
+    if (watched === undefined) throw notResponding(node)
     await watched.markJoined()
     if (record.watched === watched) table.noteJoined(record)
   }
@@ -84,7 +71,8 @@ export function createJoinedMarks(table: NodeTable, options: JoinedMarkOptions):
     findPeers,
     mark,
 
-    markIfJoined(record) {
+    /** Sets the term in a node if it has joined, and is not a held boot caller. After a failure, the next call tries again. */
+    markIfJoined(record: NodeRecord): void {
       if (record.marking !== undefined || !isDue(record)) return
       const end = () => table.update(record, { marking: undefined })
       table.update(record, { marking: markAfterCheck(record).then(end, end) })

@@ -2,33 +2,16 @@
 import { RollcallError } from '../../../core/common/error.ts'
 import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { areLinked } from './cluster-view.ts'
 import { peersOf } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import { type NodeTable, notListed } from './node-table.ts'
+import { type ControllerContext, notListed } from './node-table.ts'
 import { createPairs } from './pairs.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type ProbeState, type Refusal } from './plan-joins.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** Connects nodes to the mesh of their group. */
-export interface Joins {
-  /**
-   * Connects a node to all members of the mesh. Resolves when they are connected. Rejects with `pair_apart`, which names two nodes that cannot
-   * connect to each other, with `node_stopping` or with `not_joined`.
-   */
-  join(node: NodeName): Promise<void>
-  /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
-  readonly isConnecting: (group: WatchedGroup) => boolean
-}
-
-/** What {@link createJoins} needs. */
-export interface JoinOptions {
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  /** Called before the first dial of a join. */
-  readonly onAdmit: (group: WatchedGroup) => void
-}
+export type Joins = ReturnType<typeof createJoins>
 
 // Nodes that are reached within this time join together.
 const GATHER_MS = 50
@@ -42,29 +25,32 @@ const START_MS = 5_000
 // disconnects others.
 const SHARED_DIALS = 16
 
-/** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. */
-export function createJoins(table: NodeTable, options: JoinOptions): Joins {
-  const byGroup = new WeakMap<WatchedGroup, GroupJoins>()
-
-  function joinsOf(node: NodeName): GroupJoins {
-    const group = table.groupOf(node)
-    const joins = byGroup.get(group) ?? createGroupJoins(group, table, options)
-    byGroup.set(group, joins)
-    return joins
-  }
+/** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. `onAdmit` is called before a join's first dial. */
+export function createJoins(context: ControllerContext, onAdmit: (group: WatchedGroup) => void) {
+  const byGroup = new WeakMap<WatchedGroup, ReturnType<typeof createGroupJoins>>()
 
   return {
-    join: (node) => joinsOf(node).join(node),
-    isConnecting: (group) => byGroup.get(group)?.isConnecting() === true,
+    /**
+     * Connects a node to all members of the mesh. Resolves when they are connected. Rejects with `pair_apart`, which names two nodes that cannot
+     * connect to each other, with `node_stopping` or with `not_joined`.
+     */
+    join(node: NodeName): Promise<void> {
+      const group = context.table.groupOf(node)
+      const joins = byGroup.get(group) ?? createGroupJoins(group, context, () => onAdmit(group))
+      byGroup.set(group, joins)
+      return joins.join(node)
+    },
+
+    /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
+    isConnecting: (group: WatchedGroup) => byGroup.get(group)?.isConnecting() === true,
   }
 }
 
-type GroupJoins = Omit<Joins, 'isConnecting'> & { isConnecting(): boolean }
-
-function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal, onAdmit }: JoinOptions): GroupJoins {
+function createGroupJoins(group: WatchedGroup, context: ControllerContext, onAdmit: () => void) {
+  const { table, clock, signal } = context
   const { views } = group
   const { records } = table
-  const pairs = createPairs(group, table, { clock, signal })
+  const pairs = createPairs(group, context)
   /** The nodes of each join that was admitted and has not ended. */
   const admissions = new Set<readonly NodeName[]>()
   /** Aborts when all probes of one plan have ended, so that the next plan starts without delay. */
@@ -170,7 +156,7 @@ function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal
   async function connectAll({ admit, connect }: JoinPlan, mesh: ReadonlySet<NodeName>): Promise<void> {
     // Include the members: while newcomers are half connected, the largest fully connected set may briefly lack some of them.
     const admission = [...admit, ...mesh]
-    onAdmit(group)
+    onAdmit()
     admissions.add(admission)
     const alone = admit.filter((node) => peersOf(node, group).length === 0)
     const failed = new Set<NodeName>()
@@ -215,7 +201,7 @@ function createGroupJoins(group: WatchedGroup, table: NodeTable, { clock, signal
   return {
     isConnecting: () => admissions.size > 0,
 
-    join(node) {
+    join(node: NodeName): Promise<void> {
       const record = records.get(node)
       if (record === undefined) return Promise.reject(notListed(node))
       const join = record.join ?? { done: Promise.withResolvers<void>(), order: arrivals++ }

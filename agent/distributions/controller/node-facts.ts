@@ -44,7 +44,7 @@ export function hasEnded(record: NodeRecord): boolean {
 }
 
 /** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
-export function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
+function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
   const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
   return runningAt === undefined && watched === undefined && showsNothing
 }

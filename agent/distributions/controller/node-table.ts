@@ -6,7 +6,9 @@ import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Views } from './cluster-view.ts'
+import type { Cookies } from './cookies.ts'
 import {
+  type ClusterFacts,
   type GroupIdentity,
   type GroupRules,
   groupsOf,
@@ -29,53 +31,19 @@ import { createWatchedGroup, type GroupState, type WatchedGroup } from './watche
 import type { WatchedNode } from './watched-node.ts'
 
 /** The records of one controller. A report about a deleted record is ignored. */
-export interface NodeTable {
-  readonly records: ReadonlyMap<NodeName, NodeRecord>
-  /** The nodes with a hidden connection. */
-  readonly views: Views<WatchedNode>
-  /** Returns the record of a node, and creates it if there is none. */
-  add(node: NodeName, address?: NodeAddress): NodeRecord
-  readonly delete: (node: NodeName) => void
-  /** Changes what the controller is doing with a node. Nobody waits for that. */
-  update(record: NodeRecord, progress: Partial<NodeProgress>): void
+export type NodeTable = ReturnType<typeof createNodeTable>
 
-  noteHandshake(record: NodeRecord, handshake: NodeHandshake): void
-  noteConnected(record: NodeRecord, watched: WatchedNode): void
-  /** The node has reported a change of its connection to `peer`, or of something else. */
-  noteReport(record: NodeRecord, peer: NodeName | undefined): void
-  /** A heartbeat is due. It counts as missed until `noteHeard`. */
-  noteBeat(record: NodeRecord): void
-  noteHeard(record: NodeRecord): void
-  noteEnded(record: NodeRecord): void
-  noteFailure(record: NodeRecord, failure: Failure): void
-  /** Another node has reached it. */
-  noteRunning(record: NodeRecord): void
-  /** The node has acknowledged `rollcall_joined`. */
-  noteJoined(record: NodeRecord): void
-  noteSide(record: NodeRecord, side: PartitionSide): void
-  /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
-  notePair(a: NodeName, b: NodeName, cause: string | undefined): void
-  /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
-  noteProber(node: NodeName, prober: NodeName, hasPassed: boolean): void
-  /** The node has switched to another cookie, or to an unknown one. */
-  noteCookie(record: NodeRecord, cookie: string | undefined): void
-  /** The controller has another cookie. */
-  noteNewCookie(): void
-
-  /** The group of a node. It changes with the node's cookie, so ask again after each wait. */
-  readonly groupOf: (node: NodeName) => WatchedGroup
-  /** The groups that have a node. */
-  groups(): WatchedGroup[]
-  /** Whether a node is connected to all others of its group. */
-  readonly isInMesh: (node: NodeName) => boolean
-  /** Whether any connection has ended within this time. More losses may follow it. */
-  hasLostWithin(ms: number): boolean
-  /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
-  settle(isDone: () => boolean, quietMs: number, maxMs?: number): Promise<void>
+/** What the parts of one controller share. */
+export interface ControllerContext {
+  readonly table: NodeTable
+  readonly facts: () => ClusterFacts
+  readonly cookies: Cookies
+  readonly clock: Clock
+  /** Aborts when the controller closes. */
+  readonly signal: AbortSignal
 }
 
-/** What {@link createNodeTable} needs. */
-export interface NodeTableOptions {
+interface NodeTableOptions {
   readonly clock: Clock
   /** Deletes all records. */
   readonly signal: AbortSignal
@@ -97,7 +65,7 @@ type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] }
 const DEBOUNCE_MS = 10
 
 /** Creates an empty table. */
-export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions): NodeTable {
+export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions) {
   const records = new Map<NodeName, StoredRecord>()
   const views = new Map<NodeName, WatchedNode>()
   const groups = new Map<string, GroupState>()
@@ -196,10 +164,13 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 
   signal.addEventListener('abort', () => [...records.keys()].forEach(remove), { once: true })
   return {
-    records,
-    views,
-    add: (node, address) => records.get(node) ?? add(node, address),
+    records: records as ReadonlyMap<NodeName, NodeRecord>,
+    /** The nodes with a hidden connection. */
+    views: views as Views<WatchedNode>,
+    /** Returns the record of a node, and creates it if there is none. */
+    add: (node: NodeName, address?: NodeAddress): NodeRecord => records.get(node) ?? add(node, address),
     delete: remove,
+    /** Changes what the controller is doing with a node. Nobody waits for that. */
     update: writer((record, progress: Partial<NodeProgress>) => void Object.assign(record, progress)),
 
     noteHandshake: writer((record, handshake: NodeHandshake) => {
@@ -221,6 +192,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       noteChange()
     }),
 
+    /** The node has reported a change of its connection to `peer`, or of something else. */
     noteReport: writer((record, peer: NodeName | undefined) => {
       const { node, watched, group } = record
       if (watched === undefined) return
@@ -235,6 +207,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       noteChange({ mayRegroup: hasSeveralCookies })
     }),
 
+    /** A heartbeat is due. It counts as missed until `noteHeard`. */
     noteBeat: writer((record) => {
       if (++record.missedBeats === SILENT_BEATS) noteChange()
     }),
@@ -261,8 +234,10 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       if (before?.isRefusal !== failure.isRefusal || before.reach !== failure.reach) noteChange()
     }),
 
+    /** Another node has reached it. */
     noteRunning: writer(noteRunning),
 
+    /** The node has acknowledged `rollcall_joined`. */
     noteJoined: writer((record) => {
       record.joinedAt ??= clock.now()
     }),
@@ -271,7 +246,8 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       record.side = side
     }),
 
-    notePair(a, b, cause) {
+    /** Records why two nodes cannot connect to each other, or that they can if `cause` is undefined. */
+    notePair(a: NodeName, b: NodeName, cause: string | undefined): void {
       const [one, other] = [records.get(a), records.get(b)]
       if (one === undefined || other === undefined) return
       if (cause === undefined) {
@@ -284,24 +260,32 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       }
     },
 
-    noteProber(node, prober, hasPassed) {
+    /** Records whether the last probe of `node` by `prober` has passed and is still unused. */
+    noteProber(node: NodeName, prober: NodeName, hasPassed: boolean): void {
       if (records.has(prober)) records.get(node)?.probedBy[hasPassed ? 'add' : 'delete'](prober)
     },
 
+    /** The node has switched to another cookie, or to an unknown one. */
     noteCookie: writer((record, cookie: string | undefined) => {
       if (record.handshake === undefined || record.handshake.cookie === cookie) return
       record.handshake = { ...record.handshake, cookie }
       noteChange()
     }),
 
+    /** The controller has another cookie. */
     noteNewCookie: () => noteChange(),
 
-    groupOf: (node) => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),
-    groups: () => [...groups.values()].filter((group) => group.records.size > 0),
-    isInMesh: (node) => records.get(node)?.group.mesh().has(node) === true,
-    hasLostWithin: (ms) => clock.now() - lostAt < ms,
+    /** The group of a node. It changes with the node's cookie, so ask again after each wait. */
+    groupOf: (node: NodeName): WatchedGroup => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),
+    /** The groups that have a node. */
+    groups: (): WatchedGroup[] => [...groups.values()].filter((group) => group.records.size > 0),
+    /** Whether a node is connected to all others of its group. */
+    isInMesh: (node: NodeName) => records.get(node)?.group.mesh().has(node) === true,
+    /** Whether any connection has ended within this time. More losses may follow it. */
+    hasLostWithin: (ms: number) => clock.now() - lostAt < ms,
 
-    async settle(isDone, quietMs, maxMs = Infinity) {
+    /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
+    async settle(isDone: () => boolean, quietMs: number, maxMs = Infinity): Promise<void> {
       const endsAt = clock.now() + maxMs
       while (!isDone() && !signal.aborted) {
         const remainingMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
@@ -317,4 +301,9 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 /** The error of the work for a node whose record was deleted. */
 export function notListed(node: NodeName): RollcallError {
   return new RollcallError('not_listed', `${node} is not listed by any source.`)
+}
+
+/** The error for a node that the controller cannot ask. */
+export function notResponding(node: NodeName): RollcallError {
+  return new RollcallError('peer_silent', `${node} does not respond to the controller.`)
 }

@@ -1,24 +1,16 @@
 // Probes and connects pairs of nodes for joins.ts. Firewalls can be asymmetric, so each attempt is made from one node and, if that fails, from the
 // other. A pair is dialled in the direction in which its probe passed.
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { explainStep, type FailedStep, type HandshakeRules, hashOfCookie } from '../erlang/preflight.ts'
 import { areLinked, haveStrayLink } from './cluster-view.ts'
 import type { NodeRecord } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import type { ControllerContext } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** `unknown`: one of the two nodes stopped, restarted or stopped responding meanwhile. That says nothing about the pair. */
-export type PairOutcome = 'passed' | 'failed' | 'unknown'
-
-/** Probes and connects two nodes, and reports the outcome to the table. Neither method rejects. */
-export interface NodePairs {
-  /** Checks that two nodes can connect, without connecting them. */
-  probe(a: NodeName, b: NodeName): Promise<PairOutcome>
-  connect(a: NodeName, b: NodeName): Promise<PairOutcome>
-}
+type PairOutcome = 'passed' | 'failed' | 'unknown'
 
 /** Resolves with the step that fails, or with undefined. */
 type Attempt = (from: WatchedNode, ends: { from: NodeName; to: NodeName }) => Promise<FailedStep | undefined>
@@ -26,12 +18,8 @@ type Attempt = (from: WatchedNode, ends: { from: NodeName; to: NodeName }) => Pr
 // The host of an unreachable node is probably off, and a round of `once` waits for this probe.
 const UNREACHABLE_PROBE_MS = 3_000
 
-/** Creates the pairs of one group. */
-export function createPairs(
-  group: WatchedGroup,
-  table: NodeTable,
-  { clock, signal }: { clock: Clock; signal: AbortSignal },
-): NodePairs {
+/** Creates the functions that probe and connect two nodes of a group. They report the outcome to the table, and never reject. */
+export function createPairs(group: WatchedGroup, { table, clock, signal }: ControllerContext) {
   const { views, records } = group
 
   /** Makes an attempt from one node to the other, and if that fails the other way round. */
@@ -68,7 +56,8 @@ export function createPairs(
   }
 
   return {
-    probe: (a, b) =>
+    /** Checks that two nodes can connect, without connecting them. */
+    probe: (a: NodeName, b: NodeName) =>
       tryBothWays(a, b, async (prober, { from, to }) => {
         const rules = await views.get(to)?.handshakeRules(from, signal)
         const peer = { node: to, rules: rules ?? expectedRules(records.get(to)) }
@@ -78,7 +67,7 @@ export function createPairs(
         return step
       }),
 
-    connect: (a, b) =>
+    connect: (a: NodeName, b: NodeName) =>
       tryBothWays(a, b, async (dialler, { from, to }) => {
         if (haveStrayLink(views, from, to)) await dialler.disconnectHidden(to, signal)
         return (await dialler.connect(to, signal)) ? undefined : 'dial'

@@ -13,7 +13,7 @@ import type { NodeRecord, PartitionSide } from './node-record.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** Parts of a cluster that ran apart, and are connected again. */
-export interface HealedPartition {
+interface HealedPartition {
   /** The largest comes first. */
   readonly sides: NodeName[][]
   /** From when the controller saw them apart. */

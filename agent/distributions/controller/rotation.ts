@@ -1,20 +1,11 @@
 // Follows a cookie rotation. A handshake shows a node's cookie only at that moment: `erlang:set_cookie/1` changes it later, and keeps all connections.
 // So each node without the current cookie is asked again every second. It responds with a hash, and no cookie is sent to it.
-import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { hashOfCookie } from '../erlang/preflight.ts'
-import type { Cookies } from './cookies.ts'
 import { isCookieInUse } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import type { ControllerContext } from './node-table.ts'
 import type { HiddenConnections } from './watching.ts'
-
-/** What the functions of a rotation need. */
-export interface RotationOptions {
-  readonly cookies: Cookies
-  readonly clock: Clock
-  readonly signal: AbortSignal
-}
 
 // The kubelet replaces a mounted Secret by renaming a symbolic link above it, which a watch on the file would miss.
 const POLL_MS = 1_000
@@ -22,23 +13,19 @@ const POLL_MS = 1_000
 const RESPONSE_MS = 1_000
 
 /** Polls the cookie file, and the nodes that have another cookie, until the signal aborts. */
-export async function followRotation(
-  table: NodeTable,
-  watching: HiddenConnections,
-  options: RotationOptions,
-): Promise<void> {
-  const { cookies, clock, signal } = options
+export async function followRotation(context: ControllerContext, watching: HiddenConnections): Promise<void> {
+  const { table, cookies, clock, signal } = context
   for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
     if (cookies.reload((cookie) => isCookieInUse(cookie, table.records))) {
       watching.retryRejected()
       table.noteNewCookie()
     }
-    void refreshCookies(table, options)
+    void refreshCookies(context)
   }
 }
 
 /** Asks each node that did not have the current cookie which one it has now. Never rejects. */
-export async function refreshCookies(table: NodeTable, { cookies, clock, signal }: RotationOptions): Promise<void> {
+export async function refreshCookies({ table, cookies, clock, signal }: ControllerContext): Promise<void> {
   async function refresh(record: NodeRecord): Promise<void> {
     const { watched } = record
     const limit = { ms: RESPONSE_MS, signal, clock }

@@ -2,39 +2,15 @@
 // one basename (`groupsOf` in node-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { type ClusterView, createClusterView, type Views } from './cluster-view.ts'
+import { createClusterView } from './cluster-view.ts'
 import type { Failure, NodeRecord } from './node-record.ts'
 import type { WatchedNode } from './watched-node.ts'
 
 /** The nodes of one group, and the connections that they report. */
-export interface WatchedGroup {
-  readonly cookie: string
-  readonly records: ReadonlyMap<NodeName, NodeRecord>
-  /** Its nodes with a hidden connection. */
-  readonly views: Views<WatchedNode>
-  /** Whether a hidden connection is being opened, other than to a node that was down or to an early caller. */
-  isOpening(): boolean
-  /** The nodes that are all connected to each other. */
-  mesh(): ReadonlySet<NodeName>
-  /**
-   * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is pending: the nearest node alone would
-   * look like a full mesh.
-   */
-  readonly isMeshKnown: () => boolean
-  /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
-  unreachable(): ReadonlySet<NodeName>
-  /** The boot callers that the members join while the controller is still dialling them. They are not `unreachable`. */
-  earlyCallers(): ReadonlySet<NodeName>
-}
+export type WatchedGroup = Omit<GroupState, 'cluster' | 'add' | 'delete' | 'invalidate'>
 
-/** The mutable side of a group, for node-table.ts. */
-export interface GroupState extends WatchedGroup {
-  readonly cluster: ClusterView<WatchedNode>
-  add(record: NodeRecord): void
-  delete(node: NodeName): void
-  /** Must be called after each change. */
-  invalidate(): void
-}
+/** A group with its mutable side, for node-table.ts. */
+export type GroupState = ReturnType<typeof createWatchedGroup>
 
 /** The nodes in the meshes of these groups. */
 export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
@@ -42,7 +18,7 @@ export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
 }
 
 /** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
-export function createWatchedGroup(cookie: string, isAnyResponding: () => boolean): GroupState {
+export function createWatchedGroup(cookie: string, isAnyResponding: () => boolean) {
   const cluster = createClusterView<WatchedNode>()
   const { views } = cluster
   const records = new Map<NodeName, NodeRecord>()
@@ -58,6 +34,7 @@ export function createWatchedGroup(cookie: string, isAnyResponding: () => boolea
     )
   }
 
+  /** The nodes that are all connected to each other. */
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
@@ -70,37 +47,46 @@ export function createWatchedGroup(cookie: string, isAnyResponding: () => boolea
 
   return {
     cookie,
+    /** Its nodes with a hidden connection. */
     views,
-    records,
+    records: records as ReadonlyMap<NodeName, NodeRecord>,
     cluster,
     mesh,
+    /** Must be called after each change. */
     invalidate: () => void (current = undefined),
 
-    add(record) {
+    add(record: NodeRecord): void {
       records.set(record.node, record)
       if (record.watched !== undefined) cluster.set(record.node, record.watched)
       current = undefined
     },
 
-    delete(node) {
+    delete(node: NodeName): void {
       records.delete(node)
       cluster.delete(node)
       current = undefined
     },
 
+    /** Whether a hidden connection is being opened, other than to a node that was down or to an early caller. */
     isOpening: () =>
       [...records.values()].some(
         ({ attempt, isRetrying, boot }) => attempt !== undefined && !isRetrying && !boot?.isEarly,
       ),
 
+    /**
+     * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is pending: the nearest node alone would
+     * look like a full mesh.
+     */
     isMeshKnown: () =>
       2 * mesh().size > records.size ||
       [...records.values()].every(({ hasResponded, failure }) => hasResponded || failure),
 
-    earlyCallers: () =>
+    /** The boot callers that the members join while the controller is still dialling them. They are not `unreachable`. */
+    earlyCallers: (): ReadonlySet<NodeName> =>
       new Set([...records.values()].flatMap(({ node, boot }) => (boot?.isEarly && !views.has(node) ? node : []))),
 
-    unreachable() {
+    /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
+    unreachable(): ReadonlySet<NodeName> {
       const mayRun = ({ code, isRefusal }: Failure) =>
         !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
       const found = [...records].filter(

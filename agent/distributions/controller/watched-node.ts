@@ -2,17 +2,16 @@
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
-import { atom, isAtom, isKind, type Term, tuple } from '../../../beam/etf/term.ts'
+import { atom, isAtom, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { AGENT_PROCESS } from '../erlang/leave-notices.ts'
-import { leaveMesh } from '../erlang/leave-mesh.ts'
+import { leaveMesh, refuseIfHasAgent } from '../erlang/leave-mesh.ts'
 import { askForLinks, namesOf, type PeerLinks } from '../erlang/peer-links.ts'
 import { type FailedStep, failedStepOf, type HandshakeRules, rulesOf, termOfRules } from '../erlang/preflight.ts'
 import type { JoinView } from './plan-joins.ts'
-import { startWatcher } from './watcher.ts'
+import { startWatcher, type WatcherListeners } from './watcher.ts'
 
 /** A node to which the controller has a hidden connection. */
 export interface WatchedNode extends JoinView {
@@ -74,16 +73,12 @@ export interface GlobalSync {
 }
 
 /** The controller's listeners for one node. */
-export interface WatchListeners {
-  /** Called when the node's connection to `peer` has changed, or without a peer when anything else may have. */
-  readonly onChange: (peer?: NodeName) => void
-  readonly onHeartbeat: () => void
+export interface WatchListeners extends WatcherListeners {
   /** Called when the hidden connection has ended. */
   readonly onEnd: () => void
 }
 
-/** What {@link watchNode} needs. */
-export interface WatchOptions extends WatchListeners, Pick<WatchedNode, 'isRegistered'> {
+interface WatchOptions extends WatchListeners, Pick<WatchedNode, 'isRegistered'> {
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -143,12 +138,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal)
     },
     async leave(members, callSignal, syncMs) {
-      const agent = await call(connection, 'erlang', 'whereis', [atom(AGENT_PROCESS)], { signal: callSignal })
-      if (isKind(agent, 'pid')) {
-        const message = `${node} has its own agent, which disconnects it when that agent's sources stop listing it.`
-        throw new RollcallError('disputed', message)
-      }
-      await leaveMesh(connection, { members, clock, signal: callSignal, syncMs })
+      await refuseIfHasAgent(connection, callSignal)
+      await leaveMesh(connection, members, { clock, signal: callSignal, syncMs })
     },
     refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
     askPeers: (peers, limits) => askForLinks(connection, peers, limits),

@@ -14,7 +14,7 @@ import { ALL_LINKS, LINK_TYPE, type LinkType, readHiddenFlag, readLinks } from '
 import { PREFLIGHT_FUN, RULES_FUN } from '../erlang/preflight.ts'
 
 /** What a watcher has reported about its node. It changes as reports arrive. */
-export interface ControllerWatcher {
+interface ControllerWatcher {
   readonly pid: Pid
   readonly links: ReadonlyMap<NodeName, LinkType>
   /** Whether the node runs with `-hidden`. */

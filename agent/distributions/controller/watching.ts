@@ -2,39 +2,16 @@
 import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import { reachOf } from '../../state/reach.ts'
 import { type Connector, isRefusal } from './connector.ts'
+import { isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord, ProvenHandshake } from './node-record.ts'
-import type { NodeTable } from './node-table.ts'
+import type { ControllerContext } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 
 /** Connects the controller to its nodes. */
-export interface HiddenConnections {
-  /**
-   * Adds a node to the table and connects to it. If the node is down, it is redialled in the background until its record is deleted. Rejects with
-   * the error of this attempt.
-   */
-  open(node: NodeName, address?: NodeAddress): Promise<WatchedNode>
-  /** Dials a node at another address from now on. An attempt at the old one ends, and begins again. */
-  move(node: NodeName, address: NodeAddress): void
-  /** Reports a handshake of a node, such as that of its boot call. */
-  readonly noteHandshake: (record: NodeRecord, handshake: ProvenHandshake) => void
-  /** Dials the nodes that have rejected the cookie. */
-  retryRejected(): void
-}
-
-/** What {@link createWatching} needs. */
-export interface HiddenConnectionOptions {
-  readonly connector: Connector
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  /** Called after each handshake. */
-  readonly onHandshake?: (cookie: string) => void
-  /** Called when a node that was down responds. */
-  readonly onAwake?: () => void
-}
+export type HiddenConnections = ReturnType<typeof createWatching>
 
 // A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
 const FAST_RETRY = { everyMs: 50, forMs: 10_000 }
@@ -50,9 +27,9 @@ const RETRY_STEP_MS = 2_000
 // Each step of a dial has its own shorter timeout, with a better error.
 const OPEN_TIMEOUT_MS = 60_000
 
-/** Creates the hidden connections for the records of a table. */
-export function createWatching(table: NodeTable, options: HiddenConnectionOptions): HiddenConnections {
-  const { connector, clock, signal, onHandshake, onAwake } = options
+/** Creates the hidden connections for the records of a table. `onAwake` is called when a node that was down responds. */
+export function createWatching(context: ControllerContext, connector: Connector, onAwake: () => void) {
+  const { table, cookies, clock, signal } = context
   const { records, views } = table
 
   function outdate(record: NodeRecord): void {
@@ -60,6 +37,7 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     table.update(record, { outdated: new AbortController() })
   }
 
+  /** Dials a node at another address from now on. An attempt at the old one ends, and begins again. */
   function move(node: NodeName, address: NodeAddress): void {
     const record = records.get(node)
     if (record === undefined) return
@@ -68,9 +46,11 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     if (hasMoved) outdate(record)
   }
 
+  /** Reports a handshake of a node, such as that of its boot call. */
   function noteHandshake(record: NodeRecord, handshake: ProvenHandshake): void {
     table.noteHandshake(record, handshake)
-    onHandshake?.(handshake.cookie)
+    cookies.noteAccepted(handshake.cookie, (cookie) => isCookieInUse(cookie, records))
+    if (cookies.all().length > 1) table.noteNewCookie()
   }
 
   async function connect(record: NodeRecord, callSignal: AbortSignal, stepTimeoutMs?: number): Promise<WatchedNode> {
@@ -132,7 +112,7 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
       try {
         await attempt(record, RETRY_STEP_MS)
         table.update(record, { isAwake: true })
-        onAwake?.()
+        onAwake()
       } catch (error) {
         const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
         await clock.sleep(Math.max(waitMs, WAIT_PER_NODE_MS * (records.size - views.size)), record.outdated.signal)
@@ -145,7 +125,11 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
     move,
     noteHandshake,
 
-    async open(node, address) {
+    /**
+     * Adds a node to the table and connects to it. If the node is down, it is redialled in the background until its record is deleted. Rejects with
+     * the error of this attempt.
+     */
+    async open(node: NodeName, address?: NodeAddress): Promise<WatchedNode> {
       signal.throwIfAborted()
       const record = table.add(node, address)
       move(node, address)
@@ -162,7 +146,8 @@ export function createWatching(table: NodeTable, options: HiddenConnectionOption
       }
     },
 
-    retryRejected() {
+    /** Dials the nodes that have rejected the cookie. */
+    retryRejected(): void {
       for (const record of records.values()) {
         if (record.failure?.code !== 'cookie_rejected') continue
         outdate(record)

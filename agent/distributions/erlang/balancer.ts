@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 
 /** What to ask at an address. */
-export interface BalancerTarget extends Pick<DialOptions, 'tls' | 'signal' | 'openSocket'> {
+interface BalancerTarget extends Pick<DialOptions, 'tls' | 'signal' | 'openSocket'> {
   readonly host: string
   /** A port at which a node has sent its name. */
   readonly port?: number | undefined

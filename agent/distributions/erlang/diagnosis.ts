@@ -14,19 +14,8 @@ import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
 import type { Identity } from './identity.ts'
 
-/** Explains the failed dials of one BEAM node. */
-export interface Diagnosis {
-  /**
-   * Returns the cause, as this agent sees it. It tries a handshake again only after the peer's port has changed, because each failed
-   * handshake is a warning in the peer's log.
-   */
-  find(peer: NodeName, signal: AbortSignal): Promise<RollcallError>
-  /** Forgets the cause for a peer that is connected now. */
-  forget(peer: NodeName): void
-}
-
 /** The two nodes that dial the peer, and the epmd port. */
-export interface DiagnosisOptions {
+interface DiagnosisOptions {
   /** The BEAM node that could not connect. */
   self: NodeName
   /** The names of this agent. */
@@ -67,14 +56,18 @@ export function epmdOf(
   }
 }
 
-/** Creates the diagnosis for one BEAM node. */
+/** Creates the diagnosis of one BEAM node's failed dials. */
 export function createDiagnosis(
   { cookie, port: configuredPort, tls }: Pick<BeamConfig, 'cookie' | 'port' | 'tls'>,
   { self, identity, epmdPort }: DiagnosisOptions,
-): Diagnosis {
+) {
   const [local] = identity.nodes
   const remembered = new Map<NodeName, { port: number; error: RollcallError }>()
 
+  /**
+   * Returns the cause, as this agent sees it. It tries a handshake again only after the peer's port has changed, because each failed
+   * handshake is a warning in the peer's log.
+   */
   async function find(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
     if (isLongName(peer) !== isLongName(self)) return nameKindMismatch(self, peer)
     try {
@@ -129,5 +122,8 @@ export function createDiagnosis(
     return new AnyCodeError(code, joinMessages([message, origin]), { cause: error })
   }
 
-  return { find, forget: (peer) => void remembered.delete(peer) }
+  /** Forgets the cause for a peer that is connected now. */
+  const forget = (peer: NodeName) => void remembered.delete(peer)
+
+  return { find, forget }
 }

@@ -21,14 +21,7 @@ export interface IdentityDialOptions extends Omit<DialOptions, 'self'> {
 }
 
 /** The names of an agent, and the one that each node accepts. */
-export interface Identity {
-  /** One local node for each name. The preferred one comes first. */
-  readonly nodes: readonly [LocalNode, ...LocalNode[]]
-  /** Dials under each name until the peer accepts one. Rejects as `dial` does, and names a load balancer if that is the cause. */
-  dial(peer: NodeName, options: IdentityDialOptions): Promise<Connection>
-  /** As `dial`, for a caller that remembers the name that the peer `accepted` last time. */
-  redial(peer: NodeName, accepted: LocalNode | undefined, options: IdentityDialOptions): Promise<Connection>
-}
+export type Identity = ReturnType<typeof createIdentity>
 
 // Swarm does not skip `rem-`.
 const PREFIX = 'remsh-'
@@ -56,13 +49,15 @@ export function isRefusalOfName(error: unknown): boolean {
 }
 
 /** Creates the identity with these names. `log` gets a warning for each node that refuses the first one. */
-export function createIdentity([first, ...others]: WireNames, log?: Log): Identity {
-  const nodes: Identity['nodes'] = [createNode(first), ...others.map((name) => createNode(name))]
+export function createIdentity([first, ...others]: WireNames, log?: Log) {
+  /** One local node for each name. The preferred one comes first. */
+  const nodes: readonly [LocalNode, ...LocalNode[]] = [createNode(first), ...others.map((name) => createNode(name))]
   /** The name that a peer accepted after it refused the first one. Peers log each refusal, so the accepted name is tried first from then on. */
   const remembered = new Map<NodeName, LocalNode>()
   const check = createBalancerCheck(first)
 
-  const redial: Identity['redial'] = async (peer, accepted = nodes[0], { origin, ...options }) => {
+  /** As `dial`, for a caller that remembers the name that the peer `accepted` last time. */
+  async function redial(peer: NodeName, accepted = nodes[0], { origin, ...options }: IdentityDialOptions) {
     const explain = (error: unknown) => (origin === undefined ? error : withCookieOrigin(error, origin))
     let refusal: unknown
     for (const self of new Set([accepted, ...nodes])) {
@@ -86,7 +81,8 @@ export function createIdentity([first, ...others]: WireNames, log?: Log): Identi
     nodes,
     redial,
 
-    async dial(peer, options) {
+    /** Dials under each name until the peer accepts one. Rejects as `dial` does, and names a load balancer if that is the cause. */
+    async dial(peer: NodeName, options: IdentityDialOptions): Promise<Connection> {
       const connection = await redial(peer, remembered.get(peer), options)
       remembered.delete(peer)
       if (connection.self.name !== first) remembered.set(peer, connection.self)

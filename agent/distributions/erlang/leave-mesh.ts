@@ -3,14 +3,20 @@
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
-import { atom, isAtom, isTuple } from '../../../beam/etf/term.ts'
+import { atom, isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
 import { call } from '../../../beam/rpc.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { AGENT_PROCESS } from './leave-notices.ts'
 import { namesOf } from './peer-links.ts'
 
 // Longer than the few milliseconds that `global` needs to reconnect nodes that it has just disconnected.
 const RECONNECT_WAIT_MS = 100
 const MAX_DISCONNECTS = 5
+
+interface LeaveLimits {
+  readonly clock: Clock
+  readonly signal?: AbortSignal
+}
 
 /**
  * Calls global:disconnect/0 on the remote node, up to `times` times if others keep reconnecting it. Resolves with false if its OTP release lacks
@@ -18,11 +24,7 @@ const MAX_DISCONNECTS = 5
  */
 export async function leaveGlobal(
   connection: Connection,
-  {
-    clock,
-    signal = new AbortController().signal,
-    times = MAX_DISCONNECTS,
-  }: { clock: Clock; signal?: AbortSignal | undefined; times?: number },
+  { clock, signal = new AbortController().signal, times = MAX_DISCONNECTS }: LeaveLimits & { times?: number },
 ): Promise<boolean> {
   // Every distributed node has loaded `global`. disconnect/0 was added in OTP 25.1.
   const exported = [atom('global'), atom('disconnect'), 0]
@@ -42,12 +44,8 @@ export async function leaveGlobal(
  */
 export async function leaveMesh(
   connection: Connection,
-  {
-    members,
-    clock,
-    signal,
-    syncMs = 0,
-  }: { members: readonly NodeName[]; clock: Clock; signal: AbortSignal; syncMs?: number | undefined },
+  members: readonly NodeName[],
+  { clock, signal, syncMs = 0 }: Required<LeaveLimits> & { syncMs?: number | undefined },
 ): Promise<void> {
   // Late `global` messages would reconnect the node.
   if (syncMs > 0) await call(connection, 'global', 'sync', [], { timeoutMs: syncMs, signal }).catch(() => undefined)
@@ -56,6 +54,14 @@ export async function leaveMesh(
   for (const node of members) {
     if (rest.includes(node)) await call(connection, 'erlang', 'disconnect_node', [atom(node)], { signal })
   }
+}
+
+/** Throws `disputed` if the node has its own agent, which decides for it. */
+export async function refuseIfHasAgent(connection: Connection, signal: AbortSignal): Promise<void> {
+  const agent = await call(connection, 'erlang', 'whereis', [atom(AGENT_PROCESS)], { signal })
+  if (!isKind(agent, 'pid')) return
+  const message = `${connection.peer} has its own agent, which disconnects it when that agent's sources stop listing it.`
+  throw new RollcallError('disputed', message)
 }
 
 /** Throws `cut_unsafe` if the node prevents overlapping partitions: before OTP 25.1, one disconnect would then isolate all nodes. */

@@ -21,12 +21,7 @@ import { isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/
 export type Intent = 'stays' | 'leaves'
 
 /** The leave notices that an agent has received. */
-export interface LeaveNotices {
-  /** Records a node's intent. */
-  readonly note: (node: NodeName, intent: Intent) => void
-  /** The age in ms of each node's leave notice, for `plan`. A node that has announced `stays` since then has none. */
-  readonly ages: () => Readonly<Record<NodeName, number>>
-}
+export type LeaveNotices = ReturnType<typeof createLeaveNotices>
 
 /** The registered name of a node's agent process. Its presence also tells others that the node has an agent. */
 export const AGENT_PROCESS = 'rollcall_agent'
@@ -35,15 +30,17 @@ export const AGENT_PROCESS = 'rollcall_agent'
 const KEPT_MS = 3_600_000
 
 /** Creates an empty list of leave notices. */
-export function createLeaveNotices(now: () => number): LeaveNotices {
+export function createLeaveNotices(now: () => number) {
   const receivedAt = new Map<NodeName, number>()
   return {
-    note(node, intent) {
+    /** Records a node's intent. */
+    note(this: void, node: NodeName, intent: Intent): void {
       for (const [other, at] of receivedAt) if (now() - at > KEPT_MS) receivedAt.delete(other)
       if (intent === 'leaves') receivedAt.set(node, now())
       else receivedAt.delete(node)
     },
-    ages() {
+    /** The age in ms of each node's leave notice, for `plan`. A node that has announced `stays` since then has none. */
+    ages(this: void): Readonly<Record<NodeName, number>> {
       // If the clock was set back, count from now.
       for (const [node, at] of receivedAt) if (at > now()) receivedAt.set(node, now())
       return Object.fromEntries([...receivedAt].map(([node, at]) => [node, now() - at]))

@@ -18,28 +18,9 @@ import type { Intent } from '../erlang/leave-notices.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
 /** The connection of a sidecar to its node. */
-export interface SidecarConnection {
-  /** The open connection. Opens one if there is none. Rejects if that fails, and with `closed` after `close`. */
-  connection(): Promise<Connection>
-  /**
-   * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it yields the
-   * node itself and all its connections again.
-   */
-  changes(signal: AbortSignal): AsyncIterable<LinkChange>
-  /** Sends the node's intent to all connected nodes, and to each one that connects later. Never rejects. */
-  announce(intent: Intent): Promise<void>
-  /** Stores the node's unreachability report, as the reply to its peers' reports. */
-  setReport(report: Term): Promise<void>
-  /** Sets the listener for the peers' unreachability reports. */
-  onReport(listener: (report: Term | undefined) => void): void
-  /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
-  readonly creation: () => number | undefined
-  /** Closes the connection. On the node, only the watcher process ends. */
-  close(): Promise<void>
-}
+export type SidecarConnection = ReturnType<typeof createSidecarConnection>
 
-/** What a sidecar needs to connect to its node. */
-export interface SidecarConnectionOptions {
+interface SidecarConnectionOptions {
   self: NodeName
   identity: Identity
   dial: IdentityDialOptions
@@ -56,15 +37,8 @@ const BOOTING = { everyMs: 100, forMs: 10_000 }
 const RECONNECT = { baseMs: 500, maxMs: 5_000 }
 
 /** Creates the connection of a sidecar to its node. It opens on the first call of `connection` or `changes`. */
-export function createSidecarConnection({
-  self,
-  identity,
-  dial: dialOptions,
-  log,
-  clock,
-  onUp,
-  onIntent,
-}: SidecarConnectionOptions): SidecarConnection {
+export function createSidecarConnection(options: SidecarConnectionOptions) {
+  const { self, identity, dial: dialOptions, log, clock, onUp, onIntent } = options
   const ending = new AbortController()
   const links = new Set<NodeName>()
   const subscribers = new Set<(change: LinkChange) => void>()
@@ -75,6 +49,7 @@ export function createSidecarConnection({
   let intent: Intent = 'stays'
   let reportListener: WatcherOptions['onReport'] | undefined
 
+  /** The open connection. Opens one if there is none. Rejects if that fails, and with `closed` after `close`. */
   async function connection(): Promise<Connection> {
     ending.signal.throwIfAborted()
     if (current?.closed.aborted === false) return current
@@ -160,6 +135,10 @@ export function createSidecarConnection({
     }
   }
 
+  /**
+   * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it yields the
+   * node itself and all its connections again.
+   */
   async function* changes(signal: AbortSignal): AsyncIterable<LinkChange> {
     const present = current?.closed.aborted === false ? [self, ...links] : links
     const queue = [...present].map((node): LinkChange => ({ node, up: true }))
@@ -184,9 +163,11 @@ export function createSidecarConnection({
   return {
     connection,
     changes,
+    /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
     creation: () => creation,
 
-    async announce(next) {
+    /** Sends the node's intent to all connected nodes, and to each one that connects later. Never rejects. */
+    async announce(next: Intent): Promise<void> {
       try {
         await connection()
         if (intent === next) return
@@ -197,14 +178,17 @@ export function createSidecarConnection({
       }
     },
 
-    onReport: (listener) => void (reportListener = listener),
+    /** Sets the listener for the peers' unreachability reports. */
+    onReport: (listener: WatcherOptions['onReport']) => void (reportListener = listener),
 
-    async setReport(report) {
+    /** Stores the node's unreachability report, as the reply to its peers' reports. */
+    async setReport(report: Term): Promise<void> {
       await connection()
       await watcher?.setReport(report)
     },
 
-    async close() {
+    /** Closes the connection. On the node, only the watcher process ends. */
+    async close(): Promise<void> {
       ending.abort(new RollcallError('closed', `The sidecar of ${self} is closed.`))
       await opening?.catch(() => undefined)
       current?.close()

@@ -19,8 +19,7 @@ import {
 } from '../erlang/preflight.ts'
 import type { SidecarConnection } from './connection.ts'
 
-/** What {@link createPairProbe} needs. */
-export interface PairProbeOptions {
+interface PairProbeOptions {
   /** The BEAM node. */
   readonly self: NodeName
   /** The names of this agent. */

@@ -10,7 +10,7 @@ import { lookUpPort } from '../../../beam/epmd/client.ts'
 import { established } from '../../../beam/socket.ts'
 
 /** How to find the port of a peer. */
-export interface ProbeOptions {
+interface ProbeOptions {
   /** The BEAM node that is to dial. */
   readonly self: NodeName
   /** The distribution port. Without it, the peer's epmd is asked. */

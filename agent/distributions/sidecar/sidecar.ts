@@ -8,7 +8,7 @@ import { factOf } from '../../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../../core/model/node-name.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { Connection } from '../../../beam/connection.ts'
-import { atom, isAtom, isKind, isTuple, type Term } from '../../../beam/etf/term.ts'
+import { atom, isAtom, isTuple, type Term } from '../../../beam/etf/term.ts'
 import { createSidecarConnection } from './connection.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -21,8 +21,8 @@ import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
-import { createLeaveNotices, AGENT_PROCESS } from '../erlang/leave-notices.ts'
-import { leaveGlobal, refuseUnsafe } from '../erlang/leave-mesh.ts'
+import { createLeaveNotices } from '../erlang/leave-notices.ts'
+import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
 
 /** The sidecar's dependencies, which a program or a test can replace. */
 export interface SidecarSeams {
@@ -51,6 +51,7 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  */
 export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
+  const { cookie, port, tls } = config
   const names = sidecarNames(config, self)
   const identity = createIdentity(names, log)
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
@@ -64,13 +65,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     log,
     clock,
     identity,
-    dial: {
-      cookie: config.cookie,
-      origin: config,
-      port: config.port,
-      tls: config.tls,
-      epmd: { host: epmdHost, port: epmdPort },
-    },
+    dial: { cookie, origin: config, port, tls, epmd: { host: epmdHost, port: epmdPort } },
     onUp: noteUp,
     onIntent: leaveNotices.note,
   })
@@ -112,7 +107,6 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   /** Makes `peer` leave the cluster. Throws `disputed` if the peer has its own agent, which decides for it. */
   async function evict(peer: NodeName, signal: AbortSignal): Promise<void> {
     const ownConnection = await sidecar.connection()
-    const { cookie, port, tls } = config
     const epmd = { port: epmdPort }
     const connection = await identity.dial(peer, { cookie, port, tls, epmd, signal }).catch((error: unknown) => {
       signal.throwIfAborted()
@@ -120,13 +114,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
       throw new RollcallError('peer_not_asked', message, { cause: error })
     })
     try {
-      const agent = await call(connection, 'erlang', 'whereis', [atom(AGENT_PROCESS)], { signal })
-      if (isKind(agent, 'pid')) {
-        throw new RollcallError(
-          'disputed',
-          `${peer} has its own agent, which disconnects it when that agent's sources stop listing it.`,
-        )
-      }
+      await refuseIfHasAgent(connection, signal)
       // Only once: a node that reconnects the peer may have newer information.
       if (await leaveGlobal(connection, { clock, signal, times: 1 })) return
       await refuseUnsafe(connection, signal)
@@ -140,7 +128,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const hasCustomEpmd = async () => !isAtom(await run(['net_kernel', 'epmd_module'], []), 'erl_epmd')
 
   const requireOpen = (node: NodeName, signal: AbortSignal) =>
-    requireOpenPort(node, { self, port: config.port, epmdPort, hasCustomEpmd, signal })
+    requireOpenPort(node, { self, port, epmdPort, hasCustomEpmd, signal })
 
   async function list(): Promise<NodeName[]> {
     const result = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
@@ -208,7 +196,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     },
     stay: () => sidecar.announce('stays'),
 
-    changes: (signal) => sidecar.changes(signal),
+    changes: sidecar.changes,
     farewells: leaveNotices.ages,
     // In a partial mesh or with a custom `connect`, `global` does not disconnect nodes because of an unreachable pair.
     ...(!isPartial &&

@@ -13,15 +13,7 @@ import { AGENT_PROCESS, type Intent } from '../erlang/leave-notices.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 
 /** The sidecar's handle on its watcher process. */
-export interface NodeWatcher {
-  /**
-   * Sends the node's intent to all connected nodes, and to each node that connects later. Resolves when those that can acknowledge it have done
-   * so. While the intent is `leaves`, the watcher is not registered, so other agents may disconnect the node.
-   */
-  announce(intent: Intent): Promise<void>
-  /** Stores the node's unreachability report, as the reply to its peers' reports. */
-  setReport(report: Term): Promise<void>
-}
+export type NodeWatcher = Awaited<ReturnType<typeof startWatcher>>
 
 /** A watcher's initial intent, and the listeners for what it reports. */
 export interface WatcherOptions {
@@ -109,7 +101,7 @@ const codeOf = (intent: Intent) => `
   Watch().`
 
 /** Starts a watcher in the connection's node. Rejects with `agent_already_running` or `watcher_ended`. If it ends later, it closes the connection. */
-export async function startWatcher(connection: Connection, options: WatcherOptions): Promise<NodeWatcher> {
+export async function startWatcher(connection: Connection, options: WatcherOptions) {
   const { peer, self } = connection
   const { promise: started, resolve, reject } = Promise.withResolvers<Pid>()
   // The watcher can end before the code below awaits this promise. Without a handler, the rejection would end the process.
@@ -135,10 +127,15 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
   })
   const pid = await started
   return {
-    async announce(intent) {
+    /**
+     * Sends the node's intent to all connected nodes, and to each node that connects later. Resolves when those that can acknowledge it have done
+     * so. While the intent is `leaves`, the watcher is not registered, so other agents may disconnect the node.
+     */
+    async announce(intent: Intent): Promise<void> {
       await callServer(connection, pid, atom(intent))
     },
-    async setReport(report) {
+    /** Stores the node's unreachability report, as the reply to its peers' reports. */
+    async setReport(report: Term): Promise<void> {
       await callServer(connection, pid, tuple(atom('complain'), report))
     },
   }

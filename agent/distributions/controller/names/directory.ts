@@ -31,20 +31,7 @@ export interface NamedMembers {
   readonly unnamed: readonly UnnamedAddress[]
 }
 
-/** What is known about the addresses of one source. */
-export interface Directory {
-  readonly scans: ReadonlyMap<string, HostScan>
-  set(host: string, scan: HostScan): void
-  delete(host: string): void
-  readonly needsProof: (node: NodeName, host: string) => boolean
-  /** Lists the members. A node that was replaced at its address is `leaving`, so that the plan never dials it again. */
-  list(addresses: readonly ListedAddress[]): NamedMembers
-  /** Forgets the replaced nodes. Call it once the plan has seen them. */
-  dropReplaced(): void
-}
-
-/** What {@link createDirectory} needs. */
-export interface DirectoryOptions {
+interface DirectoryOptions {
   /** Whether each basename is a separate cluster. */
   readonly isSplit: boolean
   /** Whether a basename counts only after one of its nodes has proven the cookie. */
@@ -58,14 +45,8 @@ export interface DirectoryOptions {
 // After a node was replaced by one with another basename, the other nodes of its build are expected to stop within this time.
 const DEPLOY_MS = 600_000
 
-/** Creates the directory of one source. */
-export function createDirectory({
-  isSplit,
-  requiresCookie,
-  cookieOrigin = '',
-  isConnected,
-  now,
-}: DirectoryOptions): Directory {
+/** Creates the directory of one source: what is known about its addresses. */
+export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', isConnected, now }: DirectoryOptions) {
   const scans = new Map<string, HostScan>()
   /** The basenames of the members. */
   const basenames = new Map<string, { hadPeers: boolean; replacedAt: number }>()
@@ -137,9 +118,9 @@ export function createDirectory({
   }
 
   return {
-    scans,
+    scans: scans as ReadonlyMap<string, HostScan>,
 
-    set(host, scan) {
+    set(host: string, scan: HostScan): void {
       for (const { node, hasCookie } of scan.nodes) {
         const isNew = !basenames.has(basenameOf(node)) && (hasCookie === true || !requiresCookie)
         if (isNew) basenames.set(basenameOf(node), { hadPeers: false, replacedAt: -Infinity })
@@ -147,18 +128,19 @@ export function createDirectory({
       scans.set(host, { ...scan, nodes: scan.nodes.filter((each) => each.state !== 'stopped' || isMember(each)) })
     },
 
-    delete(host) {
+    delete(host: string): void {
       scans.delete(host)
       dropUnusedBasenames()
     },
 
-    needsProof: (node, host) =>
+    needsProof: (node: NodeName, host: string) =>
       (requiresCookie && !basenames.has(basenameOf(node))) ||
       [...scans].some(
         ([other, { nodes }]) => other !== host && nodes.some((each) => each.node === node && each.state === 'running'),
       ),
 
-    list(addresses) {
+    /** Lists the members. A node that was replaced at its address is `leaving`, so that the plan never dials it again. */
+    list(addresses: readonly ListedAddress[]): NamedMembers {
       const ignored: { host: string; message: string }[] = []
       const refusing: { host: string; node: NodeName }[] = []
       const duplicates = new Map<string, string>()
@@ -200,7 +182,8 @@ export function createDirectory({
       return { members: sorted, warnings, emptyAddressWarning: describeEmptyAddresses(addresses), unnamed }
     },
 
-    dropReplaced() {
+    /** Forgets the replaced nodes. Call it once the plan has seen them. */
+    dropReplaced(): void {
       for (const [host, scan] of scans) {
         const stopped = hasMember(scan) ? scan.nodes.filter(({ state }) => state === 'stopped') : []
         if (stopped.length === 0) continue

@@ -12,7 +12,7 @@ import { retryAfterCollision } from '../collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
 
 /** What a node sent about itself. `hasCookie` is absent if it was not tested. */
-export type ProbedNode = Introduction & { readonly hasCookie?: boolean }
+type ProbedNode = Introduction & { readonly hasCookie?: boolean }
 
 /** Rejects with `port_unreachable`, or with the error of a handshake that ended before the node's name. */
 export type NameProbe = (

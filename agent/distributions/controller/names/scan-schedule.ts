@@ -2,18 +2,10 @@
 // cost one epmd query for each polling interval.
 
 /** An address, and how many of its nodes the controller has a connection to. */
-export interface AddressCount {
+interface AddressCount {
   readonly host: string
   readonly connected: number
   readonly isLeaving: boolean
-}
-
-/** Decides when to scan. */
-export interface ScanSchedule {
-  due(addresses: readonly AddressCount[]): string[]
-  noteScan(host: string): void
-  wasScanned(host: string): boolean
-  delete(host: string): void
 }
 
 /** How often to call `due`. */
@@ -25,7 +17,7 @@ const WAIT_PER_ADDRESS_MS = 5
 const MIN_INTERVAL_MS = 1_000
 
 /** Creates the schedule of one source. With an interval of 0, an address is scanned again only while it lacks a node. */
-export function createScanSchedule({ intervalMs, now }: { intervalMs: number; now: () => number }): ScanSchedule {
+export function createScanSchedule({ intervalMs, now }: { intervalMs: number; now: () => number }) {
   const hosts = new Map<string, { scannedAt: number; connected: number; expected: number; changedAt: number }>()
   const settledMs = intervalMs === 0 ? Infinity : Math.max(MIN_INTERVAL_MS, intervalMs)
 
@@ -39,7 +31,7 @@ export function createScanSchedule({ intervalMs, now }: { intervalMs: number; no
   }
 
   return {
-    due(addresses) {
+    due(addresses: readonly AddressCount[]): string[] {
       const awaited = new Set(addresses.filter(isAwaited))
       return addresses.flatMap((address) => {
         const waitMs = awaited.has(address) ? WAIT_PER_ADDRESS_MS * awaited.size : settledMs
@@ -47,9 +39,9 @@ export function createScanSchedule({ intervalMs, now }: { intervalMs: number; no
         return Math.abs(now() - (hosts.get(address.host)?.scannedAt ?? -Infinity)) >= waitMs ? address.host : []
       })
     },
-    noteScan: (host) =>
+    noteScan: (host: string) =>
       void hosts.set(host, { connected: 0, expected: 1, changedAt: now(), ...hosts.get(host), scannedAt: now() }),
-    wasScanned: (host) => hosts.has(host),
-    delete: (host) => void hosts.delete(host),
+    wasScanned: (host: string) => hosts.has(host),
+    delete: (host: string) => void hosts.delete(host),
   }
 }

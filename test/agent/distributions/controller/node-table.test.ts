@@ -20,7 +20,7 @@ for (const [type, whileOpening] of [
     }
     const seams = { clock: createManualClock(), signal: ending.signal }
     const table = createNodeTable({ ...seams, rules: { isSplit: false, cookies: () => ['one'] }, onChange() {} })
-    const watching = createWatching(table, { ...seams, connector })
+    const watching = createWatching({ ...seams, table }, connector, () => {})
     const opening = watching.open(B)
     await watching.open(A)
     assert.deepEqual([...table.groupOf(A).mesh()], whileOpening)
