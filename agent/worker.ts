@@ -4,8 +4,7 @@
 // its own, and this module keeps none between two of them.
 import { createConsoleLog } from '../runtime/console-log.ts'
 import { readWorkerConfig } from './cloudflare/config.ts'
-import { networkOf } from './cloudflare/network-binding.ts'
-import { createSocketOpener } from './cloudflare/sockets.ts'
+import { createSocketOpener, networkOf } from './cloudflare/sockets.ts'
 import { workerSourceOf } from './cloudflare/sources.ts'
 import { MAX_ROUND_MS, runRound } from './once.ts'
 

@@ -6,15 +6,15 @@
 // request that has no token.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { HostPort } from '../../core/common/host-port.ts'
-import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { describeError, type ErrorCode, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
-import { isLoopback, isNodeName } from '../../core/model/node-name.ts'
+import { isLoopback, isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { METRICS_TYPE } from '../../runtime/exposition.ts'
 import { describeMetrics } from '../status/metrics.ts'
 import type { StatusView } from '../status/view.ts'
 import { describeCause, type Snapshot } from '../state/snapshot.ts'
-import { whyOutside } from '../status/node-readiness.ts'
+import { readinessOfNode } from '../state/verdicts.ts'
 import { reportsOf } from './reports.ts'
 
 /** What {@link serveHealth} shows, and to whom. */
@@ -165,6 +165,17 @@ async function readinessOf(
   // Most causes name the node themselves.
   const detail = cause.message.includes(node) ? cause.message : `${summary} ${cause.message}`
   return problem(503, cause.code, detail, { node })
+}
+
+/**
+ * Returns why a node is not in the cluster, or is not known to be. Undefined if it is in. A controller also asks the node itself. The code names no
+ * other node, but the message can.
+ */
+export async function whyOutside(node: NodeName, view: StatusView): Promise<ErrorInfo | undefined> {
+  const snapshot = view.snapshot()
+  const readiness = readinessOfNode(snapshot, node)
+  if (readiness.status !== 'true') return readiness
+  return snapshot.members.has(node) ? await view.confirm(node).then(() => undefined, describeError) : undefined
 }
 
 function decoded(text: string): string | undefined {

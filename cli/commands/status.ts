@@ -6,7 +6,7 @@ import type { RecentEvent } from '../../agent/loop/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
 import type { NotReadyCause } from '../../agent/state/snapshot.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
-import { describeRemoval } from '../../agent/status/plan-reasons.ts'
+import { describeGroup, describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import {
   isInUnreachablePair,
   countConnected,
@@ -15,8 +15,6 @@ import {
   rosterOf,
 } from '../../agent/state/peers.ts'
 import type { GroupReport } from '../../agent/state/agent-plan.ts'
-import { describeGroup } from '../../agent/status/describe-group.ts'
-import { describeUnexpectedNodes } from '../../agent/status/unexpected-nodes.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isFullyConnected, type MeshReport } from '../../agent/loop/survey.ts'
 import { type Role, roleOf } from '../../agent/state/role.ts'

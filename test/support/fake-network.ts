@@ -1,5 +1,5 @@
 // A fake of Cloudflare's VPC Network binding, for tests of the Worker's sockets.
-import type { NetworkBinding } from '../../agent/cloudflare/network-binding.ts'
+import type { NetworkBinding } from '../../agent/cloudflare/sockets.ts'
 
 /** One call of `connect`, and its other end. */
 export interface FakeConnection {

@@ -1,7 +1,6 @@
 // The connections that the nodes report, and the mesh that follows from them: the largest fully connected set. This module does no I/O.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { LinkType } from '../erlang/link-types.ts'
-import { largestMesh } from './largest-mesh.ts'
 
 /** What a node reports about itself. */
 export interface LinkView {
@@ -94,4 +93,32 @@ export function meshesOf(views: Views, groups: ReadonlyMap<string, readonly Node
       return [group, mesh.length === 1 && own.length > 1 ? [] : mesh]
     }),
   )
+}
+
+/** The peers of each node, among the nodes of the graph. Symmetric: if `a` has `b`, then `b` has `a`. */
+export type Graph = ReadonlyMap<NodeName, ReadonlySet<NodeName>>
+
+/** Builds the graph of these nodes. `areLinked` must give the same result in both directions. */
+export function graphOf(nodes: readonly NodeName[], areLinked: (a: NodeName, b: NodeName) => boolean): Graph {
+  return new Map(
+    nodes.map((node) => [node, new Set(nodes.filter((other) => other !== node && areLinked(node, other)))]),
+  )
+}
+
+/**
+ * Finds a large set of nodes that are all connected to each other. The exact problem (maximum clique) is NP-hard, so this is a greedy approximation:
+ * it drops the node with the most missing connections until none is missing. In a tie it drops the later node in the graph, so that an existing mesh
+ * stays as it is.
+ *
+ * It takes one pass over the nodes, and another for each dropped node.
+ */
+export function largestMesh(graph: Graph): Set<NodeName> {
+  const missing = new Map(Array.from(graph, ([node, peers]) => [node, graph.size - 1 - peers.size]))
+  for (;;) {
+    let [worst, most] = ['', 1]
+    for (const [node, count] of missing) if (count >= most) [worst, most] = [node, count]
+    if (!missing.delete(worst)) return new Set(missing.keys())
+    const peers = graph.get(worst)
+    for (const [node, count] of missing) if (!peers?.has(node)) missing.set(node, count - 1)
+  }
 }

@@ -15,8 +15,7 @@
 // There are gaps. A member that has stopped responding is not probed, and neither is a pair of which the controller can reach neither node. In a cold
 // start, where no two nodes are connected, there is no cluster to protect, and most probes are skipped.
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { areLinked, type LinkView, type Views } from './cluster-view.ts'
-import { type Graph, graphOf, largestMesh } from './largest-mesh.ts'
+import { areLinked, type Graph, graphOf, largestMesh, type LinkView, type Views } from './cluster-view.ts'
 
 /** What the decision needs to know about a node that responds. */
 export interface JoinView extends LinkView {
@@ -32,7 +31,7 @@ export interface JoinInput {
   /** The nodes that are to join, in the order of their arrival. */
   readonly newcomers: readonly NodeName[]
   readonly views: Views<JoinView>
-  /** The established cluster: a fully connected set of nodes, as large as largest-mesh.ts can find. */
+  /** The established cluster: a fully connected set of nodes, as large as `largestMesh` can find. */
   readonly mesh: ReadonlySet<NodeName>
   /** The nodes of joins in progress, and the members that they are connecting to. */
   readonly connecting: ReadonlySet<NodeName>

@@ -3,7 +3,7 @@ import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
 import type { UnnamedAddress } from '../../state/facts.ts'
 import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../state/peers.ts'
-import { describeRemoval } from '../../status/plan-reasons.ts'
+import { describeRemoval } from '../../status/sentences.ts'
 import { describeLinks, type DrawnMesh } from './mesh.ts'
 
 // What needs an operator comes first.

@@ -4,7 +4,6 @@ import { byName, type Member } from '../../../../core/model/member.ts'
 import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
 import type { UnnamedAddress } from '../../../state/facts.ts'
 import type { HostedNode, HostScan, ScanProblem } from './host-scan.ts'
-import { suggestPatterns } from './pattern-hint.ts'
 import { type ScannedAddresses, whyUnnamed } from './unnamed.ts'
 
 /** An address that a source lists. */
@@ -14,7 +13,7 @@ export interface ListedAddress {
 }
 
 /** Something that an operator should know. */
-export interface NamingWarning {
+interface NamingWarning {
   readonly type: 'node_ignored' | 'similar_basenames'
   /** The address that it is about, if it is about one. */
   readonly host?: string
@@ -44,6 +43,8 @@ interface DirectoryOptions {
 
 // After a node was replaced by one with another basename, the other nodes of its build are expected to stop within this time.
 const DEPLOY_MS = 600_000
+// Nodes that come and go at an address, each with a new name or port, would otherwise cause a warning at every scan.
+const WARNING_INTERVAL_MS = 60_000
 
 /** Creates the directory of one source: what is known about its addresses. */
 export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', isConnected, now }: DirectoryOptions) {
@@ -202,4 +203,34 @@ export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', is
 
 function describeRefusal(node: NodeName, cookieOrigin: string): string {
   return `${node} has a different cookie, and no member has its basename. If it belongs to the cluster, give it the same cookie. ${cookieOrigin}`.trimEnd()
+}
+
+/** Suggests a pattern for each set of basenames that begin with the same word, such as `app1` and `app2`. Returns one message for each set. */
+function suggestPatterns(basenames: readonly string[]): string[] {
+  const byWord = Map.groupBy(basenames.toSorted(), (basename) => /^[a-z]*/i.exec(basename)?.[0] ?? '')
+  return [...byWord].flatMap(([word, similar]) => {
+    if (word === '' || similar.length < 2) return []
+    const advice = `If they belong to one cluster, write basename: "${word}*" in the source.`
+    return `${listNames(similar)} are not connected to each other, because each basename is a separate cluster. ${advice}`
+  })
+}
+
+/**
+ * Returns a function that takes the current warnings, and picks those to log: each once while it lasts, and at most one a minute for each address.
+ * One that is held back is picked later if it still applies.
+ */
+export function createWarningLimit(now: () => number): (warnings: readonly NamingWarning[]) => NamingWarning[] {
+  let logged: ReadonlySet<string> = new Set()
+  const loggedAt = new Map<string, number>()
+  return (warnings) => {
+    // The clock may have been set back.
+    for (const [host, at] of loggedAt) if (Math.abs(now() - at) >= WARNING_INTERVAL_MS) loggedAt.delete(host)
+    const due = warnings.filter(({ host, message }) => {
+      if (logged.has(message) || (host !== undefined && loggedAt.has(host))) return false
+      if (host !== undefined) loggedAt.set(host, now())
+      return true
+    })
+    logged = new Set(warnings.flatMap((each) => (logged.has(each.message) || due.includes(each) ? each.message : [])))
+    return due
+  }
 }

@@ -25,11 +25,10 @@ import { createBalancerCheck } from '../../erlang/balancer.ts'
 import { epmdOf } from '../../erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../erlang/identity.ts'
 import type { Cookies } from '../cookies.ts'
-import { createDirectory, type ListedAddress, type NamedMembers } from './directory.ts'
+import { createDirectory, createWarningLimit, type ListedAddress, type NamedMembers } from './directory.ts'
 import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
 import { createNameProbe } from './name-probe.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
-import { createWarningLimit } from './warning-limit.ts'
 
 /** What the sources need to know about their controller. */
 export interface NamingOptions extends SocketSeam {

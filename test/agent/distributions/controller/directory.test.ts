@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createDirectory } from '../../../../agent/distributions/controller/names/directory.ts'
+import { createDirectory, createWarningLimit } from '../../../../agent/distributions/controller/names/directory.ts'
 import { NO_SCAN } from '../../../../agent/distributions/controller/names/host-scan.ts'
 
 function open() {
@@ -107,4 +107,18 @@ test('a closed port is no failure if it is that of a node at another address of 
       [[host, reach]],
     )
   }
+})
+
+test('an address gets one warning a minute, and one that still applies then is not lost', () => {
+  let now = 0
+  const pick = createWarningLimit(() => now)
+  const [first, second] = ['first', 'second'].map((message) => ({ type: 'node_ignored', host: '10.0.0.1', message }))
+  const elsewhere = { type: 'node_ignored', host: '10.0.0.2', message: 'elsewhere' }
+  assert.deepEqual(pick([first]), [first])
+  now = 59_999
+  assert.deepEqual(pick([second, elsewhere]), [elsewhere])
+  now = 60_000
+  assert.deepEqual(pick([second, elsewhere]), [second])
+  now = 600_000
+  assert.deepEqual(pick([second, elsewhere]), [])
 })

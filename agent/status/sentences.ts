@@ -1,4 +1,9 @@
+// The sentences that `status`, `plan`, `doctor` and the page share, so that they all describe a state in the same words.
+import type { ErrorInfo } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
 import type { Plan } from '../../core/plan/types.ts'
+import type { UnexpectedNodes } from '../distributions/distribution.ts'
+import type { GroupReport } from '../state/agent-plan.ts'
 import type { PeerReport } from '../state/peers.ts'
 
 /** Why a plan connects, disconnects or holds a node. */
@@ -36,4 +41,38 @@ export function describeReason({ reason, until }: { reason: StepReason; until?: 
 export function describeRemoval({ removal }: PeerReport, now: number): string | undefined {
   if (removal === undefined) return undefined
   return `${removal.step === 'hold' ? 'removal on hold' : 'being removed'}: ${describeReason(removal, now)}`
+}
+
+/** Describes the state of a group without its name, for `status` and the page. */
+export function describeGroup({ formed, nodes, connected }: GroupReport): string {
+  const isAlone = nodes.length === 1 && connected === 1
+  const count = isAlone ? '1 node, without peers' : `${connected} of ${nodes.length} nodes are connected to each other`
+  return formed ? count : `not formed: ${count}`
+}
+
+const SELF_UNLISTED = {
+  code: 'not_listed',
+  message: 'No source lists this node any more. If that lasts, it is removed like any other node.',
+}
+
+/** Describes each kind of unexpected node in one warning, for `status`, `doctor` and the page. */
+export function describeUnexpectedNodes({
+  unlisted = [],
+  hidden = [],
+  selfUnlisted = false,
+}: Partial<UnexpectedNodes> & { selfUnlisted?: boolean } = {}): ErrorInfo[] {
+  const warnings = [
+    {
+      code: 'not_listed',
+      nodes: unlisted,
+      message: `In the cluster, but not listed by any source: ${listNames(unlisted)}. rollcall leaves such a node alone. List it or stop it.`,
+    },
+    {
+      code: 'node_hidden',
+      nodes: hidden,
+      message: `Running with -hidden: ${listNames(hidden)}. Other nodes do not have such a node in nodes(), global or pg.`,
+    },
+  ]
+  const others = warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
+  return selfUnlisted ? [SELF_UNLISTED, ...others] : others
 }
