@@ -23,7 +23,7 @@ import { type JoinedMarks, notWithOthers } from './joined.ts'
 import type { Joins } from './joins.ts'
 import { hasRunningPeer, mayBeRunning, peersOf, runningWithout } from './node-facts.ts'
 import type { BootProgress, NodeRecord } from './node-record.ts'
-import type { ControllerContext } from './node-table.ts'
+import type { ClusterContext } from './node-table.ts'
 import type { WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { HiddenConnections } from './watching.ts'
@@ -59,7 +59,7 @@ const HEAD_START_MS = 100
 const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall between them'
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls({ table, facts, clock, signal }: ControllerContext, options: BootCallsOptions) {
+export function createBootCalls({ table, facts, clock, signal }: ClusterContext, options: BootCallsOptions) {
   const { watching, joins, marks, rules, discoversNames, onChange } = options
   const { views, records } = table
   /** When every source had first responded. */

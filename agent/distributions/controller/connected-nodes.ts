@@ -9,7 +9,7 @@ import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins.ts'
 import { peersOf, runningWithout } from './node-facts.ts'
 import type { NodeAddress } from './node-record.ts'
-import { type ControllerContext, notResponding } from './node-table.ts'
+import { type ClusterContext, notResponding } from './node-table.ts'
 import { meshOf } from './watched-group.ts'
 import type { HiddenConnections } from './watching.ts'
 
@@ -35,7 +35,7 @@ const FIRST_ATTEMPT_MS = 30_000
 const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
-export function createConnectedNodes({ table, facts, clock }: ControllerContext, options: ConnectedNodesOptions) {
+export function createConnectedNodes({ table, facts, clock }: ClusterContext, options: ConnectedNodesOptions) {
   const { watching, joins, minPeers, known, addressOf } = options
   const { views, records } = table
   let opened: Promise<void> | undefined

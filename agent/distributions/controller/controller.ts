@@ -34,7 +34,7 @@ import { createJoinedMarks } from './joined.ts'
 import { createJoins, GLOBAL_MS } from './joins.ts'
 import { type ClusterFacts, hasEnded, hasFallenSilent, isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord } from './node-record.ts'
-import { type ControllerContext, createNodeTable, type NodeTable } from './node-table.ts'
+import { type ClusterContext, createNodeTable, type NodeTable } from './node-table.ts'
 import { describeHealed, reviewSides } from './partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './rotation.ts'
@@ -101,7 +101,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     const left = leaveNotices.ages()
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
-  const context: ControllerContext = { table, facts, cookies, clock, signal }
+  const context: ClusterContext = { table, facts, cookies, clock, signal }
   const watching = createWatching(context, connector, noteChange)
   if (config.cookieFile !== undefined) void followRotation(context, watching)
   void sendHeartbeats(context)

@@ -4,7 +4,7 @@
 // A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore gets few. TCP keepalives
 // (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset the old connection.
 import type { NodeRecord } from './node-record.ts'
-import type { ControllerContext } from './node-table.ts'
+import type { ClusterContext } from './node-table.ts'
 
 // For a node that has not responded to the last heartbeat.
 const REPEAT_MS = 1_000
@@ -13,7 +13,7 @@ const REPEATS_PER_BEAT = 4
 const MAX_MISSED = 3
 
 /** Sends heartbeats to all nodes until the signal aborts. One timer serves them all, so that the process seldom wakes. */
-export async function sendHeartbeats({ table, clock, signal }: ControllerContext): Promise<void> {
+export async function sendHeartbeats({ table, clock, signal }: ClusterContext): Promise<void> {
   for (let repeat = 1; ; repeat++) {
     await clock.sleep(REPEAT_MS, signal)
     if (signal.aborted) return

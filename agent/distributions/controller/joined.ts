@@ -9,7 +9,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { expectedPeers, hasRunningPeer, isJoined, reachOfRecord } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import { type ControllerContext, notResponding } from './node-table.ts'
+import { type ClusterContext, notResponding } from './node-table.ts'
 import { refreshCookies } from './rotation.ts'
 
 /** Tells nodes that they have joined. */
@@ -19,7 +19,7 @@ export type JoinedMarks = ReturnType<typeof createJoinedMarks>
 const PROBE_MS = 2_000
 
 /** Creates the marks of one controller. */
-export function createJoinedMarks(context: ControllerContext) {
+export function createJoinedMarks(context: ClusterContext) {
   const { table, facts, clock, signal } = context
   const { records, views } = table
 

@@ -5,7 +5,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { areLinked } from './cluster-view.ts'
 import { peersOf } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import { type ControllerContext, notListed } from './node-table.ts'
+import { type ClusterContext, notListed } from './node-table.ts'
 import { createPairs } from './pairs.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type ProbeState, type Refusal } from './plan-joins.ts'
 import type { WatchedGroup } from './watched-group.ts'
@@ -26,7 +26,7 @@ const START_MS = 5_000
 const SHARED_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. `onAdmit` is called before a join's first dial. */
-export function createJoins(context: ControllerContext, onAdmit: (group: WatchedGroup) => void) {
+export function createJoins(context: ClusterContext, onAdmit: (group: WatchedGroup) => void) {
   const byGroup = new WeakMap<WatchedGroup, ReturnType<typeof createGroupJoins>>()
 
   return {
@@ -46,7 +46,7 @@ export function createJoins(context: ControllerContext, onAdmit: (group: Watched
   }
 }
 
-function createGroupJoins(group: WatchedGroup, context: ControllerContext, onAdmit: () => void) {
+function createGroupJoins(group: WatchedGroup, context: ClusterContext, onAdmit: () => void) {
   const { table, clock, signal } = context
   const { views } = group
   const { records } = table

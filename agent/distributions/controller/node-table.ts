@@ -34,7 +34,7 @@ import type { WatchedNode } from './watched-node.ts'
 export type NodeTable = ReturnType<typeof createNodeTable>
 
 /** What the parts of one controller share. */
-export interface ControllerContext {
+export interface ClusterContext {
   readonly table: NodeTable
   readonly facts: () => ClusterFacts
   readonly cookies: Cookies

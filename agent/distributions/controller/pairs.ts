@@ -5,7 +5,7 @@ import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { explainStep, type FailedStep, type HandshakeRules, hashOfCookie } from '../erlang/preflight.ts'
 import { areLinked, haveStrayLink } from './cluster-view.ts'
 import type { NodeRecord } from './node-record.ts'
-import type { ControllerContext } from './node-table.ts'
+import type { ClusterContext } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
@@ -19,7 +19,7 @@ type Attempt = (from: WatchedNode, ends: { from: NodeName; to: NodeName }) => Pr
 const UNREACHABLE_PROBE_MS = 3_000
 
 /** Creates the functions that probe and connect two nodes of a group. They report the outcome to the table, and never reject. */
-export function createPairs(group: WatchedGroup, { table, clock, signal }: ControllerContext) {
+export function createPairs(group: WatchedGroup, { table, clock, signal }: ClusterContext) {
   const { views, records } = group
 
   /** Makes an attempt from one node to the other, and if that fails the other way round. */

@@ -4,7 +4,7 @@ import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { hashOfCookie } from '../erlang/preflight.ts'
 import { isCookieInUse } from './node-facts.ts'
 import type { NodeRecord } from './node-record.ts'
-import type { ControllerContext } from './node-table.ts'
+import type { ClusterContext } from './node-table.ts'
 import type { HiddenConnections } from './watching.ts'
 
 // The kubelet replaces a mounted Secret by renaming a symbolic link above it, which a watch on the file would miss.
@@ -13,7 +13,7 @@ const POLL_MS = 1_000
 const RESPONSE_MS = 1_000
 
 /** Polls the cookie file, and the nodes that have another cookie, until the signal aborts. */
-export async function followRotation(context: ControllerContext, watching: HiddenConnections): Promise<void> {
+export async function followRotation(context: ClusterContext, watching: HiddenConnections): Promise<void> {
   const { table, cookies, clock, signal } = context
   for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
     if (cookies.reload((cookie) => isCookieInUse(cookie, table.records))) {
@@ -25,7 +25,7 @@ export async function followRotation(context: ControllerContext, watching: Hidde
 }
 
 /** Asks each node that did not have the current cookie which one it has now. Never rejects. */
-export async function refreshCookies({ table, cookies, clock, signal }: ControllerContext): Promise<void> {
+export async function refreshCookies({ table, cookies, clock, signal }: ClusterContext): Promise<void> {
   async function refresh(record: NodeRecord): Promise<void> {
     const { watched } = record
     const limit = { ms: RESPONSE_MS, signal, clock }

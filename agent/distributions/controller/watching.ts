@@ -7,7 +7,7 @@ import { reachOf } from '../../state/reach.ts'
 import { type Connector, isRefusal } from './connector.ts'
 import { isCookieInUse } from './node-facts.ts'
 import type { NodeAddress, NodeRecord, ProvenHandshake } from './node-record.ts'
-import type { ControllerContext } from './node-table.ts'
+import type { ClusterContext } from './node-table.ts'
 import type { WatchedNode } from './watched-node.ts'
 
 /** Connects the controller to its nodes. */
@@ -28,7 +28,7 @@ const RETRY_STEP_MS = 2_000
 const OPEN_TIMEOUT_MS = 60_000
 
 /** Creates the hidden connections for the records of a table. `onAwake` is called when a node that was down responds. */
-export function createWatching(context: ControllerContext, connector: Connector, onAwake: () => void) {
+export function createWatching(context: ClusterContext, connector: Connector, onAwake: () => void) {
   const { table, cookies, clock, signal } = context
   const { records, views } = table
 
