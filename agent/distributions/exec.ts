@@ -13,7 +13,7 @@ const LIST_TIMEOUT_MS = 8_000
 const CALL_TIMEOUT_MS = 60_000
 
 /** What the distribution needs from its agent. */
-export interface ExecSeams {
+interface ExecSeams {
   readonly self: NodeName
   /** The address that a source has, or last had, for a peer. A disconnect gets no address from the plan. */
   readonly addressOf?: ((node: NodeName) => Peer['address']) | undefined

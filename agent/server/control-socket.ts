@@ -18,8 +18,7 @@ export interface Controls extends Record<ControlCommand, () => unknown> {
   resume: () => void
 }
 
-/** What {@link serveControl} does and shows. */
-export interface ControlOptions {
+interface ControlOptions {
   readonly controls: Controls
   readonly reports?: Readonly<Record<string, ReportHandler>>
   readonly signal: AbortSignal

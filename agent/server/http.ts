@@ -9,6 +9,7 @@ import type { HostPort } from '../../core/common/host-port.ts'
 import { describeError, type ErrorCode, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { isLoopback, isNodeName, type NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
 import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { METRICS_TYPE } from '../../runtime/exposition.ts'
 import { describeMetrics } from '../status/metrics.ts'
@@ -17,8 +18,7 @@ import { describeCause, type Snapshot } from '../state/snapshot.ts'
 import { readinessOfNode } from '../state/verdicts.ts'
 import { reportsOf } from './reports.ts'
 
-/** What {@link serveHealth} shows, and to whom. */
-export interface HealthOptions {
+interface HealthOptions {
   view: StatusView
   signal: AbortSignal
   /** A caller that sends it as a bearer token may read everything, from any address. */
@@ -57,7 +57,8 @@ export async function serveHealth(
       return { ...problem(405, 'method_not_allowed', detail), headers: { Allow: 'GET, HEAD' } }
     }
     const [path = '', query] = request.url?.split('?', 2) ?? []
-    if (Object.hasOwn(publicRoutes, path)) return publicRoutes[path]?.() ?? notFound()
+    const [publicRoute, privateRoute] = [ownEntry(publicRoutes, path), ownEntry(privateRoutes, path)]
+    if (publicRoute !== undefined) return publicRoute()
     const mayRead = isAuthenticated || isLocal(request)
     if (path.startsWith(ONE_NODE))
       return (await readinessOf(path.slice(ONE_NODE.length), { view, mayRead })) ?? notFound()
@@ -68,8 +69,8 @@ export async function serveHealth(
       const { servePage } = await import('./page/route.ts')
       return (await servePage(path, view, mayRead ? 'admitted' : refused, new URLSearchParams(query))) ?? notFound()
     }
-    if (!Object.hasOwn(privateRoutes, path)) return notFound()
-    if (mayRead) return (await privateRoutes[path]?.(new URLSearchParams(query))) ?? notFound()
+    if (privateRoute === undefined) return notFound()
+    if (mayRead) return await privateRoute(new URLSearchParams(query))
     const advice = 'Call from 127.0.0.1 or ::1 with a loopback Host header, or send agent.token as a bearer token.'
     return problem(403, 'caller_forbidden', `This caller may not read this path. ${advice}`)
   }

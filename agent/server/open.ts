@@ -5,11 +5,11 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Events } from '../loop/events.ts'
-import type { serveControl } from './control-socket.ts'
+import type { Controls } from './control-socket.ts'
 import type { StatusView } from '../status/view.ts'
 
 /** What the servers show, and until when. */
-export interface AgentServerOptions {
+interface AgentServerOptions {
   readonly view: StatusView
   readonly signal: AbortSignal
   readonly log: Log
@@ -19,7 +19,7 @@ export interface AgentServerOptions {
 /** Opens the control socket. Undefined if there is none, or if the default one cannot be opened: the agent can do its work without it. */
 export async function openControlSocket(
   { agent }: Config,
-  { view, signal, log, emit, controls }: AgentServerOptions & Pick<Parameters<typeof serveControl>[1], 'controls'>,
+  { view, signal, log, emit, controls }: AgentServerOptions & { controls: Controls },
 ): Promise<{ closed: Promise<void> } | undefined> {
   const path = controlPathOf(agent)
   if (path === undefined) return undefined

@@ -35,7 +35,7 @@ export interface Failure {
 }
 
 /** A node's place in the queue of joins.ts. */
-export interface PendingJoin {
+interface PendingJoin {
   readonly done: PromiseWithResolvers<void>
   /** Stands for the group whose joins will end the attempt, even if the node moves to another. */
   readonly queue: symbol

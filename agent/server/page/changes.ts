@@ -3,17 +3,17 @@
 /** A page as a delta: each entry is new text, or a range to copy from the earlier page. */
 export type PageChanges = (string | [start: number, end: number])[]
 
-/** Records that a browser gets `page`. Returns its version, and the changes since the browser's `base` version if that is still cached. */
-export type PageHistory = (page: string, base: string) => { version: string; changes: PageChanges | undefined }
-
 // One page for each open browser. Further browsers get whole pages.
 const MAX_READERS = 16
 const BEFORE_TAG = /(?=<[a-z])/
 
-/** Creates the cache of the page versions that the browsers have. */
-export function createHistory(): PageHistory {
+/**
+ * Creates the cache of the page versions that the browsers have. Its function records that a browser gets `page`, and returns the version, with the
+ * changes since the browser's `base` version if that is still cached.
+ */
+export function createHistory() {
   const pages = new Map<string, string>()
-  return (page, base) => {
+  return (page: string, base: string) => {
     const before = pages.get(base)
     pages.delete(base)
     // A counter would give the same versions again after a restart.

@@ -13,7 +13,7 @@ const MAX_NAMES = 5
 const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
 
 /** The report of one group with its faults and its drawing. */
-export interface DrawnGroup {
+interface DrawnGroup {
   /** Undefined if all members are one group. */
   readonly group: string | undefined
   readonly report: MeshReport

@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { describeError } from '../../../core/common/error.ts'
 import { ASSETS } from '../../../runtime/page/assets.ts'
-import { html } from '../../../runtime/page/html.ts'
+import { type Html, html } from '../../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../../runtime/page/page.ts'
 import { type AgentResponse, json } from '../respond.ts'
 import type { StatusView } from '../../status/view.ts'
@@ -15,7 +15,7 @@ import { drawMesh } from './mesh.ts'
 import { renderStatus } from './status.ts'
 
 /** Who requests the page. `admitted` may read it. `elsewhere` is a remote caller of an agent that has no `agent.token`. */
-export type PageReader = 'admitted' | 'without-token' | 'wrong-token' | 'elsewhere'
+type PageReader = 'admitted' | 'without-token' | 'wrong-token' | 'elsewhere'
 
 // A member that hangs must not delay the page. The script gets the page again soon, and the report is there then.
 const MESH_WAIT_MS = 1_000
@@ -63,11 +63,7 @@ export async function servePage(
   return pageResponse(401, 'rollcall', tokenForm(refusal))
 }
 
-function pageResponse(
-  status: number,
-  title: string,
-  content: Parameters<typeof renderPage>[0]['content'],
-): AgentResponse {
+function pageResponse(status: number, title: string, content: Html): AgentResponse {
   const { 'Content-Type': type, ...headers } = PAGE_HEADERS
   const challenge = status === 401 && { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
   const links = { Metrics: 'metrics', Readiness: 'readyz' }

@@ -28,7 +28,7 @@ const LABELS = {
 const PAUSED = html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`
 
 /** What the status page of an agent shows besides its status. */
-export interface StatusOptions {
+interface StatusOptions {
   /** The ids of the sources of each configured topology. */
   sources: Readonly<Record<string, readonly string[]>>
   /** The connections between all members, or why they are not known. */

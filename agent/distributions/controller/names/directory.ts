@@ -1,10 +1,12 @@
 // Turns the addresses that one source lists, and the results of scanning them, into members. This module does no I/O.
+//
+// It also finds out why a listed address lacks a member. A node has no name before its handshake, so without this a firewall, a hang or a wrong cookie
+// would make it vanish from every report. The result is what a dial by name would have found.
 import { listNames } from '../../../../core/common/excerpt.ts'
 import { byName, type Member } from '../../../../core/model/member.ts'
-import { basenameOf, type NodeName } from '../../../../core/model/node-name.ts'
+import { basenameOf, isLoopback, type NodeName } from '../../../../core/model/node-name.ts'
 import type { UnnamedAddress } from '../../../state/facts.ts'
 import type { HostedNode, HostScan, ScanProblem } from './host-scan.ts'
-import { type ScannedAddresses, whyUnnamed } from './unnamed.ts'
 
 /** An address that a source lists. */
 export interface ListedAddress {
@@ -31,7 +33,7 @@ export interface NamedMembers {
 }
 
 interface DirectoryOptions {
-  /** Whether each basename is a separate cluster. */
+  /** Whether each basename is a separate cluster. Otherwise every node that was scanned matches the source's pattern. */
   readonly isSplit: boolean
   /** Whether a basename counts only after one of its nodes has proven the cookie. */
   readonly requiresCookie: boolean
@@ -45,6 +47,9 @@ interface DirectoryOptions {
 const DEPLOY_MS = 600_000
 // Nodes that come and go at an address, each with a new name or port, would otherwise cause a warning at every scan.
 const WARNING_INTERVAL_MS = 60_000
+// The operating system picks ports from here on. Two machines rarely pick the same one.
+const FIRST_EPHEMERAL_PORT = 32_768
+const NO_NODE_ADVICE = 'Check that the node is running, has a name, and is not hidden.'
 
 /** Creates the directory of one source: what is known about its addresses. */
 export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', isConnected, now }: DirectoryOptions) {
@@ -87,21 +92,50 @@ export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', is
       : `No member was found at ${listNames(empty.map(({ host }) => host))}. ${hostError}`.trimEnd()
   }
 
+  /** What keeps a node at this address out of the members, or why it has none. Undefined if the dials of its members tell everything. */
+  function whyUnnamed(host: string): ScanProblem | undefined {
+    const scan = scans.get(host)
+    if (scan === undefined)
+      return { code: 'not_connected', message: `${host} has not been scanned yet.`, reach: 'pending' }
+    const members = scan.nodes.filter(isMember)
+    const alive = members.filter(({ state }) => state !== 'stopped')
+    if (alive.length > 0) return scan.problems.find((problem) => isFurtherMember(problem, alive))
+    const [refusing] = scan.nodes
+      .flatMap(({ node, state, hasCookie }) => (state === 'running' && hasCookie === false ? node : []))
+      .sort()
+    if (refusing !== undefined)
+      return { code: 'cookie_rejected', message: describeRefusal(refusing, cookieOrigin), reach: 'refuses' }
+    const running = scan.problems.find((problem) => !isElsewhereOnMachine(host, problem))
+    // A stopped member is dialled, which reports it.
+    if (running !== undefined || members.length > 0) return running
+    const message = `No node was found at ${host}. ${NO_NODE_ADVICE}`
+    return scan.hostError ?? { code: 'not_registered', message, reach: 'stopped' }
+  }
+
+  /**
+   * Whether a node that did not send its name belongs to the cluster too, beside the members at its address. With another basename it may be another
+   * program, such as RabbitMQ. With a closed port it may just listen on another address.
+   */
+  function isFurtherMember({ basename, closedPort }: ScanProblem, members: readonly HostedNode[]): boolean {
+    if (basename === undefined || closedPort !== undefined) return false
+    return (!isSplit || basenames.has(basename)) && !members.some(({ node }) => basenameOf(node) === basename)
+  }
+
+  /** Whether a closed port is that of a node at another address of the same machine. All addresses of a machine share its epmd. */
+  function isElsewhereOnMachine(host: string, { basename, closedPort }: ScanProblem): boolean {
+    if (closedPort === undefined || (closedPort < FIRST_EPHEMERAL_PORT && !isLoopback(host))) return false
+    const isSame = ({ node, port, state }: HostedNode) =>
+      port === closedPort && basenameOf(node) === basename && state === 'running'
+    return [...scans].some(([other, { nodes }]) => other !== host && nodes.some(isSame))
+  }
+
   /** `duplicates` has the addresses whose node has the name of a member elsewhere. */
   function findUnnamed(addresses: readonly ListedAddress[], duplicates: ReadonlyMap<string, string>): UnnamedAddress[] {
-    const scanned: ScannedAddresses = {
-      scans,
-      isSplit,
-      hasBasename: (basename) => basenames.has(basename),
-      describeRefusal: (node) => describeRefusal(node, cookieOrigin),
-    }
     const before = new Map(unnamed.map(({ host, since }) => [host, since]))
     return addresses.flatMap(({ host, status }) => {
       const duplicate = duplicates.get(host)
       const problem: ScanProblem | undefined =
-        duplicate === undefined
-          ? whyUnnamed(host, scanned)
-          : { code: 'wrong_node', message: duplicate, reach: 'refuses' }
+        duplicate === undefined ? whyUnnamed(host) : { code: 'wrong_node', message: duplicate, reach: 'refuses' }
       if (status !== 'up' || problem === undefined) return []
       const { code, message, reach } = problem
       return { host, code, message, reach, since: before.get(host) ?? now() }

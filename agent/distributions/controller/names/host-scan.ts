@@ -64,7 +64,7 @@ export interface HostScan {
 }
 
 /** The backoff for a probe that writes to a node's log. */
-export interface ProbeBackoff {
+interface ProbeBackoff {
   readonly waitMs: number
   readonly retryAt: number
   /** The cookie at that time. Another one is tried at once. */

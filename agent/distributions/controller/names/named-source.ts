@@ -2,8 +2,7 @@
 // the hosts of its members are used. This wrapper scans them, and yields ordinary observations with the names, ports and incarnations that it finds.
 // The sources need not know about it.
 //
-// host-scan.ts scans one address, scan-schedule.ts decides when, directory.ts turns the scans into members, and unnamed.ts explains
-// the addresses without one.
+// host-scan.ts scans one address, scan-schedule.ts decides when, and directory.ts turns the scans into members.
 import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf, type SourceConfig } from '../../../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../../../core/config/controller.ts'
@@ -96,13 +95,8 @@ async function openNamedSource(
   const { clock = systemClock, log, intervalMs } = opening
   const { now } = clock
   const source = await openSource({ ...config, options: { ...config.options, basename: PLACEHOLDER } }, opening)
-  const directory = createDirectory({
-    isSplit,
-    requiresCookie: isSplit && cookies !== undefined,
-    cookieOrigin,
-    isConnected,
-    now,
-  })
+  const requiresCookie = isSplit && cookies !== undefined
+  const directory = createDirectory({ isSplit, requiresCookie, cookieOrigin, isConnected, now })
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
   let addresses: readonly ListedAddress[] = []
