@@ -9,12 +9,15 @@ import { createConnections, fetchTrusting } from '../../../runtime/http/node-fet
 import { serveLoopback } from '../../support/loopback.ts'
 import { certificateFiles, type ServerCertificate, serveTls, withoutTls } from '../../support/tls-servers.ts'
 
+function get(target: string, use: typeof fetch) {
+  const context = { fetch: use, signal: new AbortController().signal, now: () => 1_000 }
+  return send({ target, timeoutMs: 60_000, maxBytes: 1_024 }, context)
+}
+
 /** Asks a server with this certificate. */
 async function ask(t: TestContext, certificate: ServerCertificate, use: typeof fetch) {
   const { url, asked } = await serveTls(t, certificate, (_request, response) => void response.end('[]'))
-  const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
-  const reply = send(request, { fetch: use, signal: new AbortController().signal, now: () => 1_000 })
-  return { reply, asked, url }
+  return { reply: get(url, use), asked, url }
 }
 
 describe('a request over https://', { skip: withoutTls }, () => {
@@ -46,9 +49,10 @@ describe('a request over https://', { skip: withoutTls }, () => {
 
   it('to a server without TLS asks whether the address is http://', async (t) => {
     const { url } = await serveLoopback(t, () => undefined)
-    const request = { target: url.replace('http:', 'https:'), timeoutMs: 60_000, maxBytes: 1_024 }
-    const context = { fetch, signal: new AbortController().signal, now: () => 1_000 }
-    await assert.rejects(send(request, context), { code: 'unreachable', message: /not TLS.*http:\/\// })
+    await assert.rejects(get(url.replace('http:', 'https:'), fetch), {
+      code: 'unreachable',
+      message: /not TLS.*http:\/\//,
+    })
   })
 
   it('trusts a new CA as soon as the file has it', async (t) => {
@@ -94,13 +98,8 @@ describe('a request over https://', { skip: withoutTls }, () => {
       assert.equal(headers['accept-encoding'], 'gzip')
       response.writeHead(200, { 'Content-Encoding': names.pop() }).end(gzipSync('[]'))
     })
-    const request = { target: url, timeoutMs: 60_000, maxBytes: 1_024 }
-    const context = {
-      fetch: fetchTrusting(certificateFiles().ca),
-      signal: new AbortController().signal,
-      now: () => 1_000,
-    }
-    while (names.length > 0) assert.equal((await send(request, context)).text, '[]')
+    const trusting = fetchTrusting(certificateFiles().ca)
+    while (names.length > 0) assert.equal((await get(url, trusting)).text, '[]')
   })
 
   it('ends with its signal, also while the body arrives', async (t) => {

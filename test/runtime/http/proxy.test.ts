@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer, type IncomingMessage, request } from 'node:http'
-import { type AddressInfo, connect, type Socket } from 'node:net'
-import { describe, it, type TestContext } from 'node:test'
+import type { RequestListener } from 'node:http'
+import { describe, it } from 'node:test'
 import { send } from '../../../runtime/http/request.ts'
 import { fetchTrusting } from '../../../runtime/http/node-fetch.ts'
 import { proxyFor } from '../../../runtime/http/proxy.ts'
@@ -84,49 +82,9 @@ describe('the proxy of the environment', () => {
   })
 })
 
-/** A proxy that finds every name on the loopback. It wants a password. */
-async function startProxy(t: TestContext) {
-  const asked: string[] = []
-  const isKnown = ({ headers, method, url }: IncomingMessage) => {
-    asked.push(`${method} ${url}`)
-    return headers['proxy-authorization'] === `Basic ${btoa('me:p@ss%')}`
-  }
-  const sockets = new Set<Socket>()
-  const server = createServer((incoming, response) => {
-    if (!isKnown(incoming)) {
-      response.writeHead(407).end()
-      return
-    }
-    const { port, pathname, search } = new URL(incoming.url ?? '')
-    const { method, headers } = incoming
-    const outgoing = request({ host: '127.0.0.1', port, path: pathname + search, method, headers }, (reply) => {
-      response.writeHead(reply.statusCode ?? 0, reply.headers)
-      reply.pipe(response)
-    })
-    incoming.pipe(outgoing)
-  })
-  server.on('connection', (socket) => sockets.add(socket))
-  server.on('connect', (incoming, socket) => {
-    if (!isKnown(incoming)) {
-      socket.end('HTTP/1.1 407 Proxy Authentication Required\r\n\r\n')
-      return
-    }
-    const far = connect(Number(incoming.url?.split(':').at(-1)), '127.0.0.1', () => {
-      socket.write('HTTP/1.1 200 OK\r\n\r\n')
-      socket.pipe(far).pipe(socket)
-    })
-    for (const each of [far, socket]) each.on('error', () => each.destroy())
-    sockets.add(far)
-  })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.after(() => {
-    for (const socket of sockets) socket.destroy()
-    server.close()
-  })
-  const url = (password: string) => `http://me:${password}@127.0.0.1:${(server.address() as AddressInfo).port}`
-  return { asked, url }
-}
+/** The address of a proxy, with a password that is only partly encoded. */
+const withPassword = ({ host }: { host: string }) => `http://me:p%40ss%@${host}`
+const CREDENTIALS = `Basic ${btoa('me:p@ss%')}`
 
 async function textOf(target: string, use: typeof fetch): Promise<string> {
   const context = { fetch: use, signal: new AbortController().signal, now: Date.now }
@@ -136,28 +94,28 @@ async function textOf(target: string, use: typeof fetch): Promise<string> {
 
 describe('a request through a proxy', () => {
   it('reaches an http:// server, by its whole address and with the password', async (t) => {
-    const { asked, url } = await startProxy(t)
-    const server = await serveLoopback(t, ({ url: path, headers }, response) => {
-      response.end(`${path} ${headers.host?.split(':')[0]} ${headers['proxy-authorization']}`)
-    })
-    setVariable(t, 'HTTP_PROXY', url('p%40ss%'))
-    const target = `${server.url.replace('127.0.0.1', 'api.test')}/servers?page=2`
-    assert.equal(await textOf(target, transports.fetch), '200 /servers?page=2 api.test Basic (token)')
-    assert.deepEqual(asked, [`GET ${target}`])
-    assert.match(await textOf(server.url, transports.fetch), /^200 \/ 127\.0\.0\.1 undefined$/)
-    assert.equal(asked.length, 1)
+    const echo: RequestListener = ({ headers }, response) => {
+      response.end(`${headers.host} ${headers['proxy-authorization']}`)
+    }
+    const proxy = await serveProxy(t, { handle: echo })
+    setVariable(t, 'HTTP_PROXY', withPassword(proxy))
+    const target = 'http://api.test:8080/servers?page=2'
+    assert.equal(await textOf(target, transports.fetch), '200 api.test:8080 Basic (token)')
+    const local = await serveLoopback(t, echo)
+    assert.match(await textOf(local.url, transports.fetch), /^200 127\.0\.0\.1:\d+ undefined$/)
+    assert.deepEqual(proxy.requests, [`GET ${target} ${CREDENTIALS}`])
   })
 
   it('reaches an https:// server by a tunnel, which it uses again, and checks its certificate', {
     skip: withoutTls,
   }, async (t) => {
-    const { asked, url } = await startProxy(t)
     const server = await serveTls(t, 'elsewhere', (_request, response) => void response.end('[]'))
-    setVariable(t, 'https_proxy', url('p%40ss%'))
+    const proxy = await serveProxy(t, { tunnelPort: new URL(server.url).port })
+    setVariable(t, 'https_proxy', withPassword(proxy))
     const target = server.url.replace('127.0.0.1', 'elsewhere.test')
     const trusting = fetchTrusting(certificateFiles().ca)
     assert.deepEqual([await textOf(target, trusting), await textOf(target, trusting)], ['200 []', '200 []'])
-    assert.deepEqual(asked, [`CONNECT ${new URL(target).host}`])
+    assert.deepEqual(proxy.requests, [`CONNECT ${new URL(target).host} ${CREDENTIALS}`])
     await assert.rejects(textOf(target, transports.fetch), { code: 'tls_untrusted' })
     const other = target.replace('elsewhere.test', 'api.test')
     await assert.rejects(textOf(other, trusting), { code: 'tls_wrong_host' })
@@ -183,8 +141,9 @@ describe('a request through a proxy', () => {
   })
 
   it('that the proxy refuses, or that does not reach it, fails and names the variable', async (t) => {
-    const { url } = await startProxy(t)
-    setVariable(t, 'HTTPS_PROXY', url('wrong'))
+    const { url } = await serveLoopback(t, () => undefined)
+    const proxy = await serveProxy(t, { tunnelPort: new URL(url).port, status: '407 Proxy Authentication Required' })
+    setVariable(t, 'HTTPS_PROXY', `http://me:wrong@${proxy.host}`)
     await assert.rejects(
       textOf('https://api.test', transports.fetch),
       ({ code, message }: Error & { code: string }) => {
