@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { type Answer, decode, encode, type Packet } from 'dns-packet'
-import { RollcallError } from '../../../core/common/error.ts'
 import { up } from '../../../core/model/member.ts'
 import {
   createAddressBook,
@@ -37,121 +36,50 @@ function read(question: DnsQuestion, packet: Packet = {}) {
   return alias === undefined ? { hosts, warnings } : { hosts, warnings, alias }
 }
 
-function codeOf(act: () => unknown): string {
-  try {
-    act()
-  } catch (error) {
-    if (error instanceof RollcallError) return error.code
-    throw error
-  }
-  throw new Error('expected an error')
-}
-
 describe('a response', () => {
   const name = 'web.test'
-  const cases: [string, DnsQuestion, Packet, object][] = [
-    [
-      'gives the addresses of its name',
-      WEB,
-      { answers: [a(name, '10.0.0.1'), a(name, '10.0.0.2')] },
-      { hosts: ['10.0.0.1', '10.0.0.2'], warnings: [] },
-    ],
-    [
-      'is read whatever the letter case of the name',
-      WEB,
-      { answers: [a('WEB.Test', '10.0.0.1')] },
-      { hosts: ['10.0.0.1'], warnings: [] },
-    ],
-    [
-      'is read without the records of other names',
-      WEB,
-      { answers: [a('evil.test', '10.6.6.6'), a(name, '10.0.0.1')] },
-      { hosts: ['10.0.0.1'], warnings: [] },
-    ],
-    [
-      'does not speak for another type',
-      WEB,
-      { answers: [{ type: 'AAAA', name, data: 'fd00::1' }] },
-      { hosts: [], warnings: [] },
-    ],
-    [
-      'does not speak for another class',
-      WEB,
-      { answers: [{ ...a(name, '10.0.0.1'), class: 'CH' } as Answer] },
-      { hosts: [], warnings: [] },
-    ],
-    [
-      'follows an alias within it',
-      WEB,
-      { answers: [cname(name, 'b.test'), cname('b.test', 'c.test'), a('c.test', '10.0.0.1')] },
-      { hosts: ['10.0.0.1'], warnings: [] },
-    ],
-    [
-      'follows an alias that comes after its target',
-      WEB,
-      { answers: [a('b.test', '10.0.0.1'), cname(name, 'b.test')] },
-      { hosts: ['10.0.0.1'], warnings: [] },
-    ],
-    [
-      'names the alias that it leaves open',
-      WEB,
-      { answers: [cname(name, 'b.test')] },
-      { hosts: [], warnings: [], alias: 'b.test' },
-    ],
-    ['is empty with NXDOMAIN', WEB, { flags: AA | 3, authorities: [soa] }, { hosts: [], warnings: [] }],
-    [
-      'is empty with NXDOMAIN behind an alias',
-      WEB,
-      { flags: AA | 3, answers: [cname(name, 'gone.test')] },
-      { hosts: [], warnings: [] },
-    ],
-    [
-      'is empty with no data and the SOA of the zone',
-      WEB,
-      { flags: 0, authorities: [soa] },
-      { hosts: [], warnings: [] },
-    ],
-    ['is empty with no data from a resolver', WEB, { flags: RA }, { hosts: [], warnings: [] }],
-    [
-      'is empty with no data, its SOA and its name servers',
-      WEB,
-      { flags: RA, authorities: [soa, ns] },
-      { hosts: [], warnings: [] },
-    ],
-    [
-      'that is truncated has a flaw',
-      WEB,
-      { flags: AA | TC, answers: [a(name, '10.0.0.1')] },
-      { hosts: ['10.0.0.1'], warnings: ['The DNS response for A web.test is truncated.'] },
-    ],
-    [
-      'that is truncated to nothing has a flaw and is no referral',
-      WEB,
-      { flags: TC },
-      { hosts: [], warnings: ['The DNS response for A web.test is truncated.'] },
-    ],
-    [
-      'gives SRV targets and leaves the port',
-      { name, type: 'SRV' },
-      { answers: [srv(name, 'n1.test'), srv(name, 'n2.test', 9)] },
-      { hosts: ['n1.test', 'n2.test'], warnings: [] },
-    ],
-    [
-      'with the root as its SRV target says that there is no service',
-      { name, type: 'SRV' },
-      { answers: [srv(name, '.')] },
-      { hosts: [], warnings: [] },
-    ],
-    [
-      'gives PTR names',
-      { name: '1.0.0.10.in-addr.arpa', type: 'PTR' },
-      { answers: [{ type: 'PTR', name: '1.0.0.10.in-addr.arpa', data: 'n1.test' }] },
-      { hosts: ['n1.test'], warnings: [] },
-    ],
+  const own = a(name, '10.0.0.1')
+  const behindAlias = a('b.test', '10.0.0.1')
+  const cases: [behaviour: string, packet: Packet, hosts: string[]][] = [
+    ['gives the addresses of its name', { answers: [own, a(name, '10.0.0.2')] }, ['10.0.0.1', '10.0.0.2']],
+    ['is read whatever the letter case of the name', { answers: [a('WEB.Test', '10.0.0.1')] }, ['10.0.0.1']],
+    ['is read without the records of other names', { answers: [a('evil.test', '10.6.6.6'), own] }, ['10.0.0.1']],
+    ['does not speak for another type', { answers: [{ type: 'AAAA', name, data: 'fd00::1' }] }, []],
+    ['does not speak for another class', { answers: [{ ...own, class: 'CH' } as Answer] }, []],
+    ['follows aliases', { answers: [cname(name, 'c.test'), cname('c.test', 'b.test'), behindAlias] }, ['10.0.0.1']],
+    ['follows an alias that comes after its target', { answers: [behindAlias, cname(name, 'b.test')] }, ['10.0.0.1']],
+    ['is empty with NXDOMAIN', { flags: AA | 3, authorities: [soa] }, []],
+    ['is empty with NXDOMAIN behind an alias', { flags: AA | 3, answers: [cname(name, 'gone.test')] }, []],
+    ['is empty with no data and the SOA of the zone', { flags: 0, authorities: [soa] }, []],
+    ['is empty with no data from a resolver', { flags: RA }, []],
+    ['is empty with no data, its SOA and its name servers', { flags: RA, authorities: [soa, ns] }, []],
   ]
-  for (const [behaviour, question, packet, expected] of cases) {
-    test(behaviour, () => assert.deepEqual(read(question, packet), expected))
+  for (const [behaviour, packet, hosts] of cases) {
+    test(behaviour, () => assert.deepEqual(read(WEB, packet), { hosts, warnings: [] }))
   }
+
+  test('names the alias that it leaves open', () => {
+    assert.deepEqual(read(WEB, { answers: [cname(name, 'b.test')] }), { hosts: [], warnings: [], alias: 'b.test' })
+  })
+
+  test('that is truncated has a warning, and is not a referral even if it is empty', () => {
+    const warnings = ['The DNS response for A web.test is truncated.']
+    assert.deepEqual(read(WEB, { flags: AA | TC, answers: [own] }), { hosts: ['10.0.0.1'], warnings })
+    assert.deepEqual(read(WEB, { flags: TC }), { hosts: [], warnings })
+  })
+
+  test('gives SRV targets without their ports, and none for the root', () => {
+    const targets = (...answers: Answer[]) => read({ name, type: 'SRV' }, { answers })
+    const both = targets(srv(name, 'n1.test'), srv(name, 'n2.test', 9))
+    assert.deepEqual(both, { hosts: ['n1.test', 'n2.test'], warnings: [] })
+    assert.deepEqual(targets(srv(name, '.')), { hosts: [], warnings: [] })
+  })
+
+  test('gives PTR names', () => {
+    const question = { name: '1.0.0.10.in-addr.arpa', type: 'PTR' } as const
+    const answers = [{ ...question, data: 'n1.test' }]
+    assert.deepEqual(read(question, { answers }), { hosts: ['n1.test'], warnings: [] })
+  })
 
   const silences: [string, DnsQuestion, Packet, code: string, reason: string][] = [
     ['NXDOMAIN', WEB, { flags: AA | 3 }, 'dns_nxdomain', `NXDOMAIN for A web.test from ${SERVER}`],
@@ -247,12 +175,7 @@ describe('an unusable response', () => {
     ['is the query itself', { type: 'query' }, 'dns_malformed'],
   ]
   for (const [behaviour, packet, code] of cases) {
-    test(behaviour, () =>
-      assert.equal(
-        codeOf(() => read(WEB, packet)),
-        code,
-      ),
-    )
+    test(behaviour, () => assert.throws(() => read(WEB, packet), { name: 'RollcallError', code }))
   }
 
   test('gives an error with the question, the server and the cause', () => {

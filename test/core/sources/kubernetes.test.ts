@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { RollcallError } from '../../../core/common/error.ts'
 import {
   isOlderVersion,
   kubernetesKinds,
@@ -79,23 +78,19 @@ function endpoint(address: string, target: object | undefined, more: object = {}
 
 const A = endpoint('10.0.0.1', pod('app-0'), { hostname: 'app-0' })
 const B = endpoint('10.0.0.2', pod('app-1'), { hostname: 'app-1' })
+const [NODE_A, NODE_B] = ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1']
 const waiting = { conditions: { ready: false, serving: false, terminating: false } }
 const published = { conditions: { ready: true, serving: false, terminating: false } }
 const terminating = { conditions: { ready: false, serving: true, terminating: true } }
 
 describe('EndpointSlices', () => {
   const cases: [string, unknown[], Record<string, unknown>, string[]][] = [
-    [
-      'give one member for each endpoint, with the uid of its pod',
-      [slice([A, B])],
-      {},
-      ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1'],
-    ],
+    ['give one member for each endpoint, with the uid of its pod', [slice([A, B])], {}, [NODE_A, NODE_B]],
     [
       'may be several, and repeat an endpoint while they are rearranged',
       [slice([A]), slice([A, B], { name: 'app-2' })],
       {},
-      ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1'],
+      [NODE_A, NODE_B],
     ],
     ['may have no endpoints', [slice(null), slice(undefined, { name: 'b' }), slice([], { name: 'c' })], {}, []],
     [
@@ -116,13 +111,13 @@ describe('EndpointSlices', () => {
       { notReady: 'skip' },
       ['app@10.0.0.1'],
     ],
-    ['list what is not ready', [slice([{ ...A, ...waiting }])], {}, ['app@10.0.0.1 uid-app-0']],
-    ['do not when told so', [slice([{ ...A, ...waiting }, B])], { notReady: 'skip' }, ['app@10.0.0.2 uid-app-1']],
+    ['list what is not ready', [slice([{ ...A, ...waiting }])], {}, [NODE_A]],
+    ['do not when told so', [slice([{ ...A, ...waiting }, B])], { notReady: 'skip' }, [NODE_B]],
     [
       'tell what is not ready though the service publishes it',
       [slice([{ ...A, ...published }, B])],
       { notReady: 'skip' },
-      ['app@10.0.0.2 uid-app-1'],
+      [NODE_B],
     ],
     [
       'call a terminating pod leaving, whatever its readiness',
@@ -146,7 +141,7 @@ describe('EndpointSlices', () => {
       'name two pods under one address once, with a warning',
       [slice([A, endpoint('10.0.0.1', pod('app-9'))])],
       {},
-      ['app@10.0.0.1 uid-app-0', '! Two pods have the node name app@10.0.0.1'],
+      [NODE_A, '! Two pods have the node name app@10.0.0.1'],
     ],
     [
       'let the ready one of two pods under one address count, in either order and also if it is leaving',
@@ -213,7 +208,7 @@ describe('EndpointSlices', () => {
       [slice([endpoint('10.0.0.1\u0000', pod('p')), endpoint('db.example', pod('q')), B], { addressType: 'FQDN' })],
       {},
       [
-        'app@10.0.0.2 uid-app-1',
+        NODE_B,
         '! "app-x7k2p": pod "p" has the invalid IP address "10.0.0.1\\u0000"',
         '! "app-x7k2p": pod "q" has the invalid IP address "db.example"',
       ],
@@ -222,13 +217,13 @@ describe('EndpointSlices', () => {
       'skip an endpoint without addresses',
       [slice([{ addresses: [] }, { addresses: null }, {}, B])],
       {},
-      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has the invalid IP address ""'],
+      [NODE_B, '! "app-x7k2p": an address has the invalid IP address ""'],
     ],
     [
       'skip an entry that is not an endpoint',
       [slice([null, 5, 'x', [], B])],
       {},
-      ['app@10.0.0.2 uid-app-1', '! "app-x7k2p": an address has the invalid IP address ""'],
+      [NODE_B, '! "app-x7k2p": an address has the invalid IP address ""'],
     ],
     [
       'skip a host name that gives an invalid node name',
@@ -289,7 +284,7 @@ describe('a dual-stack service', () => {
   const four = slice([endpoint('10.0.0.1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-4' })
   const six = slice([endpoint('fd00::1', pod('app-0'), { hostname: 'app-0' })], { name: 'app-6', addressType: 'IPv6' })
   const cases: [string, Record<string, unknown>, KubernetesNaming['family'], string[]][] = [
-    ['names a pod once, by IPv4 if the local node has no family', {}, undefined, ['app@10.0.0.1 uid-app-0']],
+    ['names a pod once, by IPv4 if the local node has no family', {}, undefined, [NODE_A]],
     ['names a pod by IPv6 where the local node has it', {}, 6, ['app@fd00::1 uid-app-0']],
     ['names a pod once in DNS', { host: 'dns' }, 6, ['app@fd00--1.web.pod.cluster.local uid-app-0']],
     ['names a pod once by its host name', { host: 'hostname' }, 6, ['app@app-0.app.web.svc.cluster.local uid-app-0']],
@@ -302,7 +297,7 @@ describe('a dual-stack service', () => {
   }
 
   test('keeps a pod that has the other family only', () => {
-    assert.deepEqual(outline([four], {}, 6), ['app@10.0.0.1 uid-app-0'])
+    assert.deepEqual(outline([four], {}, 6), [NODE_A])
   })
 
   test('recognises a leaving pod by either of its entries', () => {
@@ -325,15 +320,10 @@ describe('Endpoints', () => {
   const ports = [{ name: 'epmd', port: 4369, protocol: 'TCP' }]
   const both = [{ addresses: [address('10.0.0.1', 'app-0')], notReadyAddresses: [address('10.0.0.2', 'app-1')], ports }]
   const cases: [string, unknown[], Record<string, unknown>, string[]][] = [
-    ['list who is ready and who is not', [endpoints(both)], {}, ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1']],
-    ['list only who is ready when told so', [endpoints(both)], { notReady: 'skip' }, ['app@10.0.0.1 uid-app-0']],
+    ['list who is ready and who is not', [endpoints(both)], {}, [NODE_A, NODE_B]],
+    ['list only who is ready when told so', [endpoints(both)], { notReady: 'skip' }, [NODE_A]],
     ['may have no subsets', [endpoints(null), { metadata: { name: 'b' } }], {}, []],
-    [
-      'name a pod of several subsets once',
-      [endpoints([...both, ...both])],
-      {},
-      ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1'],
-    ],
+    ['name a pod of several subsets once', [endpoints([...both, ...both])], {}, [NODE_A, NODE_B]],
     [
       'may have an address without a reference',
       [endpoints([{ addresses: [{ ip: '10.0.0.1' }] }])],
@@ -356,7 +346,7 @@ describe('Endpoints', () => {
       'that are truncated at 1,000 addresses give a warning',
       [endpoints(both, { 'endpoints.kubernetes.io/over-capacity': 'truncated' })],
       {},
-      ['app@10.0.0.1 uid-app-0', 'app@10.0.0.2 uid-app-1', '! Endpoints "app" is truncated at 1,000 addresses'],
+      [NODE_A, NODE_B, '! Endpoints "app" is truncated at 1,000 addresses'],
     ],
     [
       'skip an entry that is not an address',
@@ -493,15 +483,7 @@ describe('selectors', () => {
   }
 })
 
-function codeOf(act: () => unknown): string {
-  try {
-    act()
-  } catch (error) {
-    if (error instanceof RollcallError) return error.code
-    throw error
-  }
-  throw new Error('expected an error')
-}
+const BAD_ANSWER = { name: 'RollcallError', code: 'bad_answer' }
 
 describe('a page of a list', () => {
   const page = {
@@ -538,11 +520,7 @@ describe('a page of a list', () => {
     'one with an empty version': { ...page, metadata: { resourceVersion: '' } },
     'one with an odd token': { ...page, metadata: { resourceVersion: '7', continue: 5 } },
   })) {
-    test(`${what} is an invalid response, not an empty list`, () =>
-      assert.equal(
-        codeOf(() => read(document)),
-        'bad_answer',
-      ))
+    test(`${what} is an invalid response, not an empty list`, () => assert.throws(() => read(document), BAD_ANSWER))
   }
 })
 
@@ -589,11 +567,7 @@ describe('an event of a watch', () => {
     'one without a version': { type: 'ADDED', object: { metadata: { name: 'a' } } },
     'a bookmark without a version': { type: 'BOOKMARK', object: { metadata: { resourceVersion: '' } } },
   })) {
-    test(`${what} is an invalid response`, () =>
-      assert.equal(
-        codeOf(() => readEvent(document)),
-        'bad_answer',
-      ))
+    test(`${what} is an invalid response`, () => assert.throws(() => readEvent(document), BAD_ANSWER))
   }
 })
 
