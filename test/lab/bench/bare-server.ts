@@ -3,7 +3,7 @@ import { createAdaptorServer } from '@hono/node-server'
 import { Hono } from 'hono'
 
 // The baseline of the HTTP figures, with the paths of a function. `node bare-server.ts URL` fetches the members at URL once, and returns this
-// answer to every GET. It parses the body of each PUT and POST. It checks nothing, and has no log.
+// answer to every GET. It parses the body of each POST. It checks nothing, and has no log.
 const [url = ''] = process.argv.slice(2)
 const members = await take(url)
 // As in functions/cache/snapshot.ts, a long list is encoded once.
@@ -37,10 +37,6 @@ app.post('/v1/topologies/:topology/plan', async (c) => {
     planned = { plan: JSON.parse(text), headers }
   }
   return new Response(JSON.stringify(planned.plan), { headers: planned.headers })
-})
-app.put('/v1/*', async (c) => {
-  const { id } = await c.req.json<{ id: string }>()
-  return c.json({ ttlMs: 30_000, revision: id })
 })
 const server = createAdaptorServer({ fetch: app.fetch }) as Server
 // As in functions/node.ts. A busy server would close connections whose next request has already arrived.

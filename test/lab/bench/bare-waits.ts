@@ -1,12 +1,7 @@
 // The baseline for how soon callers learn of a registration: it holds requests and answers them all at once, and does nothing else. A
-// client of rollcall accepts its responses. Runs on Node and in a Durable Object.
-
-interface Environment {
-  readonly REGISTRY: {
-    idFromName(name: string): object
-    get(id: object): { fetch(request: Request): Promise<Response> }
-  }
-}
+// client of rollcall accepts its responses.
+import type { Server } from 'node:http'
+import { createAdaptorServer } from '@hono/node-server'
 
 // The same headers as a function sends, for the same amount of traffic.
 const HEADERS = {
@@ -20,7 +15,7 @@ const HEAD = { topology: 'registered', outcome: 'partial', ageMs: 0, stale: fals
 const SOURCES = [{ source: 'registry', outcome: 'partial', ageMs: 0 }]
 
 /** There is one topology for all callers. */
-export function createBareTopology(): (request: Request) => Promise<Response> {
+function createBareTopology(): (request: Request) => Promise<Response> {
   const members: object[] = []
   let waiting: (() => void)[] = []
   let text: string | undefined
@@ -64,17 +59,11 @@ export function createBareTopology(): (request: Request) => Promise<Response> {
   }
 }
 
-/** Replaces rollcall's own object. */
-export class RegistryObject {
-  readonly #response = createBareTopology()
-
-  fetch(request: Request): Promise<Response> {
-    return this.#response(request)
-  }
-}
-
-export default {
-  fetch(request: Request, { REGISTRY }: Environment): Promise<Response> {
-    return REGISTRY.get(REGISTRY.idFromName('registered')).fetch(request)
-  },
-}
+// The same HTTP server as `rollcall serve`.
+const server = createAdaptorServer({ fetch: createBareTopology() }) as Server
+// As in functions/node.ts. A busy server would close connections whose next request has already arrived.
+server.keepAliveTimeout = 75_000
+server.listen(0, '127.0.0.1', () => {
+  const address = server.address()
+  if (address !== null && typeof address === 'object') process.stdout.write(`http://127.0.0.1:${address.port}\n`)
+})

@@ -4,18 +4,13 @@ interface Bindings {
   readonly ROLLCALL: { fetch(url: string): Promise<Response> }
 }
 
-// The baseline on workerd: fetches the response of the other worker once, and then always returns it. It reads the body of each PUT.
+// The baseline on workerd: fetches the response of the other worker once, and then always returns it.
 let answer: { readonly text: string; readonly headers: Record<string, string> } | undefined
 
 const app = new Hono<{ Bindings: Bindings }>()
 app.get('/v1/topologies/web/members', async (c) => {
   answer ??= await take(c.env.ROLLCALL, c.req.url)
   return c.body(answer.text, 200, answer.headers)
-})
-
-app.put('/v1/*', async (c) => {
-  const { id } = await c.req.json<{ id: string }>()
-  return c.json({ ttlMs: 30_000, revision: id })
 })
 
 async function take(rollcall: Bindings['ROLLCALL'], url: string): Promise<NonNullable<typeof answer>> {

@@ -2,36 +2,27 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
-import { agentsFigures } from './agents.ts'
-import { beamFigures } from './beam.ts'
 import { coldFigures, edgeFigures } from './edge.ts'
-import { etfFigures } from './etf.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
 import { httpFigures } from './http.ts'
 import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
-import { kubernetesFigures } from './kubernetes.ts'
 import { meshFigures } from './mesh.ts'
-import { planFigures, stateFigures } from './plan.ts'
+import { planFigures } from './plan.ts'
 import { registryFigures, writeFigures } from './registry.ts'
 import { restFigures } from './rest.ts'
 import { startFigures } from './start.ts'
 
 const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped)[]>> = {
   plan: planFigures,
-  state: async () => stateFigures(),
-  beam: beamFigures,
   member: memberFigures,
-  etf: etfFigures,
   http: httpFigures,
   lambda: coldFigures,
   edge: edgeFigures,
   registry: registryFigures,
   writes: writeFigures,
-  agents: agentsFigures,
   fleet: fleetFigures,
-  kubernetes: kubernetesFigures,
   mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
   joins: joinFigures,
   start: startFigures,

@@ -1,8 +1,9 @@
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startUpstream } from '../../support/upstream.ts'
-import { onNode } from './agents-hosts.ts'
-import { type Child, cpuMs, lineOf, type Serving, startNode } from './child.ts'
+import { type Child, cpuMs, lineOf, type Serving, startNode, startServer } from './child.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'
 import { putAll } from './load.ts'
 import { memoryOf } from './memory.ts'
@@ -41,12 +42,14 @@ export async function fleetFigures(place: Place): Promise<(Figure | Skipped)[]> 
   const { server } = upstream
   // On a busy machine the response can take long.
   const dns = { dns: { query: 'fleet.internal', types: ['A'], basename: 'app', server, timeout: '30s' } }
-  const sources = [dns, { registry: { ttl: '1h', store: onNode.store } }]
+  const sources = [dns, { registry: { ttl: '1h', store: 'memory' } }]
   const topologies = { registered: { interval: `${INTERVAL_MS}ms`, sources, policy: { maxMembers: 2 * AGENTS } } }
+  const config = join(place.directory, 'fleet.json')
   const started: Child[] = []
   try {
-    const served = await onNode.serve(topologies, place)
-    const bare = await onNode.serveBare(place)
+    await writeFile(config, JSON.stringify({ topologies, log: { level: 'warn' } }))
+    const served = await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], place)
+    const bare = await startServer(['test/lab/bench/bare-waits.ts'], place)
     started.push(served, bare)
     const [floor, subject] = [await startFleet(bare, place), await startFleet(served, place)]
     started.push(floor, subject)

@@ -38,27 +38,6 @@ export async function sendAll(
   }
 }
 
-/** Open connections that can all send the same GET at once. */
-export interface Held {
-  /** Resolves when every connection has its response. */
-  ask(headers: Readonly<Record<string, string>>, expected: number): Promise<void>
-  close(): void
-}
-
-/** Opens the connections of `Held`. */
-export async function hold(url: string, connections: number): Promise<Held> {
-  const sockets = await openSockets(url, connections)
-  return {
-    async ask(headers, expected) {
-      const request = requestOf(url, { headers })
-      await Promise.all(sockets.map((socket) => converse(socket, [request].values(), expected)))
-    },
-    close() {
-      for (const socket of sockets) socket.destroy()
-    },
-  }
-}
-
 interface RequestParts {
   /** @default GET */
   readonly method?: string

@@ -25,27 +25,6 @@ export async function planFigures(): Promise<Figure[]> {
   return figures
 }
 
-/** The size of the state per peer, in bytes of JSON. */
-export function stateFigures(): Figure[] {
-  const SIZE = 10_000
-  const steady = decide(undefined, answerOf({ round: 0, from: 0, size: SIZE }))
-  let unlinked: State | undefined
-  // A dial fails after two rounds (10 s). After some more failures, the penalties have their full number of digits.
-  for (let round = 0; round < 12; round++) {
-    const answer = { ...answerOf({ round, from: 0, size: SIZE }), links: [] }
-    unlinked = decide(unlinked, answer, { ...policy, dialsPerRound: SIZE })
-  }
-  return [
-    stateFigure('state per peer, steady', steady, SIZE),
-    stateFigure('state per peer, all unlinked with penalties', unlinked, SIZE),
-  ]
-}
-
-function stateFigure(name: string, state: State | undefined, size: number): Figure {
-  const value = JSON.stringify(state).length / size
-  return { name, subject: `${value.toFixed(0)} bytes`, floor: 'none', value, unit: 'bytes', aim: { atMost: 300 } }
-}
-
 async function planFigure(name: string, size: number, share: number): Promise<Figure> {
   // Short functions run in batches, so that each timed run is much longer than the clock's resolution.
   const batch = Math.ceil(10_000 / size)
@@ -82,9 +61,9 @@ async function planFigure(name: string, size: number, share: number): Promise<Fi
   }
 }
 
-function decide(state: State | undefined, { now, members, links }: Answer, rules = policy): State {
+function decide(state: State | undefined, { now, members, links }: Answer): State {
   const observation = { source: 'bench', at: now, outcome: 'complete', members } as const
-  const web = { sources: ['bench'], intervalMs: INTERVAL_MS, policy: rules, observations: [observation] }
+  const web = { sources: ['bench'], intervalMs: INTERVAL_MS, policy, observations: [observation] }
   return plan(state, { self: SELF, now, links, topologies: { web } }).state
 }
 

@@ -1,11 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Child, cpuMs, lineOf, type Serving, startNode, startServer } from './child.ts'
+import { type Child, cpuMs, lineOf, type Serving, startNode } from './child.ts'
 import { startEtcd } from './etcd.ts'
-import { compare, type Figure, formatMs, rateFigure, type Skipped } from './figure.ts'
+import { compare, type Figure, rateFigure, type Skipped, timeFigure } from './figure.ts'
 import { nodeAt, serveDefaults } from './http.ts'
 import { putAll, requestOf, sendAll } from './load.ts'
-import { startWorkerd } from './workerd.ts'
 import { startPostgres } from '../../peers/postgres/postgres.ts'
 import { missingPrograms } from '../../support/programs.ts'
 
@@ -13,7 +12,6 @@ const pathOf = (topology: string) => `/v1/topologies/${topology}/members`
 const PATH = pathOf('web')
 const NODES = 10_000
 const CONNECTIONS = 64
-const NAME = `CPU time for ${NODES} nodes that register`
 const ADDRESS = { host: '10.0.0.1', port: 4_370 }
 // For the comparison with etcd: so many nodes restart again and again. Each restart has a new id, so each one is written to disk.
 const RESTARTING = 1_000
@@ -27,15 +25,6 @@ const WARMUP_WRITES = 20_000
 interface Place {
   readonly root: string
   readonly directory: string
-}
-
-/**
- * The CPU time of a function while all nodes of a large mesh register, as after a restart. The floor is a bare Hono route that reads the
- * same bodies and answers with the same text. Linux only: it reads /proc.
- */
-export async function registryFigures(place: Place): Promise<(Figure | Skipped)[]> {
-  if (process.platform !== 'linux') return [{ name: NAME, skipped: 'needs /proc' }]
-  return [await nodeFigure(place), await workerdFigure(place), await sharedFigure(place)]
 }
 
 /**
@@ -86,11 +75,14 @@ function newRegistration(): string {
   return JSON.stringify({ id: crypto.randomUUID(), address: ADDRESS })
 }
 
-/** Two functions that share a PostgreSQL database. The floor is one function that has it alone. */
-async function sharedFigure({ root, directory }: Place): Promise<Figure | Skipped> {
-  const name = `${NAME} at two functions with one PostgreSQL database`
-  const missing = missingPrograms('postgres')
-  if (missing !== false) return { name, skipped: missing }
+/**
+ * The CPU time of two functions that share a PostgreSQL database while all nodes of a large cluster register, as after a restart. The
+ * baseline is one function that has the database alone. Linux only: it reads /proc.
+ */
+export async function registryFigures({ root, directory }: Place): Promise<(Figure | Skipped)[]> {
+  const name = `CPU time for ${NODES} nodes that register at two functions with one PostgreSQL database`
+  const missing = process.platform === 'linux' ? missingPrograms('postgres') : 'needs /proc'
+  if (missing !== false) return [{ name, skipped: missing }]
   const database = await startPostgres()
   const config = join(directory, 'shared.json')
   const measured: number[] = []
@@ -113,73 +105,20 @@ async function sharedFigure({ root, directory }: Place): Promise<Figure | Skippe
   } finally {
     await database.remove()
   }
-  const [floorMs = Number.NaN, subjectMs = Number.NaN] = measured
-  return {
-    name,
-    subject: formatMs(subjectMs),
-    floor: formatMs(floorMs),
-    value: subjectMs / floorMs,
-    unit: 'x',
-    aim: { atMost: 1.5 },
-  }
+  const [floor = Number.NaN, subject = Number.NaN] = measured
+  return [{ ...timeFigure(name, { subject, floor }), aim: { atMost: 1.5 } }]
 }
 
-async function nodeFigure({ root, directory }: Place): Promise<Figure> {
-  const config = join(directory, 'registry.json')
-  await writeFile(config, configOf({ store: 'memory' }))
-  const served = await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], { root })
-  const started = [served]
-  try {
-    const bare = await startServer(['test/lab/bench/bare-server.ts', `${served.url}${PATH}`], { root })
-    started.push(bare)
-    return figureOf('Node', await registrationMs(served, served.url), await registrationMs(bare, bare.url))
-  } finally {
-    for (const child of started) await child.end()
-  }
-}
-
-async function workerdFigure(place: Place): Promise<Figure> {
-  const rollcall = `(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(configOf({ store: 'durable-object' }))})`
-  const measured: number[] = []
-  for (const worker of [
-    { name: 'registry', bindings: [rollcall], hasObjects: true },
-    { name: 'bare', entry: join(place.root, 'test/lab/bench/bare-worker.ts') },
-  ]) {
-    const workerd = await startWorkerd([worker], place)
-    try {
-      measured.push(await registrationMs(workerd, workerd.urls.get(worker.name) ?? ''))
-    } finally {
-      await workerd.end()
-    }
-  }
-  const [subjectMs = Number.NaN, floorMs = Number.NaN] = measured
-  return figureOf('a Durable Object', subjectMs, floorMs)
-}
-
-function configOf(registry: object, topology = 'web'): string {
+function configOf(registry: object, topology: string): string {
   const topologies = { [topology]: { sources: [{ registry }] } }
   return JSON.stringify({ topologies, auth: 'none', log: { level: 'warn' } })
 }
 
-function figureOf(host: string, subjectMs: number, floorMs: number): Figure {
-  return {
-    name: `${NAME} on ${host}`,
-    subject: formatMs(subjectMs),
-    floor: formatMs(floorMs),
-    value: subjectMs - floorMs,
-    unit: 'ms',
-    aim: { atMost: 10_000 },
-  }
-}
-
-async function registrationMs(child: Child, url: string): Promise<number> {
-  const before = await cpuOf([child])
-  await registerAll(url)
-  return (await cpuOf([child])) - before
-}
-
-/** Registers the nodes, or one of equal parts of them. */
-async function registerAll(url: string, { topology = 'web', part = 0, of = 1 } = {}): Promise<void> {
+/** Registers one of equal parts of the nodes. */
+async function registerAll(
+  url: string,
+  { topology, part, of }: { topology: string; part: number; of: number },
+): Promise<void> {
   const names = Array.from({ length: NODES }, (_, index) => `${pathOf(topology)}/${nodeAt(index)}`)
   const body = newRegistration()
   const paths = names.filter((_, index) => index % of === part)

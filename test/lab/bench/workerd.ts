@@ -1,4 +1,4 @@
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { WORKER_BUNDLE } from '../../support/worker-bundle.ts'
@@ -14,8 +14,6 @@ export interface Worker {
   readonly entry?: string
   /** In the syntax of workerd's configuration. */
   readonly bindings?: readonly string[]
-  /** Whether it has Durable Objects, with the class and the binding of wrangler.toml. They store their data on disk. */
-  readonly hasObjects?: boolean
 }
 
 export interface Workerd extends Child {
@@ -34,8 +32,6 @@ export async function startWorkerd(
   workers: readonly Worker[],
   { root, directory }: { root: string; directory: string },
 ): Promise<Workerd> {
-  const kept = join(directory, 'kept')
-  await mkdir(kept, { recursive: true })
   const bundled = { ...WORKER_BUNDLE, write: true, banner: { js: REQUIRE } }
   for (const { name, entry } of workers) {
     const entryPoints = entry === undefined ? WORKER_BUNDLE.entryPoints : [entry]
@@ -45,7 +41,6 @@ export async function startWorkerd(
   const [, date = ''] = /^compatibility_date = "(.+)"$/m.exec(deployed) ?? []
   const services = [
     ...workers.map((worker) => serviceOf(worker, date)),
-    `(name = "kept", disk = (path = ${JSON.stringify(kept)}, writable = true))`,
     '(name = "internet", network = (allow = ["local"]))',
   ]
   const sockets = workers.map(
@@ -72,13 +67,9 @@ const config :Workerd.Config = (services = [${services.join(', ')}], sockets = [
   return { ...child, urls: new Map(urls) }
 }
 
-function serviceOf({ name, bindings = [], hasObjects = false }: Worker, date: string): string {
-  const objects = '(name = "REGISTRY", durableObjectNamespace = "RegistryObject")'
-  const classes = '(className = "RegistryObject", uniqueKey = "registry", enableSql = true)'
+function serviceOf({ name, bindings = [] }: Worker, date: string): string {
   return `(name = "${name}", worker = (
       modules = [(name = "${name}.mjs", esModule = embed "${name}.mjs")],
       compatibilityDate = "${date}", compatibilityFlags = ["nodejs_compat"],
-      bindings = [${[...bindings, ...(hasObjects ? [objects] : [])].join(', ')}]${
-        hasObjects ? `, durableObjectNamespaces = [${classes}], durableObjectStorage = (localDisk = "kept")` : ''
-      }))`
+      bindings = [${bindings.join(', ')}]))`
 }
