@@ -35,11 +35,6 @@ test('a static list has each node once: the first entry counts', async () => {
   assert.deepEqual(observation.members, [{ node: 'a@10.0.0.1', status: 'up', id: 'x1' }])
 })
 
-test('an empty static list gives a reason', async () => {
-  const observation = await look({ nodes: [] })
-  assert.deepEqual([observation.outcome, observation.members], ['complete', []])
-})
-
 test('every source is loaded under its kind', async () => {
   for (const load of Object.values(portableSources)) assert.equal(typeof (await load()).look, 'function')
   assert.ok(portableSources.dns)

@@ -3,10 +3,7 @@ import type { RequestListener } from 'node:http'
 import { test } from 'node:test'
 import type { SourceKind } from '../../../core/config/config.ts'
 import type { Observation } from '../../../core/model/member.ts'
-import { kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
-import { parseBoundedJson } from '../../../agent/plugins/kubernetes/json.ts'
-import { createObjectStore } from '../../../agent/plugins/kubernetes/object-store.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { serveLoopback } from '../../support/loopback.ts'
 import { parseOptions } from '../../contract/source-contract.ts'
@@ -92,19 +89,4 @@ test('kubernetes reads an event of 4 MiB, and ends the watch at one with a byte 
     }
     assert.equal(last?.outcome, outcome)
   }
-})
-
-test('kubernetes keeps 50,000 endpoints, and no more', () => {
-  const options = kubernetesOptionsSchema.parse({ namespace: 'web', service: 'app' })
-  const store = createObjectStore({ options, basename: 'app', namespace: 'web', family: 4 })
-  const endpoints = Array.from({ length: 50_000 }, (_, index) => ({ addresses: [`10.0.${index >> 8}.${index & 255}`] }))
-  store.set({ metadata: { name: 'app-a' }, addressType: 'IPv4', endpoints })
-  const more = { metadata: { name: 'app-b' }, addressType: 'IPv4', endpoints: [{ addresses: ['10.1.0.1'] }] }
-  assert.throws(() => store.set(more), { code: 'too_many' })
-})
-
-test('kubernetes reads JSON of 64 levels', () => {
-  const deep = (levels: number) => '['.repeat(levels) + ']'.repeat(levels)
-  assert.deepEqual(parseBoundedJson(deep(64)), JSON.parse(deep(64)))
-  assert.throws(() => parseBoundedJson(deep(65)), { code: 'bad_answer' })
 })

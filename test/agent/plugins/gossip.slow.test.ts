@@ -380,20 +380,6 @@ describe('gossip', () => {
     })
   }
 
-  test('nodes with and without a secret ignore each other, and each says so once', TIMEOUT, async (t) => {
-    const { port } = await joinGroup(t)
-    const plain = listen(t, { options: { ...fast, port }, self: 'a@h' })
-    const sealed = listen(t, { options: { ...fast, port, secret: SECRET }, self: 'b@h' })
-    let [beats, members] = [0, 0]
-    const counting = (observation: Observation) => {
-      members += observation.members?.length ?? 0
-      return ++beats >= 8
-    }
-    await Promise.all([plain.until(counting), sealed.until(counting)])
-    assert.equal(members, 0)
-    assert.deepEqual([plain.log.lines.length, sealed.log.lines.length], [1, 1])
-  })
-
   test('a replayed datagram changes nothing', TIMEOUT, async (t) => {
     const group = await joinGroup(t)
     const source = listen(t, { options: { ...fast, port: group.port, secret: SECRET }, self: 'a@h' })

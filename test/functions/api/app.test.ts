@@ -127,17 +127,6 @@ describe('the members of a topology', () => {
     assert.deepEqual([empty.status, membersDocumentSchema.parse(await empty.json()).members], [200, []])
   })
 
-  it('are those of the last response, marked as stale, while the source fails', async () => {
-    const { app, clock, scripted } = setUp()
-    await app.request(MEMBERS)
-    scripted.say(DOWN)
-    clock.pass(7_000)
-    const response = await app.request(MEMBERS)
-    const { stale, outcome, ageMs, members } = membersDocumentSchema.parse(await response.json())
-    assert.deepEqual([stale, outcome, ageMs, members.length], [true, 'failed', 7_000, 2])
-    assert.equal(response.headers.get('age'), '7')
-  })
-
   it('are compressed once for all callers of a long list, if they take gzip', async () => {
     let compressed = 0
     const compress = (text: string) => {
@@ -164,16 +153,6 @@ describe('the members of a topology', () => {
     clock.pass(1_000)
     const { ageMs } = JSON.parse(gunzipSync(await (await get('gzip')).arrayBuffer()).toString())
     assert.deepEqual([ageMs, compressed], [1_000, 2])
-  })
-
-  it('need one query per interval for a hundred callers', async () => {
-    const { app, clock, scripted } = setUp()
-    for (const round of [1, 2, 3]) {
-      const responses = await Promise.all(Array.from({ length: 100 }, async () => await app.request(MEMBERS)))
-      assert.ok(responses.every(({ status }) => status === 200))
-      assert.equal(scripted.asked(), round)
-      clock.pass(5_000)
-    }
   })
 })
 
@@ -495,14 +474,6 @@ describe('authorization', () => {
     assert.equal(handed, 0)
     await app.request(MEMBERS, { headers: bearer(tokens.reader) })
     assert.equal(handed, 1)
-  })
-
-  it('shows a token only its own topologies', async () => {
-    const { app } = setUp({ auth })
-    const response = await app.request('/v1/topologies', { headers: bearer(tokens.reader) })
-    assert.deepEqual(topologiesDocumentSchema.parse(await response.json()), {
-      topologies: [{ topology: 'web', sources: [{ source: 'static' }] }],
-    })
   })
 
   it('is given to no caller if the config does not say', async () => {

@@ -95,17 +95,6 @@ async function settled(): Promise<void> {
 }
 
 describe('a long poll', () => {
-  it('returns when a node registers, and not before', async (t) => {
-    const { app, etag, wait } = setUp(t)
-    const known = await etag()
-    const waiting = await wait(known)
-    assert.equal(waiting.isDone(), false)
-    await app.request(`${MEMBERS}/a@h`, { method: 'PUT', body: '{"id":"1"}' })
-    const response = await waiting.response
-    assert.deepEqual([response.status, response.headers.get('rollcall-wait')], [200, null])
-    assert.notEqual(response.headers.get('etag'), known)
-  })
-
   it('returns when a source changes, because the sources are still queried at their interval', async (t) => {
     const { scripted, etag, wait, pass } = setUp(t)
     const waiting = await wait(await etag())

@@ -115,8 +115,12 @@ describe('a cache', () => {
   it('gives up a source that hangs a second after its own timeout, whose message would say more', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { cache, first, log } = setUp()
-    first.say(() => new Promise(() => undefined))
-    void cache.refresh()
+    let signal: AbortSignal | undefined
+    first.say((context) => {
+      signal = context.signal
+      return new Promise(() => undefined)
+    })
+    const refresh = cache.refresh()
     const failuresAfter = async (ms: number) => {
       await turn()
       t.mock.timers.tick(ms)
@@ -125,6 +129,10 @@ describe('a cache', () => {
     }
     assert.equal(await failuresAfter(5_999), 0)
     assert.equal(await failuresAfter(1), 1)
+    await refresh
+    assert.equal(signal?.aborted, true)
+    const [observation] = cache.observations()
+    assert.equal(observation?.outcome === 'failed' && observation.error.code, 'timeout')
   })
 
   it('waits as long as a source asks', async () => {
@@ -216,23 +224,6 @@ describe('a cache', () => {
     resolve()
     await Promise.all(kept)
     assert.deepEqual(namesOf(await document()), ['late@h'])
-  })
-
-  it('ends a query that ignores its signal, and calls it a failure', async (t) => {
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    const { cache, first } = setUp()
-    let signal: AbortSignal | undefined
-    first.say((context) => {
-      signal = context.signal
-      return new Promise(() => {})
-    })
-    const refresh = cache.refresh()
-    await new Promise(setImmediate)
-    t.mock.timers.tick(6_000)
-    await refresh
-    assert.equal(signal?.aborted, true)
-    const [observation] = cache.observations()
-    assert.equal(observation?.outcome === 'failed' && observation.error.code, 'timeout')
   })
 
   it('calls a source that does not load in time a failure, and leaves no unhandled rejection', async (t) => {

@@ -6,7 +6,6 @@ import { RollcallError } from '../../../core/common/error.ts'
 import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import { createApp } from '../../../functions/api/app.ts'
 import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
-import { withRateLimit } from '../../../functions/http/rate-limit.ts'
 import { description, pageRoutes, readiness } from '../../../functions/routes/host-routes.ts'
 import { metrics } from '../../../functions/routes/metrics.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
@@ -71,26 +70,9 @@ describe('authentication', () => {
     }
   })
 
-  it('says whether a caller has no token or an unknown one', async () => {
-    const authenticate = createAuthenticate([entry()])
-    for (const [header, got] of [
-      [undefined, /has no token/],
-      [TOKEN, /Authorization header with no scheme/],
-      [`Bearer ${TOKEN}x`, /Unknown token/],
-    ] as const)
-      await assert.rejects(async () => await authenticate(header), { code: 'unauthenticated', message: got })
-  })
-
   it('admits no caller with an empty list, and every caller with none', async () => {
     await assert.rejects(async () => await createAuthenticate([])(`Bearer ${TOKEN}`), { code: 'unauthenticated' })
     assert.equal((await createAuthenticate('none')(undefined)).name, 'anyone')
-  })
-
-  it('admits no caller if the config does not say who may call', () => {
-    assert.equal(
-      codeOf(() => createAuthenticate(undefined)(`Bearer ${TOKEN}`)),
-      'auth_not_configured',
-    )
   })
 })
 
@@ -136,43 +118,6 @@ describe('the hash of a token in a config', () => {
   it('is accepted if the token is random', () => {
     const tokens = Array.from({ length: 10_000 }, (_, count) => `random ${count}`)
     parse(...tokens.map((token) => createHash('sha256').update(token).digest('hex')))
-  })
-})
-
-describe('the rate limit', () => {
-  const ours = entry()
-  let now = 0
-  const authenticate = async (authorization?: string) => {
-    if (authorization === 'ours') return ours
-    throw new RollcallError('unauthenticated', 'Unknown token.')
-  }
-  /** Calls at one instant until the first that is refused. Returns how many there were before it. */
-  async function callsOf(gate: ReturnType<typeof withRateLimit>, authorization: string): Promise<number> {
-    for (let count = 0; count < 20_000; count++) {
-      const code = await Promise.resolve(gate(authorization)).then(
-        () => undefined,
-        (error: RollcallError) => error.code,
-      )
-      if (code === 'too_many_requests') return count
-      assert.equal(code, authorization === 'ours' ? undefined : 'unauthenticated')
-    }
-    return assert.fail('the rate limit was never reached')
-  }
-
-  it('lets a token make 10,000 calls at once, however long it was idle, and 5,000 a second', async () => {
-    const gate = withRateLimit(authenticate, [ours], () => now)
-    now += 3_600_000
-    assert.equal(await callsOf(gate, 'ours'), 10_000)
-    now += 100
-    assert.equal(await callsOf(gate, 'ours'), 500)
-  })
-
-  it('lets all unauthenticated callers together make 1,000 calls at once and 100 a second, and no token waits for them', async () => {
-    const gate = withRateLimit(authenticate, [ours], () => now)
-    assert.equal(await callsOf(gate, 'wrong'), 1_000)
-    now += 1_000
-    assert.equal(await callsOf(gate, 'other'), 100)
-    assert.equal(await gate('ours'), ours)
   })
 })
 

@@ -295,6 +295,8 @@ describe('the rate limit', () => {
   it('applies to each token, with a problem that says when to call again, and recovers with time', async () => {
     const { app, clock, put } = setUp({ auth })
     const ask = async () => (await app.request(MEMBERS, { headers })).status
+    // An idle token saves up no more than the burst.
+    clock.pass(3_600_000)
     for (let count = 0; count < 10_000; count++) assert.equal(await ask(), 200)
     const refused = await put('a@h', { id: '1' }, headers)
     assert.equal(refused.headers.get('retry-after'), '1')
@@ -316,7 +318,7 @@ describe('the rate limit', () => {
     clock.pass(-60_000)
     assert.equal(await ask('guess'), 429, 'a clock that was set back gives nothing')
     clock.pass(10)
-    assert.equal(await ask('guess'), 401)
+    assert.deepEqual([await ask('guess'), await ask('guess')], [401, 429])
   })
 })
 

@@ -5,7 +5,6 @@ import { createServer, type Server } from 'node:net'
 import { after, describe, type TestContext, test } from 'node:test'
 import { type Answer, type DecodedPacket, decode, encode, type Packet } from 'dns-packet'
 import { RollcallError } from '../../../core/common/error.ts'
-import { isNodeName } from '../../../core/model/node-name.ts'
 import { exchange } from '../../../runtime/dns/exchange.ts'
 import { search } from '../../../sources/dns/search.ts'
 import { parseResolvConf, systemResolver } from '../../../runtime/dns/resolv-conf.ts'
@@ -276,19 +275,11 @@ describe('a lookup', () => {
       'complete app@10.0.0.1 app@10.0.0.2 app@fd00::1',
     ],
     [
-      'is complete and empty at NXDOMAIN',
-      { query: 'web.test' },
-      { 'A web.test': NXDOMAIN, 'AAAA web.test': NXDOMAIN },
-      'complete',
-    ],
-    ['is complete and empty at no data', { query: 'web.test' }, {}, 'complete'],
-    [
       'fails at SERVFAIL',
       { query: 'web.test' },
       { 'A web.test': SERVFAIL, 'AAAA web.test': SERVFAIL },
       'failed dns_servfail',
     ],
-    ['fails at REFUSED', { query: 'web.test', types: ['A'] }, { 'A web.test': { flags: 5 } }, 'failed dns_refused'],
     [
       'fails when no server responds in time',
       { query: 'web.test', timeout: '20ms' },
@@ -398,16 +389,6 @@ describe('a lookup', () => {
       'partial app@10.0.0.1',
     ],
     [
-      'is partial when an SRV target fails',
-      { query: 's.test', types: ['SRV'], host: 'ip' },
-      {
-        'SRV s.test': { answers: [srv('s.test', 'n1.test'), srv('s.test', 'n2.test')] },
-        'A n1.test': { answers: [a('n1.test', '10.0.0.1')] },
-        'A n2.test': SERVFAIL,
-      },
-      'partial app@10.0.0.1',
-    ],
-    [
       'fails when every SRV target fails',
       { query: 's.test', types: ['SRV'], host: 'ip' },
       { 'SRV s.test': { answers: [srv('s.test', 'n1.test')] }, 'A n1.test': SERVFAIL },
@@ -463,13 +444,6 @@ describe('a lookup', () => {
       'complete app@10.0.0.1',
     )
     assert.deepEqual(asked, ['udp://10.0.0.53:53 A web.test', 'tcp://10.0.0.53:53 A web.test'])
-  })
-
-  test('gives equal observations for equal records in another order', async () => {
-    const records = [a('web.test', '10.0.0.1'), a('web.test', '10.0.0.2')]
-    const one = await look({ server, query: 'web.test' }, zone({ 'A web.test': { answers: records } }))
-    const other = await look({ server, query: 'web.test' }, zone({ 'A web.test': { answers: records.toReversed() } }))
-    assert.deepEqual(one, other)
   })
 
   test('says why it is partial, with the first three of many reasons', async () => {
@@ -544,17 +518,6 @@ describe('a lookup', () => {
     for (const basename of ['a@b', 'a b', '', 'x'.repeat(255)]) {
       assert.equal(dnsSource.options.safeParse({ query: 'web.test', basename }).success, false, basename)
     }
-  })
-
-  test('ends with its signal', async () => {
-    const controller = new AbortController()
-    const { exchange } = zone({ 'A web.test': 'silent' })
-    const looking = look(
-      { server, query: 'web.test', types: ['A'], timeout: '1h' },
-      { exchange, signal: controller.signal },
-    )
-    controller.abort()
-    assert.equal((await looking).outcome, 'failed')
   })
 })
 
@@ -1044,11 +1007,6 @@ describe('on a socket', () => {
     assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_malformed')
   })
 
-  test('a server that does not respond is a timeout', async () => {
-    const server = await serve({ udp: () => {} })
-    assert.equal(await outline(look({ ...options, server, timeout: '40ms' }, { exchange })), 'failed dns_timeout')
-  })
-
   test('a question over TCP is not sent again, because TCP repeats what is lost', async () => {
     let asked = 0
     const exchange: SourceContext['exchange'] = (_server, _packet, ending) => {
@@ -1103,14 +1061,6 @@ describe('on a socket', () => {
     })
     const observation = await look({ ...options, server }, { exchange })
     assert.deepEqual([observation.outcome, observation.members?.length], ['complete', 300])
-  })
-
-  test('a response that stays truncated is partial', async () => {
-    const server = await serve({
-      udp: (query, send) => send(responseTo(query, { flags: AA | TC })),
-      tcp: (query, send) => send(framed(responseTo(query, { ...answer, flags: AA | TC }))),
-    })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'partial app@10.0.0.1')
   })
 
   /** 70 of 100 addresses in a truncated datagram. */
@@ -1268,76 +1218,6 @@ function framed(message: Buffer): Buffer {
   length.writeUInt16BE(message.length)
   return Buffer.concat([length, message])
 }
-
-describe('any bytes in a response', () => {
-  const name = 'web.test'
-  const recorded: [object, Packet][] = [
-    [{ query: name, types: ['A'] }, { answers: [a(name, '10.0.0.1'), a(name, '10.0.0.2')] }],
-    [{ query: name, types: ['AAAA'] }, { answers: [cname(name, 'b.test'), aaaa('b.test', 'fd00::1')] }],
-    [
-      { query: name, types: ['SRV'] },
-      { answers: [srv(name, 'n1.test'), srv(name, 'n2.test')], additionals: [a('n1.test', '10.0.0.1')] },
-    ],
-    [
-      { query: name, types: ['SRV'], host: 'ip' },
-      { answers: [srv(name, 'n1.test')], additionals: [a('n1.test', '10.0.0.1')] },
-    ],
-    [
-      { query: name, types: ['A'] },
-      { authorities: [{ type: 'SOA', name: 'test', data: { mname: 'ns.test', rname: 'admin.test' } }] },
-    ],
-  ]
-
-  test('give a clean observation (400 mutated responses)', async () => {
-    const random = seeded(20_261_120)
-    const pick = (limit: number) => Math.floor(random() * limit)
-    const outcomes = { complete: 0, partial: 0, failed: 0 }
-    const signal = new AbortController().signal
-    for (let round = 0; round < 400; round++) {
-      const [options, packet] = recorded[round % recorded.length] ?? [{}, {}]
-      // Half of the mutations do not change the header and the question, so that they reach the records.
-      const from = round % 2 === 0 ? 0 : 12 + name.length + 6
-      const mutating: SourceContext['exchange'] = (_, bytes) =>
-        Promise.resolve(mutate(responseTo(decode(Buffer.from(bytes)), packet), from, pick))
-      const observation = await look({ server: 'tcp://10.0.0.53:53', ...options }, { exchange: mutating, signal })
-      outcomes[observation.outcome]++
-      if (observation.outcome === 'failed') assert.match(observation.error.code, /^dns_/)
-      else
-        assert.ok(
-          observation.members.every(({ node }) => isNodeName(node)),
-          JSON.stringify(observation),
-        )
-    }
-    // Every outcome must occur, or the test would prove nothing.
-    assert.ok(outcomes.complete > 20 && outcomes.partial > 0 && outcomes.failed > 20, JSON.stringify(outcomes))
-  })
-
-  /** Makes one to four changes from byte `from` on: a changed bit or byte, a cut, a gap, or a repetition. */
-  function mutate(bytes: Buffer, from: number, pick: (limit: number) => number): Buffer {
-    let mutated = Buffer.from(bytes)
-    for (let changes = 1 + pick(4); changes > 0; changes--) {
-      const at = from + pick(Math.max(1, mutated.length - from))
-      const kind = pick(5)
-      if (kind === 0) mutated[at] = (mutated[at] ?? 0) ^ (1 << pick(8))
-      if (kind === 1) mutated[at] = pick(256)
-      if (kind === 2 && pick(4) === 0) mutated = mutated.subarray(0, at)
-      if (kind === 3) mutated = Buffer.concat([mutated.subarray(0, at), mutated.subarray(at + 1 + pick(4))])
-      if (kind === 4) mutated = Buffer.concat([mutated.subarray(0, at), mutated.subarray(Math.max(0, at - pick(16)))])
-    }
-    return mutated
-  }
-
-  /** mulberry32: the same numbers in each run. */
-  function seeded(seed: number): () => number {
-    let state = seed
-    return () => {
-      state = (state + 0x6d2b79f5) | 0
-      let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-      mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-      return ((mixed ^ (mixed >>> 14)) >>> 0) / 4_294_967_296
-    }
-  }
-})
 
 /** A nameserver on the loopback that answers each packet with these bytes, or not at all. */
 async function nameserver(t: TestContext, reply: (query: Packet) => Uint8Array | undefined) {

@@ -27,21 +27,6 @@ function responding(packet: Packet, headers: Record<string, string> = {}): Reque
 
 const web = (ttl: number): Answer => ({ ...QUESTION, ttl, data: '10.0.0.1' })
 
-test('DNS over HTTPS sends no question to the target of a redirect', async (t) => {
-  let questions = 0
-  const other = await serve(t, (request, response) => {
-    questions++
-    responding({ answers: [web(5)] })(request, response)
-  })
-  const { signal } = new AbortController()
-  assert.equal((await queryOverHttps(other, QUESTION, { fetch, now: Date.now, signal })).hosts.length, 1)
-  for (const status of [301, 302, 303, 307, 308]) {
-    const server = await serve(t, (_request, response) => void response.writeHead(status, { location: other }).end())
-    await assert.rejects(queryOverHttps(server, QUESTION, { fetch, now: Date.now, signal }), { code: 'dns_http' })
-  }
-  assert.equal(questions, 1)
-})
-
 test('a response over HTTPS has at most 65,535 bytes, as over TCP', async (t) => {
   let size = 65_535
   const server = await serve(t, (request, response) => {

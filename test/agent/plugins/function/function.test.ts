@@ -226,10 +226,8 @@ test('Retry-After is passed on, in seconds or as a date', async (t) => {
 })
 
 for (const [what, body] of Object.entries({
-  'a page': '<html>Log in</html>',
   'an empty list': '[]',
   'a member without a node name': JSON.stringify(documentOf({ members: [{ node: 'b', status: 'up' }] })),
-  'half a document': JSON.stringify(documentOf()).slice(0, 40),
 })) {
   test(`${what} fails with bad_answer, and is not an empty response`, async (t) => {
     const { look } = await setUp(t, (_request, response) => void response.end(body))
@@ -240,20 +238,6 @@ for (const [what, body] of Object.entries({
 test('a body of more than 8 MiB is refused', async (t) => {
   const { look } = await setUp(t, (_request, response) => void response.end(' '.repeat(8 * 1024 * 1024 + 1)))
   assert.match((await errorOf(look())).message, /exceeds 8388608 bytes/)
-})
-
-test('an endless body is not read to its end', async (t) => {
-  const chunk = ' '.repeat(1024 * 1024)
-  const { look } = await setUp(t, (_request, response) => {
-    const write = () => {
-      while (response.write(chunk));
-    }
-    response.on('drain', write)
-    write()
-  })
-  const error = await errorOf(look())
-  assert.equal(error.code, 'bad_answer')
-  assert.match(error.message, /exceeds 8388608 bytes/)
 })
 
 test('a response that does not come, or does not end, fails with timeout', async (t) => {

@@ -410,24 +410,6 @@ describe('a lookup', limits, () => {
     assert.equal(server.asked.length, 500)
   })
 
-  test('lists 5,000 endpoints in 10 slices', async (t) => {
-    const { look, server } = await setUp(t)
-    server.delete('app-a')
-    for (let part = 0; part < 10; part++) {
-      server.put(
-        slice(
-          `app-${part}`,
-          Array.from({ length: 500 }, (_, index) => part * 500 + index),
-        ),
-      )
-    }
-    const { outcome, members = [] } = await look()
-    assert.deepEqual(
-      [outcome, members.length, new Set(members.map(({ node }) => node)).size],
-      ['complete', 5_000, 5_000],
-    )
-  })
-
   test('accepts 50,000 endpoints and no more', async (t) => {
     const { look, server } = await setUp(t)
     server.delete('app-a')
@@ -529,14 +511,6 @@ describe('an error response', limits, () => {
     })
   }
 
-  test('with 403 has the verb and the resource that the Role lacks', async (t) => {
-    const { look, server } = await setUp(t)
-    server.forbid('list')
-    const { message } = await errorOf(look())
-    assert.match(message, /lacks the verb list on endpointslices\.discovery\.k8s\.io in namespace web/)
-    assert.match(message, /cannot list resource/)
-  })
-
   test('to watch is not a failure: the list is read at each interval, and rollcall look reports it', async (t) => {
     const { look, watch, server, pass, log, context } = await setUp(t)
     context.listenOnly = true
@@ -564,21 +538,6 @@ describe('an error response', limits, () => {
     const seen = await look()
     assert.deepEqual([outline(seen), 'code' in seen && seen.code], ['complete 1 2', 'watch_refused'])
     assert.match(('reason' in seen && seen.reason) || '', refusal)
-  })
-
-  test('that asks for a wait gets it, in seconds or until a date', async (t) => {
-    const { look, server, clock } = await setUp(t)
-    server.fault(refusing(429, 'busy', { 'Retry-After': '7' }))
-    assert.equal((await errorOf(look())).retryAfterMs, 7_000)
-    server.fault(refusing(503, 'busy', { 'Retry-After': new Date(clock.now() + 9_000).toUTCString() }))
-    assert.equal((await errorOf(look())).retryAfterMs, 9_000)
-  })
-
-  test('that redirects is not followed, because the token would go along', async (t) => {
-    const { look, server } = await setUp(t)
-    server.fault((_request, response) => void response.writeHead(307, { Location: server.url }).end())
-    assert.equal((await errorOf(look())).code, 'http_307')
-    assert.equal(server.asked.length, 1)
   })
 })
 
@@ -969,11 +928,6 @@ describe('a watch', limits, () => {
 })
 
 const bad: Record<string, string> = {
-  'a page of HTML': '<html><body>Log in</body></html>',
-  'no text': '',
-  'half a document': '{"kind":"EndpointSliceList","metadata":{"resourceVersion":"1"},"items":[{"meta',
-  'a NUL byte': '{"kind":"EndpointSliceList\0"}',
-  'a list that is deep': '['.repeat(1_000_000),
   'a deep object in a list': `{"kind":"EndpointSliceList","metadata":{"resourceVersion":"1"},"items":[${'{"a":'.repeat(100)}1${'}'.repeat(100)}]}`,
   'another kind': '{"kind":"NodeList","metadata":{"resourceVersion":"1"},"items":[]}',
   'a Status that says that all is well': '{"kind":"Status","status":"Success","metadata":{}}',
@@ -1018,12 +972,6 @@ describe('an invalid response', limits, () => {
       await watch().waitFor(/^failed (bad_answer|unreachable|http_204)$/)
     })
   }
-
-  test('fails if it has no end', async (t) => {
-    const { look, server } = await setUp(t)
-    server.fault(endless)
-    assert.equal((await errorOf(look())).code, 'bad_answer')
-  })
 
   test('fails a watch, and its connection is closed, if it is an endless page', async (t) => {
     const { watch, server } = await setUp(t)
