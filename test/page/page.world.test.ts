@@ -20,6 +20,11 @@ import { startBrowser } from '../support/browser.ts'
 import { controllerOf, viewOf } from '../support/page-views.ts'
 
 const TOKEN = 'the-token-of-this-test'
+const ORIGIN = { file: 'test', env: {} }
+const WITH_AUTH = {
+  topologies: { web: { sources: [{ static: { nodes: ['shop@10.0.0.10'] } }] } },
+  auth: [{ name: 'reader', sha256: createHash('sha256').update(TOKEN).digest('hex'), verbs: ['read'] }],
+}
 const [outward] = Object.values(networkInterfaces()).flatMap((addresses = []) =>
   addresses.filter(({ family, internal }) => family === 'IPv4' && !internal).map(({ address }) => address),
 )
@@ -46,12 +51,8 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     return url
   }
 
-  async function showFunction(config: object): Promise<string> {
-    const served = await serve({
-      config: parseConfig(config, { file: 'test', env: {} }),
-      port: 0,
-      log: createFakeLog(),
-    })
+  async function showFunction(raw: object): Promise<string> {
+    const served = await serve({ config: parseConfig(raw, ORIGIN), port: 0, log: createFakeLog() })
     servers.push(served.close)
     return served.url
   }
@@ -75,13 +76,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
 
   async function violations(page: Page): Promise<string[]> {
     const { violations } = (await page.evaluate(`${axe}; axe.run()`)) as AxeResults
-    return violations.map(
-      ({ id, nodes }) =>
-        `${id}: ${nodes
-          .map(({ html }) => html)
-          .join(' ')
-          .slice(0, 300)}`,
-    )
+    return violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(' ')}`.slice(0, 300))
   }
 
   const text = (page: Page) => page.evaluate('document.querySelector("main").innerText') as Promise<string>
@@ -167,43 +162,28 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     }
     const page = await open(t, await showFunction({ topologies, auth: 'none' }))
     assert.match(await text(page), /web\n.*1 member, .*jobs\n.*80 members/s)
-    assert.deepEqual(await violations(page), [])
-    await page.setViewport({ width: 360, height: 900 })
-    assert.equal(await fits(page), true)
+    await checkScreens(page)
   })
 
   it('shows markup in names, errors and events as text, and runs none of it', async (t) => {
     const evil = '"><img src=x onerror="window.hit=1"><script>window.hit=1</script>@h'
     const view = viewOf({ count: 3, broken: true })
     const at = view.now
-    const report = {
-      at,
-      by: evil,
-      missingConnections: 1,
-      nodes: [
-        { node: evil, missing: [evil] },
-        { node: 'b@h', error: { code: evil, message: evil } },
-      ],
-    }
-    const shown = view.plan()
-    assert.ok(shown !== undefined)
-    const page = await open(
-      t,
-      await showAgent({
-        ...view,
-        self: evil,
-        outFor: [evil],
-        survey: { ...view.survey, report: async () => report },
-        events: { ...view.events, recent: () => [{ type: 'dial_failed', node: evil, message: evil, at }] },
-        plan: () => ({
-          ...shown,
-          hold: shown.hold.map((entry) => ({
-            ...entry,
-            lastError: { code: evil, message: evil, at, attempt: 1, since: at },
-          })),
-        }),
-      }),
-    )
+    const error = { code: evil, message: evil }
+    const nodes = [
+      { node: evil, missing: [evil] },
+      { node: 'b@h', error },
+    ]
+    const failure = { error: { ...error, at, attempt: 1, since: at }, reach: 'refuses' } as const
+    const url = await showAgent({
+      ...view,
+      self: evil,
+      outFor: [evil],
+      failures: new Map([['shop@10.0.0.12', failure]]),
+      survey: { ...view.survey, report: async () => ({ at, by: evil, missingConnections: 1, nodes }) },
+      events: { ...view.events, recent: () => [{ type: 'dial_failed', node: evil, message: evil, at }] },
+    })
+    const page = await open(t, url)
     assert.ok((await text(page)).split(evil).length > 7)
     assert.equal(await page.evaluate('window.hit ?? document.querySelectorAll("img, main script").length'), 0)
   })
@@ -213,7 +193,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     const page = await open(t, await showAgent(view))
     await page.click('summary')
     view.outFor = ['web: no member is connected']
-    await page.waitForFunction('document.querySelector("main").innerText.includes("no member is connected")')
+    await shows(page, 'no member is connected')
     assert.equal(await page.evaluate('document.querySelector("details").open'), true)
     assert.match(await page.title(), /^✕ /)
   })
@@ -228,11 +208,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
 
   for (const [host, show] of Object.entries({
     'an agent on another machine': () => showAgent(viewOf({ count: 3 }), outward),
-    'a function with auth': () => {
-      const sha256 = createHash('sha256').update(TOKEN).digest('hex')
-      const topologies = { web: { sources: [{ static: { nodes: ['shop@10.0.0.10'] } }] } }
-      return showFunction({ topologies, auth: [{ name: 'reader', sha256, verbs: ['read'] }] })
-    },
+    'a function with auth': () => showFunction(WITH_AUTH),
   })) {
     it(`of ${host} asks for a token, and keeps it in its memory only`, { skip: outward === undefined }, async (t) => {
       const page = await open(t, await show(), { expected: /status of 401/ })
@@ -244,7 +220,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
       await page.evaluate('document.getElementById("secret").value = ""')
       await page.type('#secret', TOKEN)
       await page.keyboard.press('Enter')
-      await page.waitForFunction('document.querySelector("main").innerText.includes("shop@10.0.0.10")')
+      await shows(page, 'shop@10.0.0.10')
       const kept =
         'JSON.stringify([location.href, document.cookie, { ...localStorage }, { ...sessionStorage }, document.documentElement.outerHTML])'
       assert.ok(!((await page.evaluate(kept)) as string).includes(TOKEN))
@@ -254,20 +230,9 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   }
 
   it('of a function works below a base path, and behind a proxy that replaces Authorization', async (t) => {
-    const sha256 = createHash('sha256').update(TOKEN).digest('hex')
-    const raw = {
-      topologies: { web: { sources: [{ static: { nodes: ['shop@10.0.0.10'] } }] } },
-      auth: [{ name: 'reader', sha256 }],
-    }
-    const { topologies, auth } = parseConfig(raw, { file: 'test', env: {} })
-    const app = createApp({
-      topologies,
-      auth,
-      basePath: '/rollcall',
-      loaders: portableSources,
-      routes: pageRoutes,
-      log: createFakeLog(),
-    })
+    const { topologies, auth } = parseConfig(WITH_AUTH, ORIGIN)
+    const parts = { loaders: portableSources, routes: pageRoutes, log: createFakeLog() }
+    const app = createApp({ topologies, auth, basePath: '/rollcall', ...parts })
     const untilTheEnd = { after: (stop) => servers.push(stop) }
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
     const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
@@ -276,6 +241,6 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     })
     await page.type('#secret', TOKEN)
     await page.keyboard.press('Enter')
-    await page.waitForFunction('document.querySelector("main").innerText.includes("shop@10.0.0.10")')
+    await shows(page, 'shop@10.0.0.10')
   })
 })

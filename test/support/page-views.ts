@@ -1,165 +1,114 @@
+// Agents for the tests of the page and of `rollcall status`. A test chooses only the faults: the plan is that of `plan()`, and all that an agent
+// concludes is that of `snapshotOf`.
 import { explainStep } from '../../agent/distributions/erlang/preflight.ts'
 import { createEvents } from '../../agent/loop/events.ts'
-import { CLUSTER_ROLE } from '../../agent/state/role.ts'
-import type { MeshReport, NodeReport } from '../../agent/loop/survey.ts'
-import { type Observation, up } from '../../core/model/member.ts'
-import { plan } from '../../core/plan/plan.ts'
+import { countMissing, type NodeReport } from '../../agent/loop/survey.ts'
+import type { DialFailure } from '../../agent/state/agent-plan.ts'
+import { reachOf } from '../../agent/state/reach.ts'
+import { roleOf } from '../../agent/state/role.ts'
+import { snapshotOf } from '../../agent/state/snapshot.ts'
+import type { Observation } from '../../core/model/member.ts'
 import { defaultPolicy } from '../../core/model/policy.ts'
-import { createFakeLog, createFakeSurvey, createFakeView, type FakeView, topologiesOf } from './fakes.ts'
+import { plan } from '../../core/plan/plan.ts'
+import { complete, createFakeLog, createFakeSurvey, createFakeView, type FakeView, topologiesOf } from './fakes.ts'
 
 const NOW = 1_700_000_000_000
+const STARTED_AT = NOW - 240_000
+const CONSUL_DOWN = { code: 'unreachable', message: 'Cannot reach http://127.0.0.1:8500 (ECONNREFUSED).' }
+const DIAL_ERRORS = [
+  { code: 'cookie_rejected', message: 'The cookie was rejected. Set RELEASE_COOKIE to the same value on both nodes.' },
+  { code: 'timeout', message: 'No connection within 10 s. Check whether a firewall drops the packets.' },
+]
 
-/** An agent in a mesh of `count` nodes, as its page sees it. Broken: nodes are not connected, one refuses, one hangs, and a source fails. */
-export function viewOf({ count, broken = false }: { count: number; broken?: boolean }): FakeView {
-  const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`)
-  const [self = '', ...others] = nodes
-  const lost = new Set(broken ? others.filter((_, index) => index % 7 === 1) : [])
-  const links = new Set(others.filter((node) => !lost.has(node)))
-  const response = (at: number): Observation => ({ source: 'dns', at, outcome: 'complete', members: nodes.map(up) })
-  const failure = {
-    code: 'unreachable',
-    message: 'Cannot reach http://127.0.0.1:8500 (ECONNREFUSED). Check that the Consul agent is running.',
+interface Observed {
+  /** The last response of each source. At the start, each one listed all nodes. */
+  responses: Observation[]
+  /** The last dial of each node that is not connected. */
+  failed: Map<string, DialFailure>
+  /** The result of the survey. */
+  rows: NodeReport[]
+}
+
+const nodesOf = (count: number) => Array.from({ length: count }, (_, n) => `shop@10.0.${n >> 6}.${(n % 64) + 10}`)
+
+/** An agent that dialled its nodes at its start. It is a controller unless it is one of them. */
+function agentOf(self: string, nodes: string[], { responses, failed, rows }: Observed): FakeView {
+  const isController = !nodes.includes(self)
+  const links = nodes.filter((node) => node !== self && !failed.has(node))
+  const sources = responses.map(({ source }) => source)
+  const shop = { sources, intervalMs: 5_000, policy: { ...defaultPolicy, dialsPerRound: Infinity } }
+  const inputOf = (now: number, observations: Observation[]) => {
+    return { self, isController, now, links, topologies: { shop: { ...shop, observations } } }
   }
-  const consul = (at: number): Observation =>
-    broken && at > 0
-      ? { source: 'consul', at: NOW + at, outcome: 'failed', error: failure }
-      : { ...response(NOW + at), source: 'consul' }
-  const web = { sources: ['dns', 'consul'], intervalMs: 5_000, policy: { ...defaultPolicy } }
-  const first = plan(undefined, {
-    self,
-    now: NOW,
-    links: [...links],
-    topologies: { shop: { ...web, observations: [response(NOW), consul(0)] } },
-  })
-  const at = 240_000
-  const topologies = { shop: { ...web, observations: [response(NOW + at - 2_000), consul(at - 4_000)] } }
-  const outcomes = [...lost].map((node) => ({ node, ok: false, code: 'cookie_rejected' }))
-  const decided = plan(first.state, { self, now: NOW + at, links: [...links], topologies, outcomes })
-  const errors = [
-    {
-      code: 'cookie_rejected',
-      message: 'The cookie was rejected. Set RELEASE_COOKIE to the same value on both nodes.',
-    },
-    { code: 'timeout', message: 'No connection within 10 s. Check whether a firewall drops the packets.' },
-  ]
-  const explain = <Entry extends { node: string }>(entry: Entry, index: number) => {
-    const error = errors[index % 2] ?? { code: '', message: '' }
-    return {
-      ...entry,
-      lastError: {
-        ...error,
-        message: `${entry.node}: ${error.message}`,
-        at: NOW + at - 3_000 * (index + 1),
-        attempt: index + 1,
-        since: NOW,
-      },
-    }
-  }
-  const shown = { ...decided, connect: decided.connect.map(explain), hold: decided.hold.map(explain) }
-  const events = createEvents(createFakeLog, () => NOW + time)
-  let time = 0
+  const listings = sources.map((source) => complete(source, STARTED_AT, nodes))
+  const first = plan(undefined, inputOf(STARTED_AT, listings))
+  const outcomes = Array.from(failed, ([node, { code }]) => ({ node, ok: false, code }))
+  const last = plan(first.state, { ...inputOf(NOW, responses), outcomes })
+
+  let time = STARTED_AT
+  const events = createEvents(createFakeLog, () => time)
   for (const node of links) events.emit({ type: 'nodeup', node, message: 'node connected' })
   events.emit({ type: 'formed', topology: 'shop', message: 'shop is formed, after 412 ms' })
-  time = 200_000
-  for (const event of broken ? first.events : []) if (event.type !== 'member_listed') events.emit(event)
-  for (const event of decided.events) if (event.type !== 'member_listed') events.emit(event)
-  for (const [index, node] of [...lost].slice(0, 3).entries()) {
-    time += 3_000
-    events.emit({ type: 'dial_failed', node, ...(errors[index % 2] ?? { code: '', message: '' }) })
-  }
-  const survey = createFakeSurvey(reportOf(nodes, { lost, broken, at: NOW + at - 8_000 }))
+  time = NOW
+  for (const event of last.events) events.emit(event)
+  for (const [node, { code, message }] of [...failed].slice(0, 3))
+    events.emit({ type: 'dial_failed', node, code, message })
+
   return createFakeView({
+    now: NOW,
     self,
-    topologies: topologiesOf({ shop: ['dns', 'consul'] }),
-    plan: () => shown,
-    links,
+    role: roleOf(isController),
+    topologies: topologiesOf({ shop: sources }),
+    plan: () => last,
+    links: new Set(links),
+    failures: new Map(Array.from(failed, ([node, error]) => [node, { error, reach: reachOf(error) }])),
+    snapshot() {
+      return snapshotOf({ ...this, plan: this.plan() })
+    },
     events,
-    survey,
-    now: NOW + at,
+    survey: createFakeSurvey({ at: NOW - 8_000, by: self, missingConnections: countMissing(rows), nodes: rows }),
   })
+}
+
+/** A sidecar in a mesh of `count` nodes. Broken: some nodes refuse it or time out, other pairs are not connected, one node hangs, and a source fails. */
+export function viewOf({ count, broken = false }: { count: number; broken?: boolean }): FakeView {
+  const nodes = nodesOf(count)
+  const [self] = nodes
+  const lost = nodes.filter((_, index) => broken && index % 7 === 2)
+  const failed = new Map(
+    lost.map((node, index) => {
+      return [node, { ...DIAL_ERRORS[index % 2], at: NOW - 3_000 * (index + 1), attempt: index + 1, since: STARTED_AT }]
+    }),
+  )
+  const misses = (one: number, other: number) =>
+    broken && one !== other && ((other % 7 === 2 && one % 2 === 0) || (one % 9 === 4 && other % 5 === 2))
+  const rows = nodes.map((node, index): NodeReport => {
+    if (failed.has(node))
+      return { node, error: { code: 'not_connected', message: `${self} is not connected to ${node}.` } }
+    if (broken && index === 5) return { node, error: { code: 'rpc_timeout', message: `${node} did not respond.` } }
+    return { node, missing: nodes.filter((_, other) => misses(index, other) || misses(other, index)) }
+  })
+  const failure = { source: 'consul', at: NOW - 4_000, outcome: 'failed', error: CONSUL_DOWN } as const
+  const responses = [complete('dns', NOW - 2_000, nodes), broken ? failure : complete('consul', NOW - 4_000, nodes)]
+  return agentOf(self, nodes, { responses, failed, rows })
 }
 
 /** A controller of `count` nodes. Those at the indexes `down` do not respond, and those at `apart` cannot connect to the first one. */
-export function controllerOf({
-  count,
-  down = [],
-  apart = [],
-}: {
-  count: number
-  down?: number[]
-  apart?: number[]
-}): FakeView {
-  const self = 'rollcall@ops'
-  const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`)
-  const [dead = [], outside = []] = [down, [...down, ...apart]].map((indexes) =>
-    nodes.filter((_, index) => indexes.includes(index)),
+export function controllerOf({ count, down = [], apart = [] }: { count: number; down?: number[]; apart?: number[] }) {
+  const nodes = nodesOf(count)
+  const [first] = nodes
+  const outside = nodes.filter((_, index) => down.includes(index) || apart.includes(index))
+  const isDown = (node: string) => down.some((index) => nodes[index] === node)
+  const failed = new Map(
+    outside.map((node, index) => {
+      const pair = `${node} and ${first} cannot connect to each other. ${explainStep('port', node, first)}`
+      const [code, message] = isDown(node) ? ['timeout', `${node} did not respond in time.`] : ['pair_apart', pair]
+      return [node, { code, message, at: NOW - 2_000, attempt: 9, since: STARTED_AT + 60_000 * (index % 3) }]
+    }),
   )
-  const links = new Set(nodes.filter((node) => !outside.includes(node)))
-  const observations: Observation[] = [{ source: 'dns', at: NOW, outcome: 'complete', members: nodes.map(up) }]
-  const shop = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations }
-  const decided = plan(undefined, { self, isController: true, now: NOW, links: [...links], topologies: { shop } })
-  const events = createEvents(createFakeLog, () => NOW - 180_000)
-  const hold = outside.map((node, index) => {
-    const error = dead.includes(node)
-      ? { code: 'timeout', message: `${node} did not respond in time.` }
-      : {
-          code: 'pair_apart',
-          message: `${node} and ${nodes[0]} cannot connect to each other. ${explainStep('port', node, nodes[0] ?? '')}`,
-        }
-    events.emit({ type: 'dial_failed', node, ...error })
-    return {
-      node,
-      reason: 'backoff' as const,
-      lastError: { ...error, at: NOW, attempt: 9, since: NOW - 180_000 * (index + 1) },
-    }
-  })
   const rows = nodes.map((node): NodeReport => {
-    if (dead.includes(node)) return { node, error: { code: 'not_connected', message: 'no connection' } }
-    return { node, missing: links.has(node) ? outside : nodes.filter((other) => other !== node) }
+    if (isDown(node)) return { node, error: { code: 'not_connected', message: 'no connection' } }
+    return { node, missing: failed.has(node) ? nodes.filter((other) => other !== node) : outside }
   })
-  return createFakeView({
-    self,
-    role: CLUSTER_ROLE,
-    topologies: topologiesOf({ shop: ['dns'] }),
-    plan: () => ({ ...decided, connect: [], hold }),
-    links,
-    events,
-    survey: createFakeSurvey({ at: NOW, by: self, missingConnections: outside.length * links.size, nodes: rows }),
-    now: NOW + 2_000,
-  })
-}
-
-function reportOf(
-  nodes: readonly string[],
-  { lost, broken, at }: { lost: ReadonlySet<string>; broken: boolean; at: number },
-): MeshReport {
-  const [by = ''] = nodes
-  const halves = (one: number, other: number) => broken && one % 9 === 4 && other % 5 === 2
-  const rows = nodes.map((node, index): NodeReport => {
-    if (lost.has(node))
-      return {
-        node,
-        error: { code: 'not_connected', message: `${by} is not connected to ${node}.` },
-      }
-    if (broken && index === 5)
-      return {
-        node,
-        error: {
-          code: 'rpc_timeout',
-          message: `${node} did not list its connections: {error,{erpc,timeout}}.`,
-        },
-      }
-    return {
-      node,
-      missing: nodes.filter(
-        (other, column) =>
-          other !== node && ((lost.has(other) && index % 2 === 0) || halves(index, column) || halves(column, index)),
-      ),
-    }
-  })
-  const sets = new Map(rows.map((row) => [row.node, new Set('missing' in row ? row.missing : [])]))
-  const pairs = nodes.flatMap((node, index) =>
-    nodes.slice(index + 1).filter((other) => sets.get(node)?.has(other) || sets.get(other)?.has(node)),
-  )
-  return { at, by, missingConnections: pairs.length, nodes: rows }
+  return agentOf('rollcall@ops', nodes, { responses: [complete('dns', NOW - 2_000, nodes)], failed, rows })
 }

@@ -1,28 +1,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { servePage } from '../../../agent/server/page/route.ts'
-import { CLUSTER_ROLE } from '../../../agent/state/role.ts'
 import { createHistory, type PageChanges } from '../../../agent/server/page/changes.ts'
 import { controllerOf, viewOf } from '../../support/page-views.ts'
 
 const ask = async (view: ReturnType<typeof viewOf>, query: Record<string, string>) =>
   (await servePage('/', view, 'admitted', new URLSearchParams(query))) ?? assert.fail()
 const read = async (view: ReturnType<typeof viewOf>, q = '') => (await ask(view, { q })).body
+const assertHas = (page: string, ...parts: string[]) => parts.forEach((part) => assert.ok(page.includes(part), part))
 const textOf = (page: string) => page.replace(/(<[^>]*>|\s)+/g, ' ')
 
 test('the page of an agent tells whether its node is in the cluster, and which peers, sources and events to look at', async () => {
   const well = await read(viewOf({ count: 15 }))
-  for (const part of [
+  assertHas(
+    well,
     'This node is ready: 14 of 14 peers connected.',
     '14 of 14',
     '2 of 2',
     'All 15 members are connected to each other.',
-  ])
-    assert.ok(well.includes(part), part)
+  )
   assert.doesNotMatch(well, /class="(bad|wait)"/)
 
   const broken = await read(viewOf({ count: 15, broken: true }))
-  for (const part of [
+  assertHas(
+    broken,
     '12 of 14',
     '1 of 2',
     '1 node does not respond. 19 connections are missing between the other 14 members.',
@@ -31,32 +32,20 @@ test('the page of an agent tells whether its node is in the cluster, and which p
     'Refused until the configuration changes',
     '2 failed dials, the last 6 s ago',
     'shop is formed, after 412 ms',
-  ])
-    assert.ok(broken.includes(part), part)
+  )
 })
 
 test('the page of a controller is about the cluster, with each node once', async () => {
-  const view = viewOf({ count: 5, broken: true })
-  const page = await read({ ...view, self: 'rollcall@ops', role: CLUSTER_ROLE })
-  for (const part of [
-    'The cluster is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (cookie_rejected).',
-    'Nodes connected</dt>',
-    '<h2>Nodes</h2>',
-  ])
-    assert.ok(page.includes(part), part)
+  const page = await read(controllerOf({ count: 4, down: [2] }))
+  const summary = 'The cluster is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (timeout).'
+  assertHas(page, summary, 'Nodes connected</dt>', '<h2>Nodes</h2>')
   assert.doesNotMatch(page, /This node|Peers/)
-  const unformed = await read({ ...view, role: CLUSTER_ROLE, outFor: ['shop: 1 of 5 members are connected'] })
-  assert.match(unformed, /The cluster is not formed\./)
+  assertHas(await read(controllerOf({ count: 3, down: [0, 1, 2] })), 'The cluster is not formed.')
 })
 
 test('the page counts an address without a member as a node, and shows its cause', async () => {
-  const address = {
-    host: '10.0.9.9',
-    code: 'not_registered',
-    message: 'No <node> was found.',
-    reach: 'stopped',
-    since: 0,
-  }
+  const message = 'No <node> was found.'
+  const address = { host: '10.0.9.9', code: 'not_registered', message, reach: 'stopped', since: 0 }
   const text = textOf(await read({ ...controllerOf({ count: 3 }), unnamed: [address] }))
   assert.match(text, /3 of 4 nodes connected; missing: 10\.0\.9\.9 .*Nodes not responding 1 /)
   assert.match(text, /Addresses without a member 10\.0\.9\.9 No &#60;node&#62; was found/)
@@ -87,7 +76,6 @@ test('the page shows an error once, with the names of all peers that have it', a
 test('a peer that is reached through other nodes counts as no fault', async () => {
   const view = viewOf({ count: 15 })
   const shown = view.plan()
-  assert.ok(shown !== undefined)
   const [near, far] = [[...view.links].slice(0, 5), [...view.links].slice(5)]
   const hold = far.map((node) => ({ node, reason: 'not_chosen' as const }))
   const body = await read({ ...view, links: new Set(near), plan: () => ({ ...shown, connect: [], hold }) })
@@ -98,10 +86,8 @@ test('the page shows how many nodes mass-removal protection keeps, and a single 
   const view = viewOf({ count: 3 })
   const plan = view.plan() ?? assert.fail()
   const { shop } = plan.topologies
-  assert.ok(shop !== undefined)
   const guarded = { ...shop, guard: { ...shop.guard, absent: 7 } } as typeof shop
   const [event] = view.events.recent()
-  assert.ok(event !== undefined)
   const body = await read({
     ...view,
     plan: () => ({ ...plan, topologies: { shop: guarded, web: guarded } }),
@@ -130,7 +116,7 @@ test('above 50 nodes, those with the same connections share a row of the matrix'
 test('the page counts the nodes that do not respond, says for how long, and names each unreachable pair', async () => {
   const text = textOf(await read(controllerOf({ count: 53, down: [1, 2, 3], apart: [4, 5] })))
   assert.match(text, /3 nodes do not respond\. 2 nodes are connected to no other\. The other 48 members are connected/)
-  assert.match(text, /0\.11 missing for 3 min .*0\.12 missing for 6 min .*0\.13 missing for 9 min/)
+  assert.match(text, /0\.11 missing for 4 min .*0\.12 missing for 3 min .*0\.13 missing for 2 min/)
   assert.match(text, /Unreachable pairs .*0\.14 and shop@10\.0\.0\.10 .*0\.15 and shop@10\.0\.0\.10 .* Nodes Waiting/)
   assert.doesNotMatch(text, /connections are missing|Not connected to/)
 })
@@ -139,7 +125,7 @@ test('the search finds nodes by all its words, and shows the connections of each
   const view = controllerOf({ count: 60, down: [1], apart: [2] })
   const found = async (q: string) => textOf(await read(view, q))
   assert.match(await found('SHOP 0.69'), / 1 of 60 found\. \S+0\.69 .*all members except \S+0\.11, \S+0\.12 Mesh/)
-  assert.match(await found('timeout'), / 1 of 60 found\. \S+0\.11 missing for 3 min Does not respond/)
+  assert.match(await found('timeout'), / 1 of 60 found\. \S+0\.11 missing for 4 min Does not respond/)
   assert.match(await found('shop'), /60 of 60 found\. These are the first 50\..*0\.59 Connected (?!.*0\.60)/)
   assert.match(await read(view, '"><b>'), /value="&#34;&#62;&#60;b&#62;".*0 of 60 found/)
 })
