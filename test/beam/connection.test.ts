@@ -23,19 +23,10 @@ function message(control: Term, payload?: Term): Buffer {
   return frame(4, Buffer.concat(parts))
 }
 
-interface Fake {
-  connection: Connection
-  /** The peer's end. */
-  socket: Socket
-  /** The next control message and payload that the peer gets. A tick is an empty list. */
-  next: () => Promise<Term[]>
-  dropped: Promise<void>
-}
-
 async function connected(
   t: TestContext,
   { flags, ...options }: { flags?: bigint; tickTimeMs?: number; maxFrameBytes?: number } = {},
-): Promise<Fake> {
+) {
   const got: Term[][] = []
   let wake = () => {}
   const { promise, resolve } = Promise.withResolvers<Socket>()
@@ -54,13 +45,22 @@ async function connected(
   t.after(fake.close)
   const connection = await dial(PEER, { self, cookie: 'secret', port: fake.port, ...options })
   t.after(() => connection.close())
+  const socket = await promise
+  /** The next control message and payload that the peer gets. A tick is an empty list. */
+  async function next(): Promise<Term[]> {
+    while (got.length === 0) await soon('a message', new Promise<void>((resolve) => (wake = resolve)))
+    return got.shift() ?? []
+  }
   return {
     connection,
-    socket: await promise,
+    /** The peer's end. */
+    socket,
     dropped: fake.dropped,
-    async next() {
-      while (got.length === 0) await soon('a message', new Promise<void>((resolve) => (wake = resolve)))
-      return got.shift() ?? []
+    next,
+    /** Has the peer send an unlink, and asserts that its acknowledgement is the next message. So all earlier ones were handled without a response. */
+    roundTrip: async () => {
+      socket.write(message(tuple(35, 1, theirs, nobody)))
+      assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
     },
   }
 }
@@ -101,15 +101,14 @@ test('data that was sent just before this node closes the connection still arriv
 })
 
 test('messages to an unknown process, another creation or a closed mailbox are dropped', async (t) => {
-  const { connection, socket, next } = await connected(t)
+  const { connection, socket, roundTrip } = await connected(t)
   const mailbox = connection.open(() => assert.fail('it was closed'))
   mailbox.close()
   socket.write(message(tuple(22, theirs, nobody), 1))
   socket.write(message(tuple(22, theirs, mailbox.pid), 1))
   socket.write(message(tuple(22, theirs, { ...mailbox.pid, creation: 5 }), 1))
   socket.write(message(tuple(6, theirs, atom(''), atom('rex')), tuple(theirs, atom('features_request'))))
-  socket.write(message(tuple(35, 1, theirs, nobody)))
-  assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
+  await roundTrip()
 })
 
 test('a monitor, a link and a spawn without a target get the same responses as from a real node', async (t) => {
@@ -126,26 +125,24 @@ test('a monitor, a link and a spawn without a target get the same responses as f
 })
 
 test('a process that monitors a mailbox is notified of its end, unless it has stopped monitoring', async (t) => {
-  const { connection, socket, next } = await connected(t)
+  const { connection, socket, next, roundTrip } = await connected(t)
   const [kept, other] = [connection.open(() => {}), connection.open(() => {})]
   socket.write(message(tuple(19, theirs, other.pid, ref)))
   socket.write(message(tuple(20, theirs, other.pid, ref)))
   socket.write(message(tuple(19, theirs, kept.pid, ref)))
-  socket.write(message(tuple(35, 1, theirs, nobody)))
-  assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
+  await roundTrip()
   other.close()
   kept.close()
   assert.deepEqual(await next(), [tuple(28, kept.pid, theirs, ref), atom('normal')])
 })
 
 test('a process that is linked to two mailboxes is notified of the end of each, and each mailbox of the end of the connection', async (t) => {
-  const { connection, socket, next } = await connected(t)
+  const { connection, socket, next, roundTrip } = await connected(t)
   const ends: string[] = []
   const open = (name: string) => self.open((signal) => void (signal.type === 'exit' && ends.push(name)))
   const [one, two, three] = [open('one'), open('two'), open('three')]
   for (const { pid } of [one, two, three]) socket.write(message(tuple(1, theirs, pid)))
-  socket.write(message(tuple(35, 1, theirs, nobody)))
-  assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
+  await roundTrip()
   one.close(atom('done'))
   assert.deepEqual(await next(), [tuple(24, one.pid, theirs), atom('done')])
   connection.close()
@@ -190,15 +187,14 @@ test('a peer that kills net_kernel is notified, and its next ping is answered', 
 })
 
 test('a tick is answered if nothing was written since the last one', async (t) => {
-  const { connection, socket, next } = await connected(t)
+  const { connection, socket, next, roundTrip } = await connected(t)
   const tick = frame(4, Buffer.alloc(0))
   socket.write(tick)
   assert.deepEqual(await next(), [])
   connection.send([4])
   assert.deepEqual(await next(), [tuple(4)])
   socket.write(tick)
-  socket.write(message(tuple(35, 1, theirs, nobody)))
-  assert.deepEqual(await next(), [tuple(36, 1, nobody, theirs)])
+  await roundTrip()
 })
 
 test('an idle connection ticks by itself, and ends when the peer is silent for its tick time', async (t) => {
@@ -226,8 +222,7 @@ for (const [what, bytes, code] of [
     await assert.rejects(asking, { code })
     assert.equal(((await endOf(connection)) as { code: string }).code, code)
     await dropped
-    bystander.socket.write(message(tuple(35, 1, theirs, nobody)))
-    assert.deepEqual(await bystander.next(), [tuple(36, 1, nobody, theirs)])
+    await bystander.roundTrip()
   })
 }
 
@@ -260,7 +255,7 @@ test('a call ends with its connection, its signal or its timeout, and later call
 })
 
 test('code for the peer is parsed and run there, and what its process sends comes back', async (t) => {
-  const { connection, socket, next } = await connected(t)
+  const { connection, socket, next, roundTrip } = await connected(t)
   const got: Signal[] = []
   const running = evaluateLinked(connection, 'ok.', (signal) => void got.push(signal))
   const code = Uint8Array.of(1, 2, 3)
@@ -278,8 +273,7 @@ test('code for the peer is parsed and run there, and what its process sends come
   socket.write(message(tuple(31, request, from, 1, theirs)))
   await soon('the start of the process', running)
   socket.write(message(tuple(22, theirs, from), atom('news')))
-  socket.write(message(tuple(35, 1, theirs, nobody)))
-  await next()
+  await roundTrip()
   assert.deepEqual(got, [{ type: 'message', term: atom('news') }])
 })
 

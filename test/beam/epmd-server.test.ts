@@ -19,6 +19,13 @@ async function serve(t: TestContext, options: Partial<Parameters<typeof serveEpm
   return server
 }
 
+/** Sends a registration, and waits for the response. */
+async function register(...request: Parameters<typeof say>) {
+  const client = await say(...request)
+  await client.heard(6)
+  return client
+}
+
 test('a name is registered for as long as its connection is open', async (t) => {
   const { port } = await serve(t)
   const node = await say(port, alive('a', { port: 40_497 }))
@@ -51,8 +58,7 @@ test('a node before version 6 gets a creation of 16 bits, from 1 to 3, and a new
 
 test('a name is given only once, and is free again after its node has gone', async (t) => {
   const { port } = await serve(t)
-  const first = await say(port, alive('a', { port: 1 }))
-  await first.heard(6)
+  const first = await register(port, alive('a', { port: 1 }))
   const second = await say(port, alive('a', { port: 2 }))
   assert.deepEqual(await second.heard(6), Buffer.from([118, 1, 0, 0, 0, 99]))
   second.socket.destroy()
@@ -75,8 +81,7 @@ test('a request may arrive byte by byte', async (t) => {
 
 test('a name that is looked up may end with a zero, as programs in C send it', async (t) => {
   const { port } = await serve(t)
-  const node = await say(port, alive('a', { port: 5 }))
-  await node.heard(6)
+  await register(port, alive('a', { port: 5 }))
   const responses = await Promise.all(['za', 'za\0'].map((request) => ask(port, framed(request))))
   assert.deepEqual(responses[0], responses[1])
   assert.equal(responses[0]?.readUInt16BE(2), 5)
@@ -98,8 +103,7 @@ for (const [what, bytes] of [
 ] as const) {
   test(`a request ${what} gets no reply, and its connection is closed`, async (t) => {
     const { port } = await serve(t)
-    const node = await say(port, alive('a'))
-    await node.heard(6)
+    await register(port, alive('a'))
     assert.equal((await ask(port, bytes)).toString('hex'), '')
     assert.deepEqual(await registeredNames({ host, port }), [{ name: 'a', port: 4_000 }])
   })
@@ -122,8 +126,7 @@ test('a request over the network never stops the epmd', async (t) => {
 
 test('a node that sends data after its registration loses its name', async (t) => {
   const { port } = await serve(t)
-  const node = await say(port, alive('a'))
-  await node.heard(6)
+  const node = await register(port, alive('a'))
   node.socket.write('x')
   await node.whole
   assert.deepEqual(await registeredNames({ host, port }), [])
@@ -134,10 +137,8 @@ test('a client that has not registered after 10 s is disconnected, and a registe
   const { port } = await serve(t, { clock })
   const silent = await say(port, Buffer.alloc(0))
   const half = await say(port, Buffer.from([0]))
-  const node = await say(port, alive('a'))
-  await node.heard(6)
-  const refused = await say(port, alive('a'))
-  await refused.heard(6)
+  await register(port, alive('a'))
+  const refused = await register(port, alive('a'))
   await clock.advance(9_999)
   for (const { socket } of [silent, half, refused]) assert.equal(socket.readableEnded, false)
   await clock.advance(1)
@@ -150,8 +151,7 @@ test('a client that has not registered after 10 s is disconnected, and a registe
 test('1,500 silent connections do not block others: the oldest are closed', async (t) => {
   const clock = createManualClock()
   const { port } = await serve(t, { clock })
-  const node = await say(port, alive('a'))
-  await node.heard(6)
+  await register(port, alive('a'))
   const silent = []
   for (let count = 0; count < 1_500; count++) silent.push(await say(port, Buffer.alloc(0)))
   assert.deepEqual(await registeredNames({ host, port }), [{ name: 'a', port: 4_000 }])
@@ -210,8 +210,7 @@ test('it listens only on the given addresses and on loopback', async (t) => {
 
 test('without addresses it listens on every interface, and a node on ::1 may register too', async (t) => {
   const { port } = await serve(t, { addresses: undefined })
-  const node = await say(port, alive('six'), '::1')
-  await node.heard(6)
+  await register(port, alive('six'), '::1')
   assert.deepEqual(await registeredNames({ host: '127.0.0.9', port }), [{ name: 'six', port: 4_000 }])
 })
 
@@ -225,8 +224,7 @@ test('an invalid address is epmd_bind', async () => {
 
 test('close ends every connection and frees the port', async (t) => {
   const served = await serve(t)
-  const node = await say(served.port, alive('a'))
-  await node.heard(6)
+  const node = await register(served.port, alive('a'))
   const silent = await say(served.port, Buffer.alloc(0))
   await soon('the end of the epmd', served.close())
   await Promise.all([node.whole, silent.whole])

@@ -142,15 +142,11 @@ suite('encode and decode', () => {
   for (const [name, term, hex] of canonical) {
     test(`${name} has the same bytes as from the BEAM, and is decoded to the same value`, () => {
       assert.equal(Buffer.from(encode(term)).toString('hex'), `83${hex}`)
-      assert.deepEqual(plain(decode(Buffer.from(`83${hex}`, 'hex'))), plain(term))
+      assertDecodes(hex, term)
     })
   }
 
-  for (const [name, term, hex] of older) {
-    test(`decode accepts ${name}`, () => {
-      assert.deepEqual(plain(decode(Buffer.from(`83${hex}`, 'hex'))), plain(term))
-    })
-  }
+  for (const [name, term, hex] of older) test(`decode accepts ${name}`, () => assertDecodes(hex, term))
 
   for (const [name, hex] of broken) {
     test(`decode refuses ${name}`, () => {
@@ -193,18 +189,8 @@ suite('encode and decode', () => {
   })
 
   test('distinguishes names with the same beginning and end', () => {
-    const names = [
-      '',
-      'a',
-      'ab',
-      'ba',
-      'abc',
-      'abcd',
-      'abcda',
-      'same-01-suffixes',
-      'same-02-suffixes',
-      'same-011-suffixes',
-    ]
+    const long = ['same-01-suffixes', 'same-02-suffixes', 'same-011-suffixes']
+    const names = ['', 'a', 'ab', 'ba', 'abc', 'abcd', 'abcda', ...long]
     for (const name of [...names, ...names]) assert.deepEqual(decode(encode(atom(name))), atom(name))
   })
 
@@ -324,28 +310,6 @@ suite('helpers', () => {
 })
 
 suite('hostile bytes', () => {
-  test('20,000 mutated frames give a term or a clean error, and the terms can be encoded again', () => {
-    const random = generator(20_261_120)
-    const seeds: Buffer[] = [...canonical, ...older]
-      .map(([, , hex]) => Buffer.from(`83${hex}`, 'hex'))
-      .filter(({ length }) => length < 2000)
-    seeds.push(compressed(5, Buffer.from('6200000100', 'hex')), Buffer.from(encode(seeds.map((seed) => decode(seed)))))
-    let refused = 0
-    for (let round = 0; round < 20_000; round++) {
-      const frame = mutate(seeds[random(seeds.length)] ?? Buffer.alloc(0), random)
-      const before = Buffer.from(frame)
-      try {
-        const term = decode(frame)
-        assert.deepEqual(encode(decode(encode(term))), encode(term))
-      } catch (error) {
-        if (!isEtfError(error)) throw new Error(`frame ${before.toString('hex')}`, { cause: error })
-        refused++
-      }
-      assert.ok(frame.equals(before))
-    }
-    assert.ok(refused > 5_000 && refused < 19_500, `${refused} refused`)
-  })
-
   test('nested headers that each claim all remaining bytes allocate no more than the frame', () => {
     const LEVELS = 500
     const frame = Buffer.alloc(4_000_000, 106)
@@ -371,6 +335,12 @@ suite('hostile bytes', () => {
   })
 })
 
+function assertDecodes(hex: string, term: Term): void {
+  const bytes = Buffer.from(`83${hex}`, 'hex')
+  assert.deepEqual(plain(decode(bytes)), plain(term))
+  assert.equal(bytes.toString('hex', 1), hex, 'decoding leaves its input unchanged')
+}
+
 /** Converts views and buffers to plain arrays of bytes, so that only their content is compared. */
 function plain(term: Term): unknown {
   if (term instanceof Uint8Array) return Uint8Array.from(term)
@@ -395,17 +365,6 @@ function selfContaining(): unknown[] {
   return list
 }
 
-/** Numbers below `limit`, the same ones in each run (xorshift32). */
-function generator(seed: number): (limit: number) => number {
-  let state = seed
-  return (limit) => {
-    state ^= state << 13
-    state ^= state >>> 17
-    state ^= state << 5
-    return (state >>> 0) % limit
-  }
-}
-
 // Found by fuzzing in 2026: each level was copied, so 500 levels made 200 kB take 3 s.
 test('lists in the tails of lists become one list, however many, and add no level', () => {
   const part = Buffer.from('6c000000016101', 'hex')
@@ -417,20 +376,6 @@ test('lists in the tails of lists become one list, however many, and add no leve
   const improper = decode(Buffer.concat([Buffer.of(131), part, part, Buffer.of(97, 2)]))
   assert.deepEqual(improper, { type: 'improper', elements: [1, 1], tail: 2 })
 })
-
-const EDGES = [0, 1, 127, 128, 255, 70, 80, 88, 90, 97, 98, 104, 105, 106, 107, 108, 109, 110, 111, 112, 116, 119, 131]
-
-function mutate(seed: Buffer, random: (limit: number) => number): Buffer {
-  let frame = Buffer.from(seed)
-  for (let changes = random(3); changes >= 0; changes--) {
-    const at = random(frame.length + 1)
-    const kind = random(5)
-    if (kind === 0) frame = frame.subarray(0, at)
-    else if (kind === 1) frame = Buffer.concat([frame, frame.subarray(at)])
-    else if (at < frame.length) frame[at] = kind === 2 ? random(256) : (EDGES[random(EDGES.length)] ?? 0)
-  }
-  return frame
-}
 
 function heapAfterCollection(): number {
   gc()

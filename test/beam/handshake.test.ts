@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
-import { test } from 'node:test'
-import { dial } from '../../beam/dial.ts'
+import { type TestContext, test } from 'node:test'
+import { type DialOptions, dial } from '../../beam/dial.ts'
 import { createNode } from '../../beam/node.ts'
 import { createFrameReader } from '../../beam/socket.ts'
 import { certificateRefused } from '../../beam/tls-refusal.ts'
@@ -10,11 +10,28 @@ import { acceptAs, challengeOf, frame, startFake } from '../support/fake-node.ts
 const PEER = 'b@127.0.0.1'
 const self = createNode('js@127.0.0.1')
 
+/** Starts a peer that runs `script` on each connection, and returns it with a function that dials it. */
+async function startPeer(t: TestContext, script: (socket: Socket) => unknown) {
+  const { port, dropped, close } = await startFake(script)
+  t.after(close)
+  return {
+    dropped,
+    dial: (options: Partial<DialOptions> = {}, name = PEER) => dial(name, { self, cookie: 'secret', port, ...options }),
+  }
+}
+
+const say =
+  (...bodies: Buffer[]) =>
+  (socket: Socket) =>
+    void bodies.map((body) => socket.write(frame(2, body)))
+
 test('a dial introduces itself as a hidden node of version 6 and proves the cookie', async (t) => {
   const read: Buffer[] = []
-  const fake = await startFake(acceptAs(PEER, 'secret', () => {}, { read: (body) => read.push(body) }))
-  t.after(fake.close)
-  const connection = await dial(PEER, { self, cookie: 'secret', port: fake.port })
+  const peer = await startPeer(
+    t,
+    acceptAs(PEER, 'secret', () => {}, { read: (body) => read.push(body) }),
+  )
+  const connection = await peer.dial()
   t.after(() => connection.close())
   const creation = self.creation.toString(16).padStart(8, '0')
   const name = Buffer.from(self.name).toString('hex')
@@ -27,29 +44,32 @@ test('a dial introduces itself as a hidden node of version 6 and proves the cook
 test('status alive is answered with true, because the old connection is dead', async (t) => {
   const read: Buffer[] = []
   const options = { status: 'alive', read: (body: Buffer) => read.push(body) }
-  const fake = await startFake(acceptAs(PEER, 'secret', () => {}, options))
-  t.after(fake.close)
-  const connection = await dial(PEER, { self, cookie: 'secret', port: fake.port })
+  const peer = await startPeer(
+    t,
+    acceptAs(PEER, 'secret', () => {}, options),
+  )
+  const connection = await peer.dial()
   connection.close()
   assert.equal(read[1]?.toString(), 'strue')
 })
 
 test('a peer that does not prove the cookie is refused, even if it accepts ours', async (t) => {
-  const fake = await startFake(acceptAs(PEER, 'another', () => {}))
-  t.after(fake.close)
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), { code: 'digest_wrong' })
-  await fake.dropped
+  const peer = await startPeer(
+    t,
+    acceptAs(PEER, 'another', () => {}),
+  )
+  await assert.rejects(peer.dial(), { code: 'digest_wrong' })
+  await peer.dropped
 })
 
 test('a peer with another name is refused before it gets a digest', async (t) => {
   const read: Buffer[] = []
-  const fake = await startFake(acceptAs('c@127.0.0.1', 'secret', () => {}, { read: (body) => read.push(body) }))
-  t.after(fake.close)
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), {
-    code: 'wrong_node',
-    message: /b@127\.0\.0\.1.* c@127\.0\.0\.1/,
-  })
-  await fake.dropped
+  const peer = await startPeer(
+    t,
+    acceptAs('c@127.0.0.1', 'secret', () => {}, { read: (body) => read.push(body) }),
+  )
+  await assert.rejects(peer.dial(), { code: 'wrong_node', message: /b@127\.0\.0\.1.* c@127\.0\.0\.1/ })
+  await peer.dropped
   assert.equal(read.length, 1)
 })
 
@@ -62,9 +82,11 @@ test('a node with the other kind of name is recognised, and the message has the 
     ['b@vm', 'b@10.0.0.1', 'name_kind_mismatch', long],
     [PEER, 'b@10.0.0.1', 'wrong_node', other],
   ] as const) {
-    const fake = await startFake(acceptAs(named, 'secret', () => {}))
-    t.after(fake.close)
-    const dialling = dial(dialled, { self, cookie: 'secret', host: '127.0.0.1', port: fake.port })
+    const peer = await startPeer(
+      t,
+      acceptAs(named, 'secret', () => {}),
+    )
+    const dialling = peer.dial({ host: '127.0.0.1' }, dialled)
     await assert.rejects(dialling, (error: { code: string; message: string }) => {
       assert.equal(error.code, code)
       assert.ok(error.message.includes(`${dialled}, `), error.message)
@@ -75,25 +97,19 @@ test('a node with the other kind of name is recognised, and the message has the 
 })
 
 test('if the name is in use, the message has both causes: another agent, and a node with several addresses', async (t) => {
-  const fake = await startFake(say(Buffer.from('salive')))
-  t.after(fake.close)
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port, replaces: false }), {
+  const peer = await startPeer(t, say(Buffer.from('salive')))
+  await assert.rejects(peer.dial({ replaces: false }), {
     code: 'name_in_use',
     message: /another agent.*several listed addresses/,
   })
 })
 
 test('if a peer does not allow the name, the message says how to allow it', async (t) => {
-  const fake = await startFake(say(Buffer.from('snot_allowed')))
-  t.after(fake.close)
+  const peer = await startPeer(t, say(Buffer.from('snot_allowed')))
   const message = new RegExp(`net_kernel:allow\\(\\['${self.name}'\\]\\).*beam\\.allow`)
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), { code: 'not_allowed', message })
+  await assert.rejects(peer.dial(), { code: 'not_allowed', message })
 })
 
-const say =
-  (...bodies: Buffer[]) =>
-  (socket: Socket) =>
-    void bodies.map((body) => socket.write(frame(2, body)))
 const hangUpAfter = (frames: number) => async (socket: Socket) => {
   const reader = createFrameReader(socket)
   socket.write(frame(2, Buffer.from('sok')))
@@ -117,29 +133,25 @@ for (const [what, script, code] of [
   ['the end after our digest', hangUpAfter(2), 'cookie_rejected'],
 ] as const) {
   test(`${what} ends the dial with ${code}`, async (t) => {
-    const fake = await startFake(script)
-    t.after(fake.close)
-    await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), { code })
-    await fake.dropped
+    const peer = await startPeer(t, script)
+    await assert.rejects(peer.dial(), { code })
+    await peer.dropped
   })
 }
 
 test('a silent peer and a very slow one each cost one step timeout and their own socket', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
-  const silent = await startFake((socket) => socket.once('data', () => t.mock.timers.tick(60)))
-  const dripping = await startFake((socket) => {
+  const silent = await startPeer(t, (socket) => socket.once('data', () => t.mock.timers.tick(60)))
+  const dripping = await startPeer(t, (socket) => {
     const drip = setInterval(() => {
       socket.write('\x0f')
       t.mock.timers.tick(5)
     }, 5)
     socket.once('close', () => clearInterval(drip))
   })
-  t.after(silent.close)
-  t.after(dripping.close)
-  const options = { self, cookie: 'secret', stepTimeoutMs: 60 }
-  await assert.rejects(dial(PEER, { ...options, port: silent.port }), { code: 'handshake_timeout', message: /status/ })
+  await assert.rejects(silent.dial({ stepTimeoutMs: 60 }), { code: 'handshake_timeout', message: /status/ })
   await silent.dropped
-  await assert.rejects(dial(PEER, { ...options, port: dripping.port }), { code: 'handshake_timeout' })
+  await assert.rejects(dripping.dial({ stepTimeoutMs: 60 }), { code: 'handshake_timeout' })
   await dripping.dropped
 })
 
@@ -149,35 +161,29 @@ test('a peer gets 7 seconds for each step unless the caller gives another time',
     [6_999, 'handshake_closed'],
     [7_000, 'handshake_timeout'],
   ] as const) {
-    const fake = await startFake((socket) => {
+    const peer = await startPeer(t, (socket) => {
       socket.once('data', () => {
         t.mock.timers.tick(ms)
         socket.end()
       })
     })
-    t.after(fake.close)
-    await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port }), { code })
+    await assert.rejects(peer.dial(), { code })
   }
 })
 
 test('an aborted dial rejects with the reason of its signal and leaves no socket', async (t) => {
-  const fake = await startFake(() => stop.abort(reason))
-  t.after(fake.close)
+  const peer = await startPeer(t, () => stop.abort(reason))
   const stop = new AbortController()
   const reason = new Error('enough')
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port, signal: stop.signal }), reason)
-  await fake.dropped
+  await assert.rejects(peer.dial({ signal: stop.signal }), reason)
+  await peer.dropped
 })
 
 test('a missing CA file is an error with its path', async (t) => {
-  const fake = await startFake(() => {})
-  t.after(fake.close)
+  const peer = await startPeer(t, () => {})
   const tls = { ca: '/nowhere/ca.pem' }
-  await assert.rejects(dial(PEER, { self, cookie: 'secret', port: fake.port, tls }), {
-    code: 'tls_file',
-    message: /\/nowhere\/ca\.pem/,
-  })
-  await fake.dropped
+  await assert.rejects(peer.dial({ tls }), { code: 'tls_file', message: /\/nowhere\/ca\.pem/ })
+  await peer.dropped
 })
 
 test('a TLS alert about a certificate says what to check, and another alert does not', () => {

@@ -18,6 +18,7 @@ import { withoutTls } from '../support/tls-servers.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { freePort } from '../support/free-ports.ts'
 import { frame, startFake } from '../support/fake-node.ts'
+import { createFakeLog } from '../support/fakes.ts'
 import { settledHeap } from '../support/settled-heap.ts'
 import { soon } from '../support/until.ts'
 
@@ -179,14 +180,7 @@ test('a handler that throws, accepts no calls or never answers affects only that
   const start = cluster(t)
   const errors: unknown[] = []
   const seen = Promise.withResolvers<void>()
-  const log = {
-    debug() {},
-    info() {},
-    warn() {},
-    error(fields: object) {
-      if (errors.push(fields) === 2) seen.resolve()
-    },
-  }
+  const log = { ...createFakeLog(), error: (fields: object) => void (errors.push(fields) === 2 && seen.resolve()) }
   const [a, b] = [await start('a@127.0.0.1'), await start('b@127.0.0.2', { log })]
   const bad = (): never => {
     throw new Error('sick')
@@ -252,12 +246,9 @@ test('ten members that dial each other at once become one mesh with one connecti
   const nodes = await Promise.all(Array.from({ length: 10 }, (_, index) => start(`n${index}@127.0.1.${index + 1}`)))
   const downs: string[] = []
   for (const node of nodes) node.onLink(({ node: peer, up }) => void (up || downs.push(`${node.name} lost ${peer}`)))
-  await Promise.all(
-    nodes.flatMap((node) => nodes.filter((peer) => peer !== node).map(({ name }) => node.connect(name))),
-  )
-  await Promise.all(
-    nodes.flatMap((node) => nodes.filter((peer) => peer !== node).map((peer) => link(node, peer.name, true))),
-  )
+  const pairs = nodes.flatMap((node) => nodes.filter((peer) => peer !== node).map(({ name }) => [node, name] as const))
+  await Promise.all(pairs.map(([node, peer]) => node.connect(peer)))
+  await Promise.all(pairs.map(([node, peer]) => link(node, peer, true)))
   assert.deepEqual(downs, [])
   assert.deepEqual(new Set(nodes.map((node) => node.nodes().length)), new Set([9]))
 })
@@ -313,8 +304,7 @@ test('a member that leaves ends its own dials', async (t) => {
 })
 
 test('a peer that has lost its side of the connection gets a new one', async (t) => {
-  const start = cluster(t)
-  const a = await start('a@127.0.0.1')
+  const a = await cluster(t)('a@127.0.0.1')
   const peer = createNode('b@127.0.0.2')
   const first = await dial(a.name, { self: peer, cookie, port: a.port })
   const second = await dial(a.name, { self: peer, cookie, port: a.port })
@@ -330,8 +320,7 @@ for (const [name, status] of [
   ['zzz@127.0.0.2', 'ok_simultaneous'],
 ] as const) {
   test(`${name} that dials while it is dialled gets ${status}, as in OTP`, async (t) => {
-    const start = cluster(t)
-    const member = await start('m@127.0.0.1')
+    const member = await cluster(t)('m@127.0.0.1')
     const heard = Promise.withResolvers<void>()
     // The server accepts the connection and reads the name, but does not answer yet.
     const fake = await startFake((socket) => socket.once('data', () => heard.resolve()))
@@ -395,10 +384,7 @@ test('50 MB can be sent both ways, and several large messages wait for each othe
   b.expose({ echo: { size: (bytes) => (bytes as Uint8Array).length, back: () => large } })
   const asked = Promise.all(Array.from({ length: 6 }, () => a.rpc(b.name, 'echo', 'size', [large])))
   const sizes = await soon('six answers', asked)
-  assert.deepEqual(
-    sizes,
-    Array.from({ length: 6 }, () => large.length),
-  )
+  assert.deepEqual(sizes, Array(6).fill(large.length))
   const back = await a.rpc(b.name, 'echo', 'back', [])
   assert.ok(back instanceof Uint8Array && back.length === large.length && back.at(-1) === 7)
 })

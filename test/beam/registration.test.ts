@@ -5,7 +5,7 @@ import { test, type TestContext } from 'node:test'
 import { systemClock, yieldToLoop } from '../../runtime/clock.ts'
 import { lookUpPort, registeredNames } from '../../beam/epmd/client.ts'
 import { type EpmdServer, serveEpmd } from '../../beam/epmd/server.ts'
-import { type EpmdRegistrationOptions, type EpmdRegistration, register } from '../../beam/epmd/registration.ts'
+import { type EpmdRegistrationOptions, register } from '../../beam/epmd/registration.ts'
 import { freePort } from '../support/free-ports.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { createManualClock, type ManualClock } from '../support/manual-clock.ts'
@@ -29,11 +29,7 @@ function options(epmdPort: number, changes: Partial<EpmdRegistrationOptions> = {
   }
 }
 
-async function start(
-  t: TestContext,
-  epmdPort: number,
-  changes: Partial<EpmdRegistrationOptions> = {},
-): Promise<EpmdRegistration> {
+async function start(t: TestContext, epmdPort: number, changes: Partial<EpmdRegistrationOptions> = {}) {
   const registration = await register(options(epmdPort, changes))
   t.after(() => registration.close())
   return registration
@@ -46,9 +42,7 @@ async function serve(t: TestContext, port = 0): Promise<EpmdServer> {
 }
 
 /** An epmd that gives each connection to the test once its request has arrived. The test answers. */
-async function startScripted(
-  t: TestContext,
-): Promise<{ port: number; next: () => Promise<Socket>; seen: () => number }> {
+async function startScripted(t: TestContext) {
   const arrived: Socket[] = []
   let wake = () => {}
   let seen = 0
