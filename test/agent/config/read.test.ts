@@ -151,7 +151,7 @@ topologies:
     const little = Buffer.from(`\ufeff${text}`, 'utf16le')
     const big = Buffer.from(little).swap16()
     const crlf = text.replaceAll('\n', '\r\n')
-    for (const same of [
+    const copies = [
       `\ufeff${text}`,
       little,
       little.subarray(2),
@@ -159,9 +159,8 @@ topologies:
       big.subarray(2),
       crlf,
       text.replaceAll('\n', '\r'),
-    ]) {
-      assert.deepEqual(await read(same), expected)
-    }
+    ]
+    for (const copy of copies) assert.deepEqual(await read(copy), expected)
   })
 
   it('in another encoding gets a warning only if a value needs it, with its line', async () => {
@@ -271,39 +270,21 @@ describe('the name of this node', () => {
 })
 
 describe('the JSON Schema of the config', () => {
-  const schema = configJsonSchema() as JsonSchema
+  const schema = configJsonSchema()
 
   it('has every key of the sample, and requires only topologies', () => {
     assert.equal(schema.$schema, 'https://json-schema.org/draft/2020-12/schema')
     assert.deepEqual(schema.required, ['topologies'])
     assert.equal(schema.additionalProperties, false)
-    assert.deepEqual(Object.keys(schema.properties ?? {}), [
-      '$schema',
-      'node',
-      'distribution',
-      'topologies',
-      'agent',
-      'auth',
-      'cors',
-      'log',
-    ])
+    const keys = ['$schema', 'node', 'distribution', 'topologies', 'agent', 'auth', 'cors', 'log']
+    assert.deepEqual(Object.keys(schema.properties), keys)
   })
 
   it('describes durations as strings with a pattern', () => {
-    const topology = schema.properties?.['topologies']?.additionalProperties as JsonSchema
+    const topology = schema.properties?.['topologies']?.additionalProperties
     const policy = topology.properties?.['policy']?.properties
     const pattern = new RegExp(policy?.['grace']?.pattern ?? '^$')
     assert.match('1.5s', pattern)
     assert.doesNotMatch('5 sec', pattern)
   })
 })
-
-interface JsonSchema {
-  $schema?: string
-  type?: string
-  pattern?: string
-  required?: string[]
-  properties?: Record<string, JsonSchema>
-  additionalProperties?: JsonSchema | boolean
-  anyOf?: JsonSchema[]
-}

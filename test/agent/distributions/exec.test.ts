@@ -26,7 +26,7 @@ async function setUp(t: TestContext, { list = `ls $0/links` } = {}) {
     { self: SELF },
   )
   const calls = async () => (await readFile(`${directory}/calls`, 'utf8')).trimEnd().split('\n')
-  return { mesh, calls }
+  return { directory, mesh, calls }
 }
 
 test('connect, list and disconnect run the programs with node, host and port filled in', async (t) => {
@@ -41,9 +41,7 @@ test('connect, list and disconnect run the programs with node, host and port fil
 })
 
 test('a disconnect gets the address of the dial, also in a later run and when the node leaves', async (t) => {
-  const directory = await mkdtemp('/tmp/rollcall-mesh-')
-  t.after(() => rm(directory, { recursive: true }))
-  await mkdir(`${directory}/links`)
+  const { directory, calls } = await setUp(t)
   const exec = {
     connect: ['touch', `${directory}/links/{node}`],
     disconnect: ['sh', '-c', 'echo $2 >>$0/calls; rm $0/links/$1', directory, '{node}', '{host}:{port}'],
@@ -68,7 +66,7 @@ test('a disconnect gets the address of the dial, also in a later run and when th
   await run([b, c], (agent) => agent.discover())
   await run([{ ...b, status: 'leaving' }, c], (agent) => agent.discover())
   await run([], (agent) => agent.leave())
-  assert.equal(await readFile(`${directory}/calls`, 'utf8'), '192.0.2.7:4370\n192.0.2.8:4371\n')
+  assert.deepEqual(await calls(), ['192.0.2.7:4370', '192.0.2.8:4371'])
 })
 
 test('a port that no source gives is an error, not an empty argument', async (t) => {
@@ -76,7 +74,7 @@ test('a port that no source gives is an error, not an empty argument', async (t)
   await assert.rejects(mesh.connect(B, { signal }), { code: 'no_address' })
 })
 
-test('names with a port, a colon or a tilde are connected, listed and disconnected', async (t) => {
+test('names with a port, a colon or a tilde are connected and listed, and leave disconnects them all', async (t) => {
   const { mesh } = await setUp(t)
   const nodes = ['edge~1@host', 'job:7@host', 'vpn@10.0.0.6:51820']
   for (const node of nodes) await mesh.connect(node, { address: { host: 'fd00::6', port: 1 }, signal })
@@ -97,8 +95,8 @@ test('a program is not started with a name or an address that could be an option
   await assert.rejects(calls(), { code: 'ENOENT' })
 })
 
-test('a connection whose name is shell code is not listed, so that leaving does not fail because of it', async (t) => {
-  const { mesh } = await setUp(t, { list: `echo ${B}; echo 'c(1)@h'` })
+test('the list has neither this node nor a name that is shell code, which would make leaving fail', async (t) => {
+  const { mesh } = await setUp(t, { list: `echo ${SELF}; echo ${B}; echo 'c(1)@h'` })
   assert.deepEqual(await mesh.list(), [B])
 })
 
@@ -117,23 +115,8 @@ test('a list with anything but node names is an error, because a skipped node wo
   await assert.rejects(mesh.list(), { code: 'bad_output' })
 })
 
-test('the list does not contain this node itself', async (t) => {
-  const { mesh } = await setUp(t, { list: `echo ${SELF}; echo ${B}` })
-  assert.deepEqual(await mesh.list(), [B])
-})
-
-test('leave disconnects every node', async (t) => {
-  const { mesh } = await setUp(t)
-  for (const node of [B, C]) await mesh.connect(node, { address: { host: 'h', port: 1 }, signal })
-  await mesh.leave()
-  assert.deepEqual(await mesh.list(), [])
-})
-
-test('close ends running programs', async () => {
-  const mesh = createExecDistribution(
-    { connect: ['true'], disconnect: ['true'], list: ['sleep', '10'] },
-    { self: SELF },
-  )
+test('close ends running programs', async (t) => {
+  const { mesh } = await setUp(t, { list: 'exec sleep 10' })
   const listing = mesh.list()
   await mesh.close()
   await assert.rejects(listing)

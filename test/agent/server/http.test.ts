@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { connect } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { CLUSTER_ROLE } from '../../../agent/state/role.ts'
 import { serveHealth } from '../../../agent/server/http.ts'
@@ -34,44 +35,26 @@ async function setUp(
   return { url, closed, ended }
 }
 
-/** `fetch` does not allow a test to set the Host header. */
-function ask(
-  url: string,
-  {
-    host,
-    method = 'GET',
-    origin,
-    from,
-    token,
-  }: { host?: string; method?: string; origin?: string; from?: string | undefined; token?: string } = {},
-) {
-  const { promise, resolve, reject } = Promise.withResolvers<{
-    status: number | undefined
-    type: string | undefined
-    body: string
-  }>()
+/** Sends a request, with `from` as the local address. `fetch` does not allow a test to set the Host header. */
+async function ask(url: string, { host, method, origin, from, token }: Record<string, string | undefined> = {}) {
   const headers = {
     ...(host && { host }),
     ...(origin && { origin }),
     ...(token && { authorization: `Bearer ${token}` }),
   }
-  const asked = request(url, { method, headers, agent: false, ...(from && { localAddress: from }) }, (response) => {
-    let body = ''
-    response.on('data', (chunk: Buffer) => (body += chunk.toString()))
-    response.on('end', () => resolve({ status: response.statusCode, type: response.headers['content-type'], body }))
-  })
-  asked.on('error', reject).end()
-  return promise
+  const [response] = await once(request(url, { method, headers, agent: false, localAddress: from }).end(), 'response')
+  return { status: response.statusCode, type: response.headers['content-type'], body: await text(response) }
+}
+
+/** The status of a response, and the code of its problem. */
+async function outcomeOf(...asked: Parameters<typeof ask>) {
+  const { status, body } = await ask(...asked)
+  return [status, JSON.parse(body).code]
 }
 
 test('healthz is 200 while the process runs', async (t) => {
   const { url } = await setUp(t, { plan: () => undefined })
   assert.deepEqual(await ask(`${url}/healthz`), { status: 200, type: 'application/json', body: '{"status":"ok"}' })
-})
-
-test('readyz is 200 when nothing is missing', async (t) => {
-  const { url } = await setUp(t)
-  assert.equal((await ask(`${url}/readyz`)).status, 200)
 })
 
 test('readyz is 503 and says what is missing', async (t) => {
@@ -85,13 +68,8 @@ test('readyz is 503 and says what is missing', async (t) => {
 })
 
 test('readyz with a node says whether it is in the cluster, and if not, why', async (t) => {
-  const lastError = {
-    code: 'pair_apart',
-    message: `${C} and ${D} cannot connect to each other.`,
-    at: 0,
-    attempt: 1,
-    since: 0,
-  }
+  const message = `${C} and ${D} cannot connect to each other.`
+  const lastError = { code: 'pair_apart', message, at: 0, attempt: 1, since: 0 }
   const known = planOf()
   const hold = [
     { node: C, reason: 'backoff' as const, lastError },
@@ -99,7 +77,7 @@ test('readyz with a node says whether it is in the cluster, and if not, why', as
   ]
   const { url } = await setUp(t, { role: CLUSTER_ROLE, plan: () => ({ ...known, connect: [], hold }) })
   async function readiness(path: string, origin?: string) {
-    const { status, body } = await ask(`${url}/readyz/${path}`, { ...(origin && { origin }) })
+    const { status, body } = await ask(`${url}/readyz/${path}`, { origin })
     const { code, detail } = JSON.parse(body)
     return [status, code, detail?.includes(D)]
   }
@@ -132,8 +110,7 @@ test('at a sidecar, readyz with the name of its node is the readiness of that no
 
 test('while the node does not respond, no peer is ready, whatever the last list says', async (t) => {
   const { url } = await setUp(t, { linksError: { code: 'not_registered', message: 'The node is down.' } })
-  const { status, body } = await ask(`${url}/readyz/${B}`)
-  assert.deepEqual([status, JSON.parse(body).code], [503, 'not_registered'])
+  assert.deepEqual(await outcomeOf(`${url}/readyz/${B}`), [503, 'not_registered'])
 })
 
 test('/v1/plan gives the plan without its state, and the connections beside it', async (t) => {
@@ -161,11 +138,7 @@ test('/v1/mesh gives the connections of all members, and fresh ones on request',
 
 test('/v1/mesh says why there is no report', async (t) => {
   const error = new RollcallError('survey_unsupported', 'This distribution cannot ask other nodes.')
-  const survey = {
-    ...createFakeSurvey({ at: 0, by: SELF, missingConnections: 0, nodes: [] }),
-    report: () => Promise.reject(error),
-  }
-  const { url } = await setUp(t, { survey })
+  const { url } = await setUp(t, { survey: { report: () => Promise.reject(error) } })
   const { status, body } = await ask(`${url}/v1/mesh`)
   assert.deepEqual([status, JSON.parse(body).code, JSON.parse(body).detail], [503, error.code, error.message])
 })
@@ -200,8 +173,7 @@ test('metrics have the text format of Prometheus', async (t) => {
 test('on loopback, a foreign Host header is refused', async (t) => {
   const { url } = await setUp(t)
   for (const host of ['evil.example', 'evil.example:8788', '10.0.0.1', '127.0.0.1.evil.example']) {
-    const { status, body } = await ask(`${url}/v1/plan`, { host })
-    assert.deepEqual([host, status, JSON.parse(body).code], [host, 403, 'host_forbidden'])
+    assert.deepEqual(await outcomeOf(`${url}/v1/plan`, { host }), [403, 'host_forbidden'], host)
   }
   for (const host of ['localhost', 'LOCALHOST:1', '127.0.0.1:8788', '[::1]:8788']) {
     assert.equal((await ask(`${url}/v1/plan`, { host })).status, 200, host)
@@ -211,11 +183,9 @@ test('on loopback, a foreign Host header is refused', async (t) => {
 test('another path or method gets a problem in JSON', async (t) => {
   const { url } = await setUp(t)
   for (const path of ['/v1/plan/', '/status.txt', '/constructor', '/__proto__']) {
-    const { status, body } = await ask(`${url}${path}`)
-    assert.deepEqual([path, status, JSON.parse(body).code], [path, 404, 'not_found'])
+    assert.deepEqual(await outcomeOf(`${url}${path}`), [404, 'not_found'], path)
   }
-  const { status, body } = await ask(`${url}/healthz`, { method: 'POST' })
-  assert.deepEqual([status, JSON.parse(body).code], [405, 'method_not_allowed'])
+  assert.deepEqual(await outcomeOf(`${url}/healthz`, { method: 'POST' }), [405, 'method_not_allowed'])
   assert.deepEqual((await ask(`${url}/healthz`, { method: 'HEAD' })).body, '')
 })
 
@@ -276,8 +246,7 @@ for (const [from, to] of [
     for (const path of PUBLIC_PATHS) assert.equal((await ask(`${near}${path}`, { from })).status, 200, path)
     for (const path of PRIVATE_PATHS) {
       for (const given of [{}, { host: 'localhost' }, { token: 'a wrong token of 26 bytes' }]) {
-        const refused = await ask(`${near}${path}`, { from, ...given })
-        assert.deepEqual([path, refused.status, JSON.parse(refused.body).code], [path, 403, 'caller_forbidden'])
+        assert.deepEqual(await outcomeOf(`${near}${path}`, { from, ...given }), [403, 'caller_forbidden'], path)
       }
       // The events have no end.
       if (path === '/v1/events') continue

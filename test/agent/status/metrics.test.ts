@@ -32,6 +32,9 @@ function valuesOf(text: string, name: string): string[] {
     .flatMap((line) => (/^rollcall_(\w+)/.exec(line)?.[1] === name ? line.slice(9 + name.length) : []))
 }
 
+const metricsFor = (decided: AgentPlan, facts = {}) =>
+  describeMetrics(createFakeView({ plan: () => decided, ...facts }))
+
 test('every gauge exists before the first plan, with 0 for each configured topology and source', () => {
   const text = describeMetrics(createFakeView({ links: undefined }))
   const each = ['dns', 'ec2'].map((source) => `{topology="web",source="${source}"} 0`)
@@ -65,7 +68,7 @@ test('the metrics show the plan, its sources and the connections', () => {
 
 test('the times of a source also have their deprecated names, where an unknown time has no value', () => {
   const sources = [complete('dns', 1_000, [SELF]), { ...complete('ec2', 0, []), ...failed }]
-  const text = describeMetrics(createFakeView({ plan: () => plan(undefined, inputOf(sources)) }))
+  const text = metricsFor(plan(undefined, inputOf(sources)))
   assert.deepEqual(valuesOf(text, 'source_asked_seconds'), [
     '{topology="web",source="dns"} 1',
     '{topology="web",source="ec2"} 1.5',
@@ -96,17 +99,15 @@ test('a controller has a metric for each listed node that it could not connect, 
 test('source_empty is 1, with a code, if a source lists no node', () => {
   const gone = { ...complete('dns', 1_000, []), reason: 'NXDOMAIN for A web.test', code: 'dns_nxdomain' }
   const decided = plan(undefined, inputOf([gone, complete('ec2', 1_000, [B])]))
-  assert.deepEqual(valuesOf(describeMetrics(createFakeView({ plan: () => decided })), 'source_empty'), [
+  assert.deepEqual(valuesOf(metricsFor(decided), 'source_empty'), [
     '{topology="web",source="dns",code="dns_nxdomain"} 1',
     '{topology="web",source="ec2",code=""} 0',
   ])
 })
 
 test('source_empty depends on the number of members, whatever the source says about them', () => {
-  const emptyOf = (observation: ReturnType<typeof complete>) => {
-    const decided = plan(undefined, inputOf([observation]))
-    return valuesOf(describeMetrics(createFakeView({ plan: () => decided })), 'source_empty')[0]?.at(-1)
-  }
+  const emptyOf = (observation: ReturnType<typeof complete>) =>
+    valuesOf(metricsFor(plan(undefined, inputOf([observation]))), 'source_empty')[0]?.at(-1)
   const reason = 'web was found as web.shop.test'
   assert.equal(emptyOf({ ...complete('dns', 1_000, [B, C]), reason }), '0')
   assert.equal(emptyOf({ ...complete('dns', 1_000, ['not a name']), reason }), '0')
@@ -117,9 +118,7 @@ test('source_members counts the last response, and not the nodes that the plan s
   const first = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C, 'not a name'])]))
   const second = plan(first.state, inputOf([complete('dns', 1_500, [SELF, B, C])]))
   const third = plan(second.state, inputOf([complete('dns', 1_900, [SELF, C])]))
-  const counts = [first, second, third].map((decided) =>
-    valuesOf(describeMetrics(createFakeView({ plan: () => decided })), 'source_members')[0]?.at(-1),
-  )
+  const counts = [first, second, third].map((decided) => valuesOf(metricsFor(decided), 'source_members')[0]?.at(-1))
   assert.deepEqual(counts, ['4', '3', '2'])
   assert.equal(third.topologies.web?.sources['dns']?.members, 3)
 })
@@ -127,25 +126,23 @@ test('source_members counts the last response, and not the nodes that the plan s
 test('after a restart a source is not up before its first lookup, and keeps the time of its last response', () => {
   const input = inputOf([complete('dns', 1_000, [SELF, B])])
   const restored = ageState(plan(undefined, input).state, input)
-  const text = describeMetrics(createFakeView({ plan: () => plan(restored, inputOf([])) }))
+  const text = metricsFor(plan(restored, inputOf([])))
   assert.equal(valuesOf(text, 'source_up')[0], '{topology="web",source="dns"} 0')
   assert.equal(valuesOf(text, 'source_answered_timestamp_seconds')[0], '{topology="web",source="dns"} 1')
 })
 
 test('while the node does not respond, no metric claims that it is connected', () => {
   const decided = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B]), complete('ec2', 1_000, [B])]))
-  const valuesWith = (isUp: boolean) => {
-    const text = describeMetrics(
-      createFakeView({ plan: () => decided, links: new Set([B]), linksError: isUp ? undefined : failed.error }),
-    )
+  const valuesWith = (linksError: object | undefined) => {
+    const text = metricsFor(decided, { links: new Set([B]), linksError })
     return ['formed', 'links', 'peers', 'source_up'].map((name) => valuesOf(text, name)[0]?.at(-1)).join()
   }
-  assert.deepEqual([valuesWith(true), valuesWith(false)], ['1,1,1,1', '0,0,0,1'])
+  assert.deepEqual([valuesWith(undefined), valuesWith(failed.error)], ['1,1,1,1', '0,0,0,1'])
 })
 
 test('source_doubted is 1 for a suspect response', () => {
   const alone = plan(undefined, inputOf([complete('dns', 1_000, [SELF])]))
-  const text = describeMetrics(createFakeView({ plan: () => alone }))
+  const text = metricsFor(alone)
   assert.equal(alone.topologies.web?.sources['dns']?.doubted, true)
   assert.equal(valuesOf(text, 'source_doubted')[0], '{topology="web",source="dns"} 1')
 })
@@ -159,17 +156,7 @@ test('each member except this node has one state', () => {
   const policy = { dialsPerRound: 2 }
   const decided: AgentPlan = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C, D, E])], policy))
   const first = countPeers(peersOf(decided, new Set([B, 'stranger@h'])))
-  assert.deepEqual(first, {
-    connected: 1,
-    silent: 0,
-    dialling: 2,
-    backoff: 0,
-    refused: 0,
-    queued: 1,
-    lost: 0,
-    leaving: 0,
-    not_chosen: 0,
-  })
+  assert.deepEqual(first, { ...countPeers([]), connected: 1, dialling: 2, queued: 1 })
   const [one, ...others] = decided.connect
   assert.ok(one !== undefined)
   const lastError = { code: 'not_allowed', message: '', at: 1, attempt: 1, since: 0 }

@@ -30,15 +30,8 @@ interface Story {
 const hasPair = (pairs = '', a: string, b: string) => pairs.split(' ').some((pair) => pair === a + b || pair === b + a)
 const show = (pairs: readonly Pair[]) => pairs.map((pair) => pair.join('')).join(' ')
 
-function inputOf({
-  nodes,
-  newcomers,
-  failedBefore,
-  unreachable = '',
-  silent = '',
-  stopping = '',
-  connecting = '',
-}: Story): JoinInput {
+function inputOf(story: Story): JoinInput {
+  const { nodes, newcomers, failedBefore, unreachable = '', silent = '', stopping = '', connecting = '' } = story
   const all = nodes.replaceAll(' ', '').split('')
   const viewOf = (node: string) => {
     const peers = nodes.split(' ').flatMap((set) => (set.includes(node) ? set.replace(node, '').split('') : []))

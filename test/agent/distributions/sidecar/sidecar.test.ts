@@ -14,38 +14,25 @@ const SELF = 'app@127.0.0.1'
 const [B, C] = ['app@127.0.0.2', 'app@127.0.0.3'] as const
 const AGENT: Pid = { type: 'pid', node: B, id: 1, serial: 0, creation: 1 }
 
-/** What the fake BEAM node returns. */
-interface Beam {
-  links: string[]
-  hidden: string[]
-  /** The nodes that each call of `global:disconnect/0` finds connected. */
-  visible: string[][]
-  /** The results of `erpc:multicall/5`. */
-  results: Term[]
-  /** The result of `net_kernel:connect_node/1`. */
-  result: Term
-  hasDisconnect: boolean
-  isUnsafe: boolean
-  /** The values after `-hidden`, if the node has that flag. */
-  hiddenFlag?: string[]
-  agent: Term
-  tick: Term
-  /** Ends the watcher before its first message. */
-  fault: string
-}
-
 /** A node in this process with those functions of a BEAM that a sidecar calls. They note their calls. */
 async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: { port: number; cookie?: string }) {
-  const beam: Beam = {
-    links: [],
-    hidden: [],
-    visible: [],
-    results: [],
+  /** What the node returns. */
+  const beam = {
+    links: [] as string[],
+    hidden: [] as string[],
+    /** The nodes that each call of `global:disconnect/0` finds connected. */
+    visible: [] as string[][],
+    /** The results of `erpc:multicall/5`. */
+    results: [] as Term[],
+    /** The result of `net_kernel:connect_node/1`. */
     result: atom('true'),
     hasDisconnect: true,
     isUnsafe: true,
-    agent: atom('undefined'),
-    tick: 60,
+    /** The values after `-hidden`, if the node has that flag. */
+    hiddenFlag: undefined as string[] | undefined,
+    agent: atom('undefined') as Term,
+    tick: 60 as Term,
+    /** Ends the watcher before its first message. */
     fault: '',
   }
   const calls: string[] = []
@@ -131,13 +118,7 @@ test('the agent lists the connections of its node without its own, and reports e
   const stop = new AbortController()
   const changes = distribution.changes?.(stop.signal)[Symbol.asyncIterator]() ?? assert.fail()
   const next = async () => (await soon('a change', changes.next())).value as unknown
-  assert.deepEqual(
-    [await next(), await next()],
-    [
-      { node: SELF, up: true },
-      { node: B, up: true },
-    ],
-  )
+  for (const node of [SELF, B]) assert.deepEqual(await next(), { node, up: true })
   assert.deepEqual(await distribution.list(), [B])
   const losses = () =>
     log.lines.filter((line) => line.startsWith('debug') && line.endsWith('connection to a peer ended')).length
