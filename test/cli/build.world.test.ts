@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile } from 'node:child_process'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
-import { temporaryDirectory } from '../support/cli-process.ts'
+import { runCli, startCli } from '../support/cli-process.ts'
+import { IDLE, directoryWith } from './set-up.ts'
 
 const run = promisify(execFile)
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -20,15 +19,12 @@ const LAZY = {
   '@aws-sdk/client-servicediscovery': 'Route53AutoNaming',
   pg: 'SCRAM-SERVER-FIRST-MESSAGE',
 }
+const AGENT = { node: 'a@h', distribution: IDLE, topologies: { web: { sources: [{ static: { nodes: ['a@h'] } }] } } }
 
-let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-let bin: string
-
-before(async () => {
-  directory = await temporaryDirectory({
-    // The bundle must run alone: without node_modules and without the package.json of another package.
-    'package.json': '{ "type": "module" }',
-    'rollcall.yaml': `topologies:
+const FILES = {
+  // The bundle must run alone: without node_modules and without the package.json of another package.
+  'package.json': '{ "type": "module" }',
+  'rollcall.yaml': `topologies:
   web:
     sources:
       - static: { nodes: [a@h] }
@@ -37,18 +33,14 @@ before(async () => {
       - cloudmap: { region: eu-west-1, namespace: a, service: b, basename: a, endpoint: "http://127.0.0.1:1" }
       - postgres: { url: "postgres://a:b@127.0.0.1:1/c" }
 `,
-  })
-  bin = join(directory.path, 'dist/agent/cli.js')
-  await run(process.execPath, [join(ROOT, 'scripts/build.ts'), join(directory.path, 'dist')])
-})
-after(() => directory.remove())
-
-/** Runs the built command line. It may fail. */
-async function rollcall(...args: string[]): Promise<{ stdout: string; stderr: string }> {
-  const aws = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' }
-  const env = { PATH: process.env['PATH'] ?? '', HOME: directory.path, ...aws }
-  return await run(process.execPath, [bin, ...args], { cwd: directory.path, env }).catch((error) => error)
+  'idle.yaml': AGENT,
+  'listening.yaml': { ...AGENT, agent: { listen: '127.0.0.1:0' } },
 }
+const cwd = await directoryWith({ after }, FILES)
+const bin = join(cwd, 'dist/agent/cli.js')
+const BUILT = { cwd, program: [process.execPath, bin], env: { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' } }
+const rollcall = (...args: string[]) => runCli(args, BUILT)
+before(() => run(process.execPath, [join(ROOT, 'scripts/build.ts'), join(cwd, 'dist')]))
 
 /** The code that is loaded with `file`: the file itself and its static imports, recursively. */
 async function codeOf(file: string, seen = new Set<string>()): Promise<string> {
@@ -77,34 +69,15 @@ test('the built command line reads YAML, and queries DNS, AWS and PostgreSQL', a
 })
 
 test('the built agent serves what it measures', async () => {
-  const file = join(directory.path, 'member.yaml')
-  await writeFile(
-    file,
-    `node: cart@127.0.0.1
-distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
-topologies: { web: { sources: [{ static: { nodes: [cart@127.0.0.1] } }] } }
-agent: { listen: "127.0.0.1:0" }
-`,
-  )
-  const agent = spawn(process.execPath, [bin, '--config', file, 'agent'], { stdio: ['ignore', 'ignore', 'pipe'] })
-  try {
-    let url: string | undefined
-    const lines: string[] = []
-    for await (const line of createInterface(agent.stderr)) {
-      lines.push(line)
-      url = /"url":"([^"]+)"/.exec(line)?.[1]
-      if (url !== undefined) break
-    }
-    assert.ok(url !== undefined, `the agent listens: ${lines.join('\n')}`)
-    assert.match(await (await fetch(`${url}/metrics`)).text(), /^rollcall_links 0$/m)
-  } finally {
-    agent.kill()
-    await once(agent, 'exit')
-  }
+  const agent = startCli(['--config', 'listening.yaml', 'agent'], BUILT)
+  const [, url] = await agent.says(/"url":"([^"]+)"/)
+  assert.match(await (await fetch(`${url}/metrics`)).text(), /^rollcall_links 0$/m)
+  agent.child.kill()
+  await agent.ended
 })
 
 test('compiled code is kept for the next start, and a start that cannot keep it logs nothing about it', async () => {
-  const home = join(directory.path, 'home')
+  const home = join(cwd, 'home')
   const version = (env: Record<string, string>) => run(process.execPath, [bin, '--version'], { env })
   const { stdout } = await version({ HOME: home })
   const [kept = ''] = await readdir(join(home, '.cache/rollcall'))
@@ -116,7 +89,7 @@ test('compiled code is kept for the next start, and a start that cannot keep it 
 
 /** The chunks: their whole text, and the code that is loaded with the chunk of a given name. */
 async function readChunks(): Promise<{ all: string; startOf: (name: string) => Promise<string> }> {
-  const chunks = join(directory.path, 'dist/agent/chunks')
+  const chunks = join(cwd, 'dist/agent/chunks')
   const names = await readdir(chunks)
   const texts = await Promise.all(names.map((name) => readFile(join(chunks, name), 'utf8')))
   const startOf = (name: string) => codeOf(join(chunks, names.find((each) => each.startsWith(`${name}-`)) ?? 'none'))
@@ -134,14 +107,9 @@ test('the chunks of the start contain nothing that an idle agent does not need',
 })
 
 test('an agent loads no module of Node that it does not use', async () => {
-  const script = join(directory.path, 'loaded.cjs')
+  const script = join(cwd, 'loaded.cjs')
   await writeFile(script, `process.on('exit', () => console.log(process.moduleLoadList.join('\\n')))`)
-  const config = join(directory.path, 'idle.yaml')
-  const distribution = '{ exec: { connect: ["true"], disconnect: ["true"], list: ["true"] } }'
-  await writeFile(
-    config,
-    `node: a@h\ndistribution: ${distribution}\ntopologies: { web: { sources: [{ static: { nodes: [a@h] } }] } }\n`,
-  )
+  const config = join(cwd, 'idle.yaml')
   const loaded = (await run(process.execPath, ['-r', script, bin, 'once', '--config', config])).stdout.split('\n')
   assert.ok(loaded.includes('NativeModule child_process'))
   // The first is behind an export of util, and the second is only for the state file. Each costs 1 MB of memory.
@@ -159,13 +127,13 @@ test('leaving through a running agent loads a socket, but not the core, the comm
 })
 
 test('the licences of all bundled packages are beside the built command line', async () => {
-  const notices = await readFile(join(directory.path, 'dist/agent/THIRD-PARTY-NOTICES'), 'utf8')
+  const notices = await readFile(join(cwd, 'dist/agent/THIRD-PARTY-NOTICES'), 'utf8')
   const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['cli/main.ts'],
     bundle: true,
     splitting: true,
-    outdir: directory.path,
+    outdir: cwd,
     write: false,
     metafile: true,
     format: 'esm',
@@ -187,7 +155,7 @@ test('the licences of all bundled packages are beside the built command line', a
 })
 
 test('the bill of materials lists all bundled and installed packages, and no development tool', async () => {
-  const { stdout } = await run(process.execPath, ['scripts/sbom.ts', join(directory.path, 'dist')], {
+  const { stdout } = await run(process.execPath, ['scripts/sbom.ts', join(cwd, 'dist')], {
     cwd: ROOT,
     maxBuffer: 1e8,
   })

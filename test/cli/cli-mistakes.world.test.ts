@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { readdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
-import { runCli, temporaryDirectory } from '../support/cli-process.ts'
+import { readdir } from 'node:fs/promises'
+import { describe, it } from 'node:test'
+import { type CliOptions, runCli } from '../support/cli-process.ts'
+import { directoryWith } from './set-up.ts'
 
 // Every command of the config creates a file, which shows that it ran.
 const DIALS =
@@ -10,101 +10,59 @@ const DIALS =
 const ASKS = '- exec: { command: [touch, asked] }'
 const SECRET = 'hunter2hunter2'
 
-function config({ node = 'node: app@127.0.0.1', sources = ASKS, web = '', more = '' }): string {
-  return `${node}\n${DIALS}\ntopologies:\n  web:\n    sources:\n      ${ASKS}\n      ${sources}\n    ${web}\n${more}\n`
+function config({ node = 'node: app@127.0.0.1', sources = '- none', web = '' }): string {
+  return `${node}\n${DIALS}\ntopologies:\n  web:\n    sources:\n      ${ASKS}\n      ${sources}\n    ${web}\n`
 }
 
-describe('an invalid config ends a command with exit code 2 and one line, before any query or dial', () => {
-  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-  before(async () => {
-    directory = await temporaryDirectory()
-  })
-  after(() => directory.remove())
+/** Runs a command that must exit with 2 and print nothing on stdout. Returns its stderr. */
+async function refusalOf(args: string[], options: CliOptions): Promise<string> {
+  const { code, stdout, stderr } = await runCli(args, options)
+  assert.deepEqual({ code, stdout }, { code: 2, stdout: '' }, stderr)
+  return stderr
+}
 
-  const second = 'topologies.web.sources[1]'
+// test/core/config/ and test/agent/config/ have the messages. These cases cover each stage at which a command can find a mistake.
+describe('an invalid config ends a command with exit code 2 and one line, before any query or dial', () => {
   // Each case has the facts that its message must contain.
   const mistakes: [what: string, text: string, ...facts: string[]][] = [
-    ['an unknown key', config({ sources: '- none', web: 'intervall: 5s' }), 'topologies.web.intervall: ', 'interval?'],
-    ['a missing name of this node', config({ node: '', sources: '- none' }), 'node: ', 'ROLLCALL_NODE', 'RELEASE_NODE'],
-    [
-      'a bad duration',
-      config({ sources: '- dns: { query: web.internal, timeout: 5 sec }' }),
-      `${second}.dns.timeout: `,
-      '250ms',
-      '"5 sec"',
-    ],
-    [
-      'an unset variable',
-      config({ sources: '- dns: { query: "${ZONE}" }' }),
-      `${second}.dns.query: `,
-      'ZONE',
-      'not set',
-    ],
-    ['an unknown source', config({ sources: '- statik: { nodes: [] }' }), `${second}.statik: `, 'static?'],
-    ['two equal source ids', config({}), second, 'exec', 'name: '],
-    [
-      'a node name without @',
-      config({ sources: '- static: { nodes: [app] }' }),
-      `${second}.static.nodes[0]: `,
-      'app@10.0.0.1',
-      '"app"',
-    ],
-    [
-      'a name of this node without @',
-      config({ node: 'node: app', sources: '- none' }),
-      'node: ',
-      'app@10.0.0.1',
-      '"app"',
-    ],
     ['invalid YAML', `node: "app@a\nsecret: ${SECRET}`, 'line 2, column 23', 'Missing closing "quote'],
     ['an empty file', '', 'map', 'topologies'],
-    ['no topologies', 'log: { level: info }', 'topologies: ', 'sources'],
+    ['an unset variable', config({ sources: '- dns: { query: "${ZONE}" }' }), 'sources[1].dns.query: ', 'ZONE'],
+    ['an unknown key', config({ web: 'intervall: 5s' }), 'topologies.web.intervall: ', 'interval?'],
+    ['two equal source ids', config({ sources: ASKS }), 'topologies.web.sources[1]', 'exec', 'name: '],
+    ['a name of this node without @', config({ node: 'node: app' }), 'node: ', 'app@10.0.0.1', '"app"'],
+    ['a missing name of this node', config({ node: '' }), 'node: ', 'ROLLCALL_NODE', 'RELEASE_NODE'],
   ]
   for (const [what, text, ...facts] of mistakes) {
-    it(what, async () => {
-      await writeFile(join(directory.path, 'mistake.yaml'), text)
-      const { code, stdout, stderr } = await runCli(['once', '--config', 'mistake.yaml'], { cwd: directory.path })
-      // test/agent/config/read.test.ts checks the line and column.
+    it(what, async (t) => {
+      const cwd = await directoryWith(t, { 'mistake.yaml': text })
+      const stderr = await refusalOf(['once', '--config', 'mistake.yaml'], { cwd })
       assert.match(stderr, /^.*mistake\.yaml.*\n$/)
       for (const fact of facts) assert.ok(stderr.includes(fact), `"${fact}" is missing from: ${stderr}`)
       assert.ok(!stderr.includes(SECRET), stderr)
-      assert.deepEqual({ code, stdout }, { code: 2, stdout: '' })
-      assert.deepEqual(await readdir(directory.path), ['mistake.yaml'])
+      assert.deepEqual(await readdir(cwd), ['mistake.yaml'])
     })
   }
 
-  it('a missing file', async () => {
-    const { code, stderr } = await runCli(['look'], { cwd: directory.path })
-    assert.equal(code, 2)
+  it('a missing file', async (t) => {
+    const stderr = await refusalOf(['look'], { cwd: await directoryWith(t) })
     assert.match(stderr, /^.*rollcall\.yaml.*rollcall init.*--config.*\n$/)
   })
 
-  it('a registry among the sources of an agent', async () => {
-    await writeFile(join(directory.path, 'mistake.yaml'), config({ sources: '- registry: {}' }))
-    const { code, stderr } = await runCli(['once', '--config', 'mistake.yaml'], { cwd: directory.path })
-    assert.equal(code, 2)
-    assert.match(stderr, /^.*registry.*function.*register: true.*\n$/)
+  it('a registry among the sources of an agent', async (t) => {
+    const cwd = await directoryWith(t, { 'rollcall.yaml': config({ sources: '- registry: {}' }) })
+    assert.match(await refusalOf(['once'], { cwd }), /^.*registry.*function.*register: true.*\n$/)
   })
 
-  it('a name of this node in the environment without @', async () => {
-    await writeFile(join(directory.path, 'mistake.yaml'), config({ node: '', sources: '- none' }))
-    const { code, stderr } = await runCli(['plan', '--config', 'mistake.yaml'], {
-      cwd: directory.path,
-      env: { RELEASE_NODE: 'app' },
-    })
-    assert.equal(code, 2)
+  it('a name of this node in the environment without @', async (t) => {
+    const cwd = await directoryWith(t, { 'rollcall.yaml': config({ node: '' }) })
+    const stderr = await refusalOf(['plan'], { cwd, env: { RELEASE_NODE: 'app' } })
     assert.match(stderr, /^(?=.*"app")(?=.*app@10\.0\.0\.1).*RELEASE_NODE.*\n$/)
   })
 })
 
 describe('an invalid command line ends with exit code 2 and a message on stderr', () => {
-  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-  before(async () => {
-    const two = 'node: a@h\ntopologies: { web: { sources: [] }, jobs: { sources: [] } }'
-    directory = await temporaryDirectory({ 'rollcall.yaml': two })
-  })
-  after(() => directory.remove())
-
+  const files = { 'rollcall.yaml': 'node: a@h\ntopologies: { web: { sources: [] }, jobs: { sources: [] } }' }
   const uses: [string[], RegExp][] = [
     [[], /Usage: rollcall/],
     [['lok'], /unknown command 'lok'\n\(Did you mean look\?\)/],
@@ -118,12 +76,12 @@ describe('an invalid command line ends with exit code 2 and a message on stderr'
     [['plan', 'web', '--state', 'state.json'], /--state .*topology web/],
     [['serve', '--port', 'http'], /--port "http".*0 to 65535/],
     [['serve', '--host', '0.0.0.0', '--port', '0'], /^(?=.*\bauth\b).*0\.0\.0\.0/],
+    [['token', '--verbs', 'write'], /verbs\[0\]: (?=.*"write").*read, plan or register/],
+    [['agent'], /\.yaml: distribution: missing section.*mode: controller/],
   ]
   for (const [args, expected] of uses) {
-    it(`rollcall ${args.join(' ')}`, async () => {
-      const { code, stdout, stderr } = await runCli(args, { cwd: directory.path })
-      assert.match(stderr, expected)
-      assert.deepEqual({ code, stdout }, { code: 2, stdout: '' })
+    it(`rollcall ${args.join(' ')}`, async (t) => {
+      assert.match(await refusalOf(args, { cwd: await directoryWith(t, files) }), expected)
     })
   }
 })
@@ -139,24 +97,13 @@ describe('a config with the wrong mode ends a command with exit code 2, before a
     ['agent', '{ mode: member, cookie: c, tls: { ca: ca.pem } }', /^(?=.*\bcert\b)(?=.*\bkey\b).*\bmember\b/],
     ['agent', '{ mode: member, cookie: c, name: other@h }', /distribution\.beam(?=.*\bname\b).*\bsidecar\b/],
     ['agent', '{ mode: member, cookie: c, list: [m, f] }', /distribution\.beam(?=.*\blist\b).*\bsidecar\b/],
-    [
-      'agent',
-      '{ cookie: c, listen: 127.0.0.1 }',
-      /rollcall\.yaml, line \d+, column \d+: distribution\.beam(?=.*\bmember\b).*listen/,
-    ],
-    [
-      'agent',
-      '{ cookie: c, hidden: false }',
-      /rollcall\.yaml, line \d+, column \d+: distribution\.beam(?=.*\bmember\b).*hidden/,
-    ],
+    ['agent', '{ cookie: c, listen: 127.0.0.1 }', /line \d+, column \d+: distribution\.beam(?=.*\bmember\b).*listen/],
+    ['agent', '{ cookie: c, hidden: false }', /line \d+, column \d+: distribution\.beam(?=.*\bmember\b).*hidden/],
   ]
   for (const [command, beam, expected] of cases) {
     it(`rollcall ${command} with ${beam}`, async (t) => {
-      const directory = await temporaryDirectory({ 'rollcall.yaml': withBeam(beam) })
-      t.after(() => directory.remove())
-      const { code, stdout, stderr } = await runCli([command], { cwd: directory.path })
-      assert.match(stderr, expected)
-      assert.deepEqual({ code, stdout }, { code: 2, stdout: '' })
+      const cwd = await directoryWith(t, { 'rollcall.yaml': withBeam(beam) })
+      assert.match(await refusalOf([command], { cwd }), expected)
     })
   }
 })

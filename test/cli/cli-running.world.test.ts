@@ -4,30 +4,25 @@ import { after, before, describe, it } from 'node:test'
 import { sendCommand } from '../../agent/server/control-client.ts'
 import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
-import { type Running, runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
+import { type Running, runCli, startCli } from '../support/cli-process.ts'
+import { directoryWith } from './set-up.ts'
 
 // Each line of a file is a connected node.
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: ["true"], list: [sh, -c, "cat links || true"] }`
+const TOPOLOGIES = 'topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }] } }'
 
-let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-let agent: Running
-
-before(async () => {
-  const topologies = 'topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }] } }'
-  const listen = `127.0.0.1:${await freePort()}`
-  directory = await temporaryDirectory({
-    'rollcall.yaml': `node: a@h\n${MESH}\n${topologies}\nagent: { listen: "${listen}", control: control.sock }`,
-    'other-user.yaml': `node: a@h\n${topologies}\nagent: { listen: "${listen}", control: ./none.sock }`,
-    'stopped.yaml': `node: a@h\n${topologies}\nagent: { control: ./none.sock }`,
-  })
-  agent = startCli(['agent'], { cwd: directory.path })
-  await agent.says(/"type":"formed"/)
-})
-after(() => directory.remove())
+const listen = `127.0.0.1:${await freePort()}`
+const FILES = {
+  'rollcall.yaml': `node: a@h\n${MESH}\n${TOPOLOGIES}\nagent: { listen: "${listen}", control: control.sock }`,
+  'other-user.yaml': `node: a@h\n${TOPOLOGIES}\nagent: { listen: "${listen}", control: ./none.sock }`,
+}
+const cwd = await directoryWith({ after }, FILES)
+const agent = startCli(['agent'], { cwd })
+before(() => agent.says(/"type":"formed"/))
 
 function run(...args: string[]) {
-  return runCli(args, { cwd: directory.path })
+  return runCli(args, { cwd })
 }
 
 describe('rollcall status', () => {
@@ -51,23 +46,16 @@ describe('rollcall status', () => {
     assert.deepEqual(peers, [{ node: 'b@h', state: 'connected' }])
     assert.deepEqual(other.peers, peers)
   })
-
-  it('says where it looked for an agent if none runs', async () => {
-    const { code, stderr } = await run('status', '--config', 'stopped.yaml')
-    assert.equal(code, 1)
-    assert.match(stderr, /ENOENT from \.\/none\.sock.*Start rollcall agent/)
-  })
 })
 
 describe('rollcall events', () => {
   /** Starts a reader. It gets only the events after it has connected, so keep pausing the agent until it sees one. */
   async function startReader(pattern: RegExp, ...more: string[]): Promise<Running> {
-    const reader = startCli(['events', ...more], { cwd: directory.path })
+    const reader = startCli(['events', ...more], { cwd })
     const seen: unknown[] = []
     void reader.says(pattern).then((found) => seen.push(found))
     await until(`the reader to print ${pattern}`, async () => {
-      for (const command of ['pause', 'resume'] as const)
-        await sendCommand(join(directory.path, 'control.sock'), command)
+      for (const command of ['pause', 'resume'] as const) await sendCommand(join(cwd, 'control.sock'), command)
       return seen.length > 0
     })
     return reader

@@ -3,41 +3,24 @@ import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { copyFile, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
-import { after, before, describe, it, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { decode, encode } from 'dns-packet'
+import { after, describe, it, test } from 'node:test'
 import { parse } from 'yaml'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
+import { runCli, startCli } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
+import { directoryWith, serveDnsCode } from './set-up.ts'
 
-const SAMPLE = fileURLToPath(new URL('../../rollcall.yaml', import.meta.url))
 // Each line of a file is a connected node.
 const MESH = `distribution:
   exec: { connect: [sh, -c, 'echo "$1" >> links', sh, "{node}"], disconnect: [sh, -c, 'echo "$1" >> cuts', sh, "{node}"], list: [sh, -c, "cat links || true"] }`
 
-let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-// A source asks this server, which never responds.
-const silent = createSocket('udp4')
-// Knows no name.
-const nameserver = createSocket('udp4', (query, from) => {
-  const { id = 0, questions = [] } = decode(query)
-  nameserver.send(encode({ type: 'response', id, questions, flags: 0x0400 | 3 }), from.port, from.address)
-})
-
-before(async () => {
-  silent.bind(0, '127.0.0.1')
-  await once(silent, 'listening')
-  const { port } = silent.address()
-  nameserver.bind(0, '127.0.0.1')
-  await once(nameserver, 'listening')
-  const gone = `{ dns: { query: gone.test, basename: a, server: "udp://127.0.0.1:${nameserver.address().port}" } }`
-  directory = await temporaryDirectory({
-    'several.yaml': `node: a@h
+const FILES = {
+  'rollcall.yaml': await readFile(new URL('../../rollcall.yaml', import.meta.url), 'utf8'),
+  'several.yaml': `node: a@h
 topologies:
   web:
     sources:
@@ -45,39 +28,36 @@ topologies:
       - static: { name: more, nodes: [d@h] }
       - dns: { query: web.test., basename: a, server: "udp://127.0.0.1:1" }
   jobs: { sources: [none] }`,
-    'mesh.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [{ static: { nodes: [a@h, b@h, c@h] } }] } }`,
-    'lonely.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [none], policy: { minPeers: 9 } } }`,
-    'patient.yaml': `node: a@h
+  'mesh.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [{ static: { nodes: [a@h, b@h, c@h] } }] } }`,
+  'lonely.yaml': `node: a@h\n${MESH}\ntopologies: { web: { sources: [none], policy: { minPeers: 9 } } }`,
+  'patient.yaml': `node: a@h
 topologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }], policy: { dialTimeout: 10m } } }`,
-    'zone.yaml': `node: a@h
-topologies: { gone: { sources: [${gone}] }, both: { sources: [${gone}, { static: { nodes: [a@h] } }] } }`,
-    'silent.yaml': `topologies: { web: { sources: [{ dns: { query: web.test., basename: a, server: "udp://127.0.0.1:${port}" } }] } }`,
-  })
-  await copyFile(SAMPLE, join(directory.path, 'rollcall.yaml'))
-})
-after(async () => {
-  silent.close()
-  nameserver.close()
-  await directory.remove()
-})
+}
+const cwd = await directoryWith({ after }, FILES)
+
+/** Writes a config whose only source asks this DNS server. Returns the arguments that select it. */
+async function configAsking(server: string): Promise<string[]> {
+  const dns = `{ query: gone.test, basename: a, server: "${server}" }`
+  await writeFile(join(cwd, 'dns.yaml'), `node: a@h\ntopologies: { web: { sources: [{ dns: ${dns} }] } }`)
+  return ['--config', 'dns.yaml']
+}
 
 function run(...args: string[]) {
-  return runCli(args, { cwd: directory.path })
+  return runCli(args, { cwd })
 }
 
 describe('rollcall init', () => {
   it('writes a config and prints the next command, and overwrites no file', async (t) => {
-    const own = await temporaryDirectory()
-    t.after(() => own.remove())
+    const own = await directoryWith(t)
     const ERL_EPMD_PORT = String(await freePort())
-    const start = (args: string[], env = {}) => runCli(args, { cwd: own.path, env: { ERL_EPMD_PORT, ...env } })
+    const start = (args: string[], env = {}) => runCli(args, { cwd: own, env: { ERL_EPMD_PORT, ...env } })
     const first = await start(['init'], { npm_command: 'exec' })
     assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}npx rollcall agent\n$/)
-    const written = await readFile(join(own.path, 'rollcall.yaml'), 'utf8')
+    const written = await readFile(join(own, 'rollcall.yaml'), 'utf8')
     const second = await start(['init', 'local'])
     assert.match(second.stderr, /^rollcall\.yaml already exists\..*rollcall init/)
     assert.deepEqual([first.code, second.code], [0, 2])
-    assert.equal(await readFile(join(own.path, 'rollcall.yaml'), 'utf8'), written)
+    assert.equal(await readFile(join(own, 'rollcall.yaml'), 'utf8'), written)
     const other = await start(['init', '--config', 'other.yaml'])
     assert.match(other.stdout, /^wrote other\.yaml\n[^]*\nnext:\n {2}rollcall --config other\.yaml agent\n$/)
     const unwritable = await start(['init', '--config', 'rollcall.yaml/below.yaml'])
@@ -88,14 +68,10 @@ describe('rollcall init', () => {
 describe('rollcall look', () => {
   it('prints one JSON document with an observation for each source, in order, and returns 1 if one failed', async () => {
     const { code, stdout } = await run('look', 'web', '--json', '--config', 'several.yaml')
-    const { topology, observations } = JSON.parse(stdout)
-    assert.equal(topology, 'web')
+    const { observations, ...rest } = JSON.parse(stdout)
+    assert.deepEqual(rest, { topology: 'web' })
     const [first, second, third] = observations
-    assert.deepEqual(Object.keys(JSON.parse(stdout)), ['topology', 'observations'])
-    assert.deepEqual(
-      observations.map(({ source }: { source: string }) => source),
-      ['static', 'more', 'dns'],
-    )
+    assert.equal(observations.map(({ source }) => source).join(), 'static,more,dns')
     assert.deepEqual(first.members.at(-1), { node: 'c@h', status: 'leaving' })
     assert.deepEqual(second.members, [{ node: 'd@h', status: 'up' }])
     assert.equal(third.outcome, 'failed')
@@ -109,28 +85,24 @@ describe('rollcall look', () => {
     assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
   })
 
-  it('returns 3 if all sources respond and none lists a node, and prints the reason of each', async () => {
-    const { code, stdout } = await run('look', 'gone', '--config', 'zone.yaml')
+  it('returns 3 if all sources respond and none lists a node, and prints the reason of each', async (t) => {
+    const config = await configAsking(await serveDnsCode(t, 3))
+    const { code, stdout } = await run('look', ...config)
     const [first, ...others] = stdout.split('\n')
     assert.match(first ?? '', /^dns {2}complete, 0 members: NXDOMAIN for A gone\.test from udp:\/\/127\.0\.0\.1:\d+$/)
     assert.deepEqual({ code, others }, { code: 3, others: [''] })
-    const plan = await run('plan', 'gone', '--config', 'zone.yaml')
+    const plan = await run('plan', ...config)
     assert.ok(plan.stdout.includes(`\n  ${first}\n`), plan.stdout)
     assert.equal(plan.stdout.match(/NXDOMAIN/g)?.length, 1, plan.stdout)
   })
 
   it('reads rollcall.yml or rollcall.json if there is no rollcall.yaml', async (t) => {
     const listing = (node: string) =>
-      JSON.stringify({ topologies: { web: { sources: [{ static: { nodes: [node] } }] } } })
-    const own = await temporaryDirectory({ 'rollcall.json': listing('json@h') })
-    t.after(() => own.remove())
-    assert.match((await runCli(['look'], { cwd: own.path })).stdout, /json@h/)
-    await writeFile(join(own.path, 'rollcall.yml'), listing('yml@h'))
-    assert.match((await runCli(['look'], { cwd: own.path })).stdout, /yml@h/)
-  })
-
-  it('returns 0 if one of several sources lists a node', async () => {
-    assert.equal((await run('look', 'both', '--config', 'zone.yaml')).code, 0)
+      `{ "topologies": { "web": { "sources": [{ "static": { "nodes": ["${node}"] } }] } } }`
+    const own = await directoryWith(t, { 'rollcall.json': listing('json@h') })
+    assert.match((await runCli(['look'], { cwd: own })).stdout, /json@h/)
+    await writeFile(join(own, 'rollcall.yml'), listing('yml@h'))
+    assert.match((await runCli(['look'], { cwd: own })).stdout, /yml@h/)
   })
 
   it('says that a topology has no sources', async () => {
@@ -167,7 +139,7 @@ describe('rollcall plan', () => {
   it('continues with the plan in the state file, and only the owner may read this file', async () => {
     const plan = (...more: string[]) => run('plan', '--state', 'plan.json', '--config', 'patient.yaml', ...more)
     await plan()
-    const { mode } = await stat(join(directory.path, 'plan.json'))
+    const { mode } = await stat(join(cwd, 'plan.json'))
     assert.equal(mode & 0o777, 0o600)
     const { stdout } = await plan()
     assert.match(stdout, /^hold {8}b@h {2}.*\d+ s/m)
@@ -188,16 +160,16 @@ describe('rollcall once', () => {
   it('dials the listed nodes, writes the state and returns 0 if the cluster is formed', async () => {
     const { code, stderr } = await run('once', '--config', 'mesh.yaml', '--state', 'once.json')
     assert.equal(code, 0, stderr)
-    const links = await readFile(join(directory.path, 'links'), 'utf8')
+    const links = await readFile(join(cwd, 'links'), 'utf8')
     assert.deepEqual(links.trim().split('\n').sort(), ['b@h', 'c@h'])
-    const state = JSON.parse(await readFile(join(directory.path, 'once.json'), 'utf8'))
+    const state = JSON.parse(await readFile(join(cwd, 'once.json'), 'utf8'))
     assert.equal(state.self, 'a@h')
   })
 
   it('does not dial connected nodes', async () => {
-    const before = await readFile(join(directory.path, 'links'), 'utf8')
+    const before = await readFile(join(cwd, 'links'), 'utf8')
     assert.equal((await run('once', '--config', 'mesh.yaml', '--state', 'once.json')).code, 0)
-    assert.equal(await readFile(join(directory.path, 'links'), 'utf8'), before)
+    assert.equal(await readFile(join(cwd, 'links'), 'utf8'), before)
   })
 
   it('returns 1 if the cluster is not formed', async () => {
@@ -210,44 +182,35 @@ describe('rollcall once', () => {
 describe('rollcall leave', () => {
   it('disconnects each node with the exec distribution', async () => {
     assert.equal((await run('leave', '--config', 'mesh.yaml')).code, 0)
-    const cuts = await readFile(join(directory.path, 'cuts'), 'utf8')
+    const cuts = await readFile(join(cwd, 'cuts'), 'utf8')
     assert.deepEqual(cuts.trim().split('\n').sort(), ['b@h', 'c@h'])
   })
 })
 
 describe('rollcall agent', () => {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    it(`returns 0 on ${signal}`, async () => {
-      const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: directory.path })
+    it(`logs its version, node, config file and sources once at the start, and returns 0 on ${signal}`, async () => {
+      const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd })
       await says(/member_listed/)
       child.kill(signal)
-      const { code, stdout } = await ended
+      const { code, stdout, stderr } = await ended
       assert.deepEqual({ code, stdout }, { code: 0, stdout: '' })
+      const lines = stderr.split('\n').filter((line) => line.includes('"agent starting"'))
+      assert.equal(lines.length, 1)
+      const { version, node, config, topologies } = JSON.parse(lines[0] ?? '')
+      assert.deepEqual(
+        { version, node, topologies },
+        { version: VERSION, node: 'a@h', topologies: { web: ['static'] } },
+      )
+      assert.ok(isAbsolute(config) && config.endsWith('mesh.yaml'), config)
     })
   }
-
-  it('logs once at the start: version, node, config file, topologies and their sources', async () => {
-    const { child, ended, says } = startCli(['agent', '--config', 'mesh.yaml', '--debug'], { cwd: directory.path })
-    await says(/member_listed/)
-    child.kill('SIGTERM')
-    const lines = (await ended).stderr.split('\n').filter((line) => line.includes('"agent starting"'))
-    assert.equal(lines.length, 1)
-    const { version, node, config, topologies } = JSON.parse(lines[0] ?? '')
-    assert.deepEqual({ version, node, topologies }, { version: VERSION, node: 'a@h', topologies: { web: ['static'] } })
-    assert.ok(isAbsolute(config) && config.endsWith('mesh.yaml'), config)
-  })
-
-  it('requires a distribution', async () => {
-    const { code, stderr } = await run('agent')
-    assert.match(stderr, /\.yaml: distribution: missing section.*mode: controller/)
-    assert.equal(code, 2)
-  })
 })
 
 describe('rollcall serve', () => {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     it(`serves the sample, prints requests to try, and returns 0 on ${signal}`, async () => {
-      const { child, ended, says } = startCli(['serve', '--port', '0'], { cwd: directory.path })
+      const { child, ended, says } = startCli(['serve', '--port', '0'], { cwd })
       const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
       const response = (await (await fetch(url)).json()) as { members: unknown[] }
       assert.equal(response.members.length, 3)
@@ -257,10 +220,12 @@ describe('rollcall serve', () => {
     })
   }
 
-  it('exits with 130 at a second signal, whatever is still running', async () => {
-    const { child, ended, says } = startCli(['serve', '--port', '0', '--config', 'silent.yaml'], {
-      cwd: directory.path,
-    })
+  it('exits with 130 at a second signal, whatever is still running', async (t) => {
+    const silent = createSocket('udp4').bind(0, '127.0.0.1')
+    t.after(() => silent.close())
+    await once(silent, 'listening')
+    const config = await configAsking(`udp://127.0.0.1:${silent.address().port}`)
+    const { child, ended, says } = startCli(['serve', '--port', '0', ...config], { cwd })
     const [, url = ''] = await says(/^ {2}curl (http:\S+\/v1\/topologies\/web\/members)$/m)
     const asked = once(silent, 'message')
     const response = fetch(url).then(
@@ -276,7 +241,7 @@ describe('rollcall serve', () => {
   })
 
   it('says which port is in use, and returns 1', async () => {
-    const first = startCli(['serve', '--port', '0'], { cwd: directory.path })
+    const first = startCli(['serve', '--port', '0'], { cwd })
     const [, port = ''] = await first.says(/listens on http:\/\/127\.0\.0\.1:(\d+)/)
     const { code, stderr } = await run('serve', '--port', port)
     first.child.kill()
@@ -292,7 +257,7 @@ describe('a custom source', () => {
       look: async (_options, { source, now }) =>
         ({ source, at: now(), outcome: 'complete', members: [{ node: 'a@h', status: 'up' }, { node: 'b@h', status: 'up' }] }),
     }`
-    const [config, own] = [join(directory.path, 'own.yaml'), join(directory.path, 'own.ts')]
+    const [config, own] = [join(cwd, 'own.yaml'), join(cwd, 'own.ts')]
     await writeFile(config, 'node: a@h\ntopologies: { web: { sources: [{ ./own.ts: {} }] } }\n')
     await writeFile(own, lists)
     const runOwn = (command: string) => runCli(['--config', config, command], { cwd: tmpdir() })
@@ -329,17 +294,11 @@ describe('rollcall schema and rollcall token', () => {
       [chosen, { name: 'ci', topologies: ['web', 'jobs'], verbs: ['read', 'register'], nodes: 'app@*' }],
       [simple, { name: 'agents', topologies: '*', verbs: ['read', 'plan'], nodes: '*' }],
     ] as const) {
-      const [, sha256] = /^sha256 {2}(\w{64})$/m.exec(stdout) ?? []
+      const [, sha256] = /^token {3}\S{43}\nsha256 {2}([0-9a-f]{64})\n/.exec(stdout) ?? assert.fail(stdout)
       const [text = ''] = /^auth:\n.*$/m.exec(stdout) ?? []
       const raw = { topologies: { web: { sources: [] } }, ...(parse(text) as object) }
       assert.deepEqual(parseFunctionConfig(raw, { file: '', env: {} }).auth, [{ sha256, ...expected }])
     }
-  })
-
-  it('refuse a scope that does not exist', async () => {
-    const { code, stderr } = await run('token', '--verbs', 'write')
-    assert.equal(code, 2)
-    assert.match(stderr, /verbs\[0\]: (?=.*"write").*read, plan or register/)
   })
 })
 

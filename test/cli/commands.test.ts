@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -10,26 +9,20 @@ import { type TestContext, test } from 'node:test'
 import { main } from '../../cli/program.ts'
 import { pause } from '../../cli/commands/control.ts'
 import { findControl } from '../../cli/shared/find-control.ts'
-import { init } from '../../cli/init/init.ts'
 import { look } from '../../cli/commands/lookup.ts'
 import { plan } from '../../cli/commands/plan.ts'
 import { status } from '../../cli/commands/status.ts'
-import { token } from '../../cli/commands/token.ts'
-import { serveEpmd } from '../../beam/epmd/server.ts'
-import { startMember } from '../../beam/member.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { captureOutput } from '../support/capture-output.ts'
-import { soon } from '../support/until.ts'
-import { createFakeLog } from '../support/fakes.ts'
+import { setVariable } from '../support/environment.ts'
+import { directoryWith, serveOwnEpmd } from './set-up.ts'
 
 const [SELF, B] = ['a@10.0.0.1', 'b@10.0.0.2'] as const
 
 /** A directory with this config. `capture` runs a command in this process, and returns its exit code and what it prints. */
 async function setUp(t: TestContext, config: object) {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-commands-'))
-  t.after(() => rm(directory, { recursive: true }))
+  const directory = await directoryWith(t, { 'rollcall.yaml': { node: SELF, ...config } })
   const file = join(directory, 'rollcall.yaml')
-  await writeFile(file, JSON.stringify({ node: SELF, ...config }))
   const capture = (command: () => Promise<number>) => captureOutput(t, command)
   return { directory, file, common: { config: file, logLevel: 'silent' as const }, capture }
 }
@@ -99,26 +92,6 @@ test('status judges the reports of an older agent, which have no health', async 
   assert.equal(await codeFor({ nodes: [] }, true), 1)
 })
 
-test('look asks for the unit of a bare number', async (t) => {
-  const { common } = await setUp(t, { topologies: { web: { sources: [listing(B)] } } })
-  await assert.rejects(look({ ...common, for: '6' }), /--for: .*6s or 6ms/)
-})
-
-test('doctor ends with 0, and with 1 if another program has the port of the agent', async (t) => {
-  const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
-  async function doctor(agent: object) {
-    const { file, capture } = await setUp(t, { agent, distribution, topologies: { web: { sources: [listing(SELF)] } } })
-    return await capture(() => main(['doctor', '--config', file]))
-  }
-  assert.equal((await doctor({}))[0], 0)
-  const other = createServer(({ socket }) => void socket.destroy()).listen(0, '127.0.0.1')
-  t.after(() => other.close())
-  await once(other, 'listening')
-  const [code, text] = await doctor({ listen: `127.0.0.1:${(other.address() as AddressInfo).port}` })
-  assert.equal(code, 1)
-  assert.match(text, /EADDRINUSE/)
-})
-
 test('look needs no cookie', async (t) => {
   const distribution = { beam: { mode: 'controller', cookie: '${NOT_SET_ANYWHERE}' } }
   const { common, capture } = await setUp(t, { distribution, topologies: { web: { sources: [listing(B)] } } })
@@ -138,11 +111,9 @@ test('plan says which connections it assumes, and writes the state if it is aske
 
 test('plan asks the node for its connections if no agent runs, and says why nobody responds', async (t) => {
   const [one, two] = ['one@127.0.0.1', 'two@127.0.0.1'] as const
-  const own = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
-  t.after(() => soon('the end of the epmd', own.close()))
-  const beam = { cookie: 'a-cookie', epmd: { port: own.port } }
-  const [first, second] = await Promise.all([one, two].map((name) => startMember({ name, ...beam })))
-  t.after(() => Promise.all([first?.stop(), second?.stop()]))
+  const { epmd, startNode } = await serveOwnEpmd(t)
+  const beam = { cookie: 'a-cookie', epmd }
+  const [first] = await Promise.all([one, two].map((name) => startNode(name, beam.cookie)))
   const topologies = { web: { sources: [listing(one, two)] } }
   async function planWith(distribution: object): Promise<string> {
     const { common, capture } = await setUp(t, { node: one, distribution, topologies })
@@ -169,29 +140,6 @@ test('config prints the config with its defaults, in YAML or for a function', as
   assert.match(text, /^node: a@10\.0\.0\.1\n.*interval: 5s/s)
   const [, served] = await capture(() => main(['config', '--json', '--config', file]))
   assert.deepEqual(JSON.parse(served), { topologies: { web: { sources: ['none'] } } })
-})
-
-test('a command that does not exist ends with 2', async (t) => {
-  t.mock.method(process.stderr, 'write', () => true)
-  assert.equal(await main(['no-such-command']), 2)
-})
-
-test('init names its config in the next command, and overwrites none', async (t) => {
-  const { directory, common, capture } = await setUp(t, {})
-  const { env } = process
-  t.after(() => void (process.env = env))
-  // No epmd has this port.
-  process.env = { ERL_EPMD_PORT: '1', HOME: directory }
-  const config = join(directory, 'other.yaml')
-  const [, text] = await capture(() => init({ ...common, config }, 'local'))
-  assert.ok(text.includes(`rollcall --config ${config} agent`), text)
-  await assert.rejects(init({ ...common, config }, 'local'), { message: /other\.yaml already exists/ })
-})
-
-test('token prints text for people, and JSON for programs', async (t) => {
-  const { capture } = await setUp(t, {})
-  assert.match((await capture(() => token({ name: 'ci' })))[1], /^token {3}\S{43}\nsha256 {2}[0-9a-f]{64}\n/)
-  assert.match((await capture(() => token({ name: 'ci', json: true })))[1], /^\{\n {2}"token": "\S{43}"/)
 })
 
 test('a command reaches the agent over its socket, or else over agent.listen with the token', async (t) => {
@@ -226,12 +174,7 @@ test('without an agent a command names each address that it has tried', async (t
 
 test('only the agent creates the directory for the default control socket', async (t) => {
   const { directory, file } = await setUp(t, {})
-  const before = process.env['TMPDIR']
-  t.after(() => {
-    if (before === undefined) delete process.env['TMPDIR']
-    else process.env['TMPDIR'] = before
-  })
-  process.env['TMPDIR'] = directory
+  setVariable(t, 'TMPDIR', directory)
   const config = parseConfig({ node: SELF, topologies: { web: { sources: [] } } }, { file, env: {} })
   const path = findControl(config, file) ?? assert.fail()
   assert.equal(existsSync(dirname(path)), false)

@@ -5,24 +5,23 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { runCli, startCli, temporaryDirectory } from '../support/cli-process.ts'
+import { runCli, startCli } from '../support/cli-process.ts'
+import { directoryWith } from './set-up.ts'
 
 const [SELF, PEER] = ['app@10.0.0.1', 'app@10.0.0.2']
 const NODES = JSON.stringify([SELF, PEER])
 
 /** A directory with a plugin, and a second topology whose source reads the file `nodes`. */
-async function projectWith(t: TestContext, plugin: string, file = 'hosts.mjs'): Promise<string> {
+async function projectWith(t: TestContext, plugin: string): Promise<string> {
   const config = {
     node: SELF,
     distribution: { exec: { list: ['echo', PEER], connect: ['false'], disconnect: ['true'] } },
     topologies: {
-      web: { interval: '100ms', sources: [{ [`./${file}`]: { token: 'a-token-of-the-plugin' } }] },
+      web: { interval: '100ms', sources: [{ './hosts.mjs': { token: 'a-token-of-the-plugin' } }] },
       other: { interval: '100ms', sources: [{ exec: { command: ['cat', 'nodes'] } }] },
     },
   }
-  const directory = await temporaryDirectory({ [file]: plugin, nodes: SELF, 'rollcall.json': JSON.stringify(config) })
-  t.after(() => directory.remove())
-  return directory.path
+  return await directoryWith(t, { 'hosts.mjs': plugin, nodes: SELF, 'rollcall.json': config })
 }
 
 describe('a plugin that keeps a timer, and prints to stdout', { timeout: 300_000 }, () => {

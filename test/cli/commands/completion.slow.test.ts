@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, describe, it } from 'node:test'
 import { promisify } from 'node:util'
 import { missingPrograms } from '../../support/programs.ts'
-import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { runCli } from '../../support/cli-process.ts'
+import { directoryWith } from '../set-up.ts'
 
 const execute = promisify(execFile)
 
@@ -20,24 +21,20 @@ const CASES: readonly [readonly string[], readonly string[]][] = [
   [['agent', '--config', 'my'], ['my config.yaml']],
 ]
 
-describe('rollcall completion', () => {
-  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-  before(async () => {
-    directory = await temporaryDirectory({ 'my config.yaml': '' })
-  })
-  after(() => directory.remove())
+const cwd = await directoryWith({ after }, { 'my config.yaml': '' })
 
+describe('rollcall completion', () => {
   /** The path of the script for a shell. */
   async function scriptOf(shell: string): Promise<string> {
-    const { code, stdout } = await runCli(['completion', shell], { cwd: directory.path })
+    const { code, stdout } = await runCli(['completion', shell], { cwd })
     assert.equal(code, 0)
-    const path = join(directory.path, `completion.${shell}`)
+    const path = join(cwd, `completion.${shell}`)
     await writeFile(path, stdout)
     return path
   }
 
   async function run(program: string, ...args: string[]): Promise<string> {
-    return (await execute(program, args, { cwd: directory.path, timeout: 30_000, killSignal: 'SIGKILL' })).stdout
+    return (await execute(program, args, { cwd, timeout: 30_000, killSignal: 'SIGKILL' })).stdout
   }
 
   it('completes commands, options, their values and files in bash', async () => {

@@ -4,19 +4,16 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
-import { runCli, startCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { after, describe, it } from 'node:test'
+import { runCli, startCli } from '../../support/cli-process.ts'
+import { directoryWith } from '../set-up.ts'
 
 // This file would exist if the command had disconnected the node itself.
 const BY_ITSELF = '{ exec: { connect: [touch, dialled], disconnect: [touch, dialled], list: [touch, dialled] } }'
 
-describe('rollcall leave beside an agent', () => {
-  let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-  before(async () => {
-    directory = await temporaryDirectory()
-  })
-  after(() => directory.remove())
+const cwd = await directoryWith({ after })
 
+describe('rollcall leave beside an agent', () => {
   /** Runs `leave` against a socket that sends `response`, in place of an agent. `request` is the request it got. */
   async function leaveBy(response: string, { config = mesh('control: control.sock'), args = ['leave'] } = {}) {
     let request = ''
@@ -25,10 +22,10 @@ describe('rollcall leave beside an agent', () => {
         request += text
         if (request.endsWith('\r\n\r\n')) socket.end(response)
       })
-    }).listen(join(directory.path, 'control.sock'))
+    }).listen(join(cwd, 'control.sock'))
     await once(server, 'listening')
-    await writeFile(join(directory.path, 'rollcall.yaml'), config)
-    const ended = await runCli(args, { cwd: directory.path, env: { HERE: directory.path } })
+    await writeFile(join(cwd, 'rollcall.yaml'), config)
+    const ended = await runCli(args, { cwd, env: { HERE: cwd } })
     server.close()
     return { ...ended, request }
   }
@@ -46,7 +43,7 @@ describe('rollcall leave beside an agent', () => {
   })
 
   it('finds the agent with a JSON config, a variable, beside the state, and with any order of the arguments', async () => {
-    const asJson = JSON.stringify({ agent: { state: `${directory.path}/state.json` } })
+    const asJson = JSON.stringify({ agent: { state: `${cwd}/state.json` } })
     assert.equal((await leaveBy(left, { config: asJson })).code, 0)
     const config = mesh('control: "${HERE}/control.sock"')
     assert.equal((await leaveBy(left, { config, args: ['--debug', '--config=rollcall.yaml', 'leave'] })).code, 0)
@@ -61,16 +58,15 @@ describe('rollcall leave beside an agent', () => {
   it('refuses if an agent runs without a control socket, because it would connect the node again', async () => {
     const old = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
     await once(old, 'listening')
-    const address = old.address()
-    const listen = `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`
+    const listen = `127.0.0.1:${old.address().port}`
     for (const agent of [`listen: "${listen}"`, `listen: "${listen}", control: gone.sock`]) {
-      await writeFile(join(directory.path, 'rollcall.yaml'), mesh(agent))
-      const { code, stderr } = await runCli(['leave'], { cwd: directory.path })
+      await writeFile(join(cwd, 'rollcall.yaml'), mesh(agent))
+      const { code, stderr } = await runCli(['leave'], { cwd })
       assert.match(stderr, /has no control socket at .*\.sock.*Restart it with this version/)
       assert.equal(code, 1)
     }
     old.close()
-    assert.ok(!existsSync(join(directory.path, 'dialled')))
+    assert.ok(!existsSync(join(cwd, 'dialled')))
   })
 
   it('says if another program listens there, and returns 1', async () => {
@@ -90,9 +86,9 @@ describe('rollcall leave beside an agent', () => {
     ['with the default socket', ''],
   ] as const) {
     it(`makes a real agent leave, and that agent keeps running: ${title}`, async () => {
-      await writeFile(join(directory.path, 'real.yaml'), mesh(agentConfig).replaceAll('dialled', 'asked'))
-      const run = (...args: string[]) => runCli([...args, '--config', 'real.yaml'], { cwd: directory.path })
-      const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: directory.path })
+      await writeFile(join(cwd, 'real.yaml'), mesh(agentConfig).replaceAll('dialled', 'asked'))
+      const run = (...args: string[]) => runCli([...args, '--config', 'real.yaml'], { cwd })
+      const agent = startCli(['agent', '--config', 'real.yaml'], { cwd })
       await agent.says(/"type":"formed"/)
       assert.equal((await run('pause')).code, 0)
       await agent.says(/"type":"paused"/)
@@ -111,11 +107,11 @@ describe('rollcall leave beside an agent', () => {
   }
 
   it('does not use a directory for the socket that others could write to', async () => {
-    await writeFile(join(directory.path, 'real.yaml'), mesh(''))
-    const shared = join(directory.path, 'shared')
+    await writeFile(join(cwd, 'real.yaml'), mesh(''))
+    const shared = join(cwd, 'shared')
     await mkdir(join(shared, `rollcall-${process.getuid?.()}`), { recursive: true })
     await chmod(join(shared, `rollcall-${process.getuid?.()}`), 0o777)
-    const agent = startCli(['agent', '--config', 'real.yaml'], { cwd: directory.path, env: { TMPDIR: shared } })
+    const agent = startCli(['agent', '--config', 'real.yaml'], { cwd, env: { TMPDIR: shared } })
     await agent.says(/"type":"control_failed".*set agent\.control/)
     agent.child.kill()
     assert.equal((await agent.ended).code, 0)

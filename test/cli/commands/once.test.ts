@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdir, writeFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
 import { runRound } from '../../../agent/once.ts'
@@ -7,26 +7,22 @@ import { once } from '../../../cli/commands/once.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
-import { temporaryDirectory } from '../../support/cli-process.ts'
 import { complete, createMemoryLog, createScripted, failing } from '../../support/scripted.ts'
+import { directoryWith, IDLE } from '../set-up.ts'
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  const config = join(directory.path, 'rollcall.json')
-  const inFolder = (name: string) => join(directory.path, name)
+  const states = await directoryWith(t)
   const topologies = { web: { sources: [{ static: { nodes: ['a@h'] } }] } }
-  const exec = { connect: ['true'], disconnect: ['true'], list: ['true'] }
-  const agent = { state: inFolder('from-config.json') }
-  await writeFile(
-    config,
-    JSON.stringify({ node: 'a@h', topologies, agent, distribution: { exec }, log: { level: 'silent' } }),
-  )
-  const files = async () => (await readdir(directory.path)).filter((name) => name.startsWith('from-'))
+  const raw = { node: 'a@h', topologies, agent: { state: join(states, 'from-config.json') }, distribution: IDLE }
+  const options = {
+    config: join(await directoryWith(t, { 'rollcall.json': raw }), 'rollcall.json'),
+    logLevel: 'silent',
+  }
+  const files = async () => (await readdir(states)).filter((name) => name.startsWith('from-'))
 
-  await once({ config, state: inFolder('from-flag.json') })
+  await once({ ...options, state: join(states, 'from-flag.json') })
   assert.deepEqual(await files(), ['from-flag.json'])
-  await once({ config })
+  await once(options)
   assert.deepEqual(await files(), ['from-config.json', 'from-flag.json'])
 })
 
@@ -36,13 +32,11 @@ describe('a round logs an error, which cron mails', () => {
 
   /** Returns a function that runs a round some minutes later, and gives its errors. The node is connected to its peer. */
   async function createJob(t: TestContext, state = 'state.json') {
-    const directory = await temporaryDirectory()
-    t.after(() => directory.remove())
     const sources = [{ static: { name: 'inventory', nodes: [] } }, { static: { name: 'seeds', nodes: [] } }]
     const raw = {
       node: 'a@h',
       topologies: { web: { interval: '1m', sources } },
-      agent: { state: join(directory.path, state) },
+      agent: { state: join(await directoryWith(t), state) },
     }
     const config = parseConfig(raw, { file: 'test', env: {} })
     const distribution = { self: 'a@h', list: async () => ['b@h'], close: async () => {} }

@@ -9,7 +9,7 @@ import { createAgent } from '../../../agent/agent.ts'
 import { describeStatus } from '../../../cli/commands/status.ts'
 import { type AgentStatus, statusOf } from '../../../agent/status/status.ts'
 import { failing, configOf, createFakeLog, createFakeMesh, listing } from '../../support/fakes.ts'
-import { viewOf } from '../../support/page-views.ts'
+import { viewOf, controllerOf } from '../../support/page-views.ts'
 import { soon } from '../../support/until.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
@@ -144,6 +144,11 @@ test('each topology counts its own peers, and says why it is not formed if none 
     'jobs  not formed, 0 of 1 peer connected; missing: c@10.0.0.3',
     '',
   ])
+})
+
+test('status names a pair that cannot connect, however many other peers are missing', () => {
+  const view = controllerOf({ count: 30, down: Array.from({ length: 20 }, (_, index) => index + 1), apart: [29] })
+  assert.match(describeStatus(statusOf(view.snapshot(), [])).join(), /0\.39 and shop@10\.0\.0\.10 cannot connect/)
 })
 
 test('peers that a partial mesh reaches through others are not missing', () => {

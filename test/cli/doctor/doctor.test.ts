@@ -1,8 +1,4 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runChecks } from '../../../cli/doctor/doctor.ts'
@@ -13,21 +9,34 @@ import { checkListedNodes } from '../../../cli/doctor/listed-nodes.ts'
 import { checkPeers } from '../../../cli/doctor/peers.ts'
 import { describeSources } from '../../../cli/doctor/sources.ts'
 import { describeStart, startHelpFor } from '../../../cli/doctor/start-help.ts'
-import type { AgentStatus } from '../../../agent/status/status.ts'
-import { serveEpmd } from '../../../beam/epmd/server.ts'
-import { startMember } from '../../../beam/member.ts'
 import { parseConfig } from '../../../core/config/config.ts'
-import { RollcallError } from '../../../core/common/error.ts'
 import { type Observation, up } from '../../../core/model/member.ts'
 import { plan as decide } from '../../../core/plan/plan.ts'
 import { type Notice, remarksOf } from '../../../core/model/notice.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { emptyState } from '../../../core/plan/state.ts'
 import { freePort } from '../../support/free-ports.ts'
-import { soon, until } from '../../support/until.ts'
+import { until } from '../../support/until.ts'
 import { createFakeLog } from '../../support/fakes.ts'
+import { directoryWith, IDLE, serveOwnEpmd } from '../set-up.ts'
 
 const [SELF, B, C, D] = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1', 'd@127.0.0.1'] as const
+const COOKIE = 'a-cookie-of-32-random-characters'
+
+/** The context of a check, for a config with these keys. `running` is the part of the agent's status that the check reads. */
+function contextOf(keys: object, running?: object) {
+  const origin = { file: '', env: {} }
+  const raw = { node: SELF, topologies: { web: { sources: [] } }, ...keys }
+  return { ...origin, config: parseConfig(raw, origin), log: createFakeLog(), running }
+}
+
+/** The first plan of SELF, for a topology with this one observation. */
+function planFor(observation: Observation, links: string[] = []) {
+  const topologies = {
+    web: { sources: ['dns'], intervalMs: 5_000, policy: defaultPolicy, observations: [observation] },
+  }
+  return { topologies, decided: decide(undefined, { self: SELF, now: 1_000, links, topologies }) }
+}
 
 test('a wrong clock is that of the machine which differs from most others', () => {
   const ahead = (node: string, seconds: number) => ({ node, aheadMs: seconds * 1_000 })
@@ -44,22 +53,13 @@ test('a wrong clock is that of the machine which differs from most others', () =
 })
 
 test('a peer that the check can reach, and this node cannot, is an error with what the agent says', async (t) => {
-  const log = createFakeLog()
-  const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
-  t.after(() => soon('the end of the epmd', epmd.close()))
-  const cookie = 'a-cookie-of-32-random-characters'
-  const peer = await startMember({ name: B, cookie, epmd: { port: epmd.port } })
-  t.after(() => peer.stop())
-  const raw = {
-    node: SELF,
-    distribution: { beam: { cookie, epmd: { port: epmd.port } } },
-    topologies: { web: { sources: [] } },
-  }
-  const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
-  const plan = { connect: [{ node: B, attempt: 1, reason: 'new' as const }], state: emptyState(SELF, 0) }
+  const { epmd, startNode } = await serveOwnEpmd(t)
+  const peer = await startNode(B, COOKIE)
+  const distribution = { beam: { cookie: COOKIE, epmd } }
+  const plan = { connect: [{ node: B }], state: emptyState(SELF, 0) }
   const lastError = { code: 'connect_refused', message: 'No route.', at: 0, attempt: 1 }
-  const status = { peers: [{ node: B, state: 'refused', lastError }] } as unknown as AgentStatus
-  const check = (running?: AgentStatus) => checkPeers(plan, { config, file: '', env: {}, log, running, links: [] })
+  const status = { peers: [{ node: B, state: 'refused', lastError }] }
+  const check = (running?: object) => checkPeers(plan, { ...contextOf({ distribution }, running), links: [] })
   const reached = 'b@127.0.0.1 is reachable and accepts the cookie'
   assert.deepEqual(await check(status), [
     {
@@ -73,24 +73,26 @@ test('a peer that the check can reach, and this node cannot, is an error with wh
   await until('the check to be gone', () => peer.nodes().length === 0)
 })
 
+test('doctor names a pair that the agent knows, also if it cannot reach the peer itself', async () => {
+  const lastError = { code: 'pair_apart', message: `${SELF} and ${B}`, at: 0, attempt: 1, since: 0 }
+  const running = { peers: [{ node: B, state: 'backoff', lastError }] }
+  const context = { ...contextOf({ distribution: { beam: { cookie: COOKIE } } }, running), links: [] }
+  const [result] = await checkPeers({ connect: [{ node: B }], state: emptyState(SELF, 0) }, context)
+  assert.equal(result?.code, 'pair_apart')
+  assert.ok(result.message.includes(lastError.message))
+})
+
 test('a listed node that is not an Erlang node connects itself, and one that is connected needs no other check', async (t) => {
-  const log = createFakeLog()
-  const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
-  t.after(() => soon('the end of the epmd', epmd.close()))
-  const beam = { mode: 'controller', cookie: 'a-cookie-of-32-random-characters', epmd: { port: epmd.port } } as const
-  const member = await startMember({ name: B, cookie: beam.cookie, epmd: beam.epmd })
-  t.after(() => member.stop())
-  const raw = { distribution: { beam }, topologies: { web: { sources: [] } } }
-  const config = { ...parseConfig(raw, { file: '', env: {} }), node: 'rollcall@ops' }
+  const { epmd, startNode } = await serveOwnEpmd(t)
+  await startNode(B, COOKIE)
+  const beam = { mode: 'controller', cookie: COOKIE, epmd }
   const blocked = { node: 'e@127.0.0.1', address: { host: '127.0.0.1', port: await freePort() } }
-  const connect = [{ node: B }, { node: C }, { node: D }, blocked].map((each) => {
-    return { ...each, attempt: 1, reason: 'new' as const }
-  })
-  const running = { peers: [{ node: C, state: 'connected' }] } as unknown as AgentStatus
-  const { results, start } = await checkListedNodes(
-    { connect, unnamed: [] },
-    { config, file: '', env: {}, log, running, beam },
+  const connect = [{ node: B }, { node: C }, { node: D }, blocked]
+  const context = contextOf(
+    { node: 'rollcall@ops', distribution: { beam } },
+    { peers: [{ node: C, state: 'connected' }] },
   )
+  const { results, start } = await checkListedNodes({ connect, unnamed: [] }, { ...context, beam })
   assert.deepEqual(
     results.map(({ status, code }) => [status, code]),
     [
@@ -133,9 +135,8 @@ test('doctor says of each source whether it listed all nodes, some, or none', ()
   const head = { source: 'dns', at: 1_000 }
   const members = [up(SELF), up(B)]
   const describe = (observation: Observation) => {
-    const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations: [observation] }
-    const decided = decide(undefined, { self: SELF, now: 1_000, links: [], topologies: { web } })
-    const results = describeSources({ web }, decided).filter(({ message }) => message.startsWith('web/dns'))
+    const { topologies, decided } = planFor(observation)
+    const results = describeSources(topologies, decided).filter(({ message }) => message.startsWith('web/dns'))
     return results.flatMap(({ status, message }) => [status, message])
   }
   assert.deepEqual(describe({ ...head, outcome: 'complete', members }), ['ok', 'web/dns lists 2 members'])
@@ -157,31 +158,9 @@ test('doctor says of each source whether it listed all nodes, some, or none', ()
   assert.match(describe({ ...head, outcome: 'complete', members: [] }).join(), /^warning,web\/dns lists no nodes\./)
 })
 
-test('doctor tells an agent that has died from one that was never started', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(directory, { recursive: true }))
-  const control = join(directory, 'control.sock')
-  const raw = { node: SELF, topologies: { web: { sources: [] } } }
-  const context = { config: { ...parseConfig(raw, { file: '', env: {} }), node: SELF }, file: '', env: {} }
-  const codeOf = async () => {
-    const cause = new RollcallError('agent_unreachable', 'No agent responds.', { cause: { code: 'ECONNREFUSED' } })
-    const [result] = await checkAgent({ ...context, log: createFakeLog(), running: undefined }, { control, cause })
-    return result?.code
-  }
-  assert.equal(await codeOf(), 'agent_unreachable')
-  const server = createServer().listen(join(directory, 'first.sock'))
-  await once(server, 'listening')
-  await rename(join(directory, 'first.sock'), control)
-  server.close()
-  assert.equal(await codeOf(), 'agent_dead')
-})
-
 test('doctor goes on to the sources if one cannot be opened, and says why', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(directory, { recursive: true }))
-  const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
-  const config = { node: SELF, distribution, topologies: { web: { sources: [{ './missing.ts': {} }] } } }
-  await writeFile(join(directory, 'rollcall.yaml'), JSON.stringify(config))
+  const config = { node: SELF, distribution: IDLE, topologies: { web: { sources: [{ './missing.ts': {} }] } } }
+  const directory = await directoryWith(t, { 'rollcall.yaml': config })
   const groups = new Map<string, readonly CheckResult[]>()
   for await (const { group, results } of runChecks({ config: join(directory, 'rollcall.yaml') }, () => undefined))
     groups.set(group, results)
@@ -190,23 +169,11 @@ test('doctor goes on to the sources if one cannot be opened, and says why', asyn
 })
 
 test('doctor tells an agent with a control socket from one without, and reads the state file', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-doctor-'))
-  t.after(() => rm(directory, { recursive: true }))
-  const state = join(directory, 'state.json')
-  const raw = { node: SELF, topologies: { web: { sources: [] } }, agent: { state } }
-  const config = { ...parseConfig(raw, { file: '', env: {} }), node: SELF }
-  const running = {
-    version: '1.2.3',
-    health: { status: 'true' },
-    missing: [],
-    topologies: {},
-    peers: [],
-  } as unknown as AgentStatus
-  const check = async (control: string) => {
-    const context = { config, file: '', env: {}, log: createFakeLog(), running }
-    return (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])
-  }
-  await writeFile(state, JSON.stringify(emptyState(B, 0)))
+  const directory = await directoryWith(t, { 'state.json': emptyState(B, 0) })
+  const running = { version: '1.2.3', health: { status: 'true' }, missing: [], topologies: {}, peers: [] }
+  const context = contextOf({ agent: { state: join(directory, 'state.json') } }, running)
+  const check = async (control: string) =>
+    (await checkAgent(context, { control, cause: undefined })).map(({ status, message }) => [status, message])
   const [agent, file] = await check(directory)
   assert.deepEqual(agent, ['ok', 'the agent (1.2.3) is running'])
   assert.match(String(file), /b@127\.0\.0\.1/)
@@ -215,11 +182,9 @@ test('doctor tells an agent with a control socket from one without, and reads th
 })
 
 test('doctor names the members that are connected, and no other node', async () => {
-  const observations = [{ source: 'dns', at: 1_000, outcome: 'complete' as const, members: [up(SELF), up(B)] }]
-  const web = { sources: ['dns'], intervalMs: 5_000, policy: { ...defaultPolicy }, observations }
   const links = [B, 'rem@127.0.0.1']
-  const decided = decide(undefined, { self: SELF, now: 1_000, links, topologies: { web } })
-  const config = { ...parseConfig({ topologies: { web: { sources: [] } } }, { file: '', env: {} }), node: SELF }
-  const context = { config, file: '', env: {}, log: createFakeLog(), running: undefined }
-  assert.deepEqual(await checkPeers(decided, { ...context, links }), [{ status: 'ok', message: `${B} is connected` }])
+  const { decided } = planFor({ source: 'dns', at: 1_000, outcome: 'complete', members: [up(SELF), up(B)] }, links)
+  assert.deepEqual(await checkPeers(decided, { ...contextOf({}), links }), [
+    { status: 'ok', message: `${B} is connected` },
+  ])
 })

@@ -1,45 +1,34 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
-import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { decode, encode } from 'dns-packet'
 import { parseConfig } from '../../../core/config/config.ts'
 import { emptyState } from '../../../core/plan/state.ts'
 import { serve } from '../../../functions/node.ts'
-import { serveEpmd } from '../../../beam/epmd/server.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { startKubernetesServer } from '../../support/kubernetes-server.ts'
 import { type BrokenSetup, requireFinding } from '../../support/broken-setup.ts'
-import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { runCli } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
+import { directoryWith, IDLE, serveDnsCode, serveOwnEpmd } from '../set-up.ts'
 
 const SELF = 'app@127.0.0.1'
 const COOKIE = 'a-cookie-of-32-random-characters'
-// A distribution that always works, for the faults of other parts.
-const distribution = { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } }
 
 /** A config whose topology has this source, and which is otherwise valid. */
 function configOf(source: object = { static: { nodes: [SELF] } }, more: object = {}): object {
-  return { node: SELF, distribution, topologies: { web: { sources: [source] } }, ...more }
+  return { node: SELF, distribution: IDLE, topologies: { web: { sources: [source] } }, ...more }
 }
 
 /** A nameserver that responds to every query with this code, such as 2 for SERVFAIL. */
 async function respondWith(t: TestContext, code: number, finding: string, name: string): Promise<BrokenSetup> {
-  const socket = createSocket('udp4', (packet, { port, address }) => {
-    const { id = 0, questions = [] } = decode(packet)
-    socket.send(encode({ type: 'response', id, flags: 0x0400 | code, questions }), port, address)
-  })
-  t.after(() => socket.close())
-  socket.bind(0, '127.0.0.1')
-  await once(socket, 'listening')
-  const { port } = socket.address()
-  const dns = { query: 'web.internal.', server: `udp://127.0.0.1:${port}`, basename: 'app' }
-  return { config: configOf({ dns }), finding, facts: ['web/dns', name, 'web.internal', `127.0.0.1:${port}`] }
+  const server = await serveDnsCode(t, code)
+  const dns = { query: 'web.internal.', server, basename: 'app' }
+  return { config: configOf({ dns }), finding, facts: ['web/dns', name, 'web.internal', new URL(server).host] }
 }
 
 /** Serves a function with this config. Returns its URL. */
@@ -231,9 +220,7 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
     }
   },
   'the node is not started': async (t) => {
-    const server = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
-    t.after(() => server.close())
-    const { port } = server
+    const { port } = (await serveOwnEpmd(t)).epmd
     const beam = { cookie: COOKIE, epmd: { port } }
     return {
       config: configOf(undefined, { distribution: { beam } }),
@@ -255,23 +242,22 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
 describe('rollcall doctor reports each fault with a code that the manual explains', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
-      const directory = await temporaryDirectory()
-      t.after(() => directory.remove())
-      await requireFinding(fault, directory.path, await prepare(t, directory.path))
+      const directory = await directoryWith(t)
+      await requireFinding(fault, directory, await prepare(t, directory))
     })
   }
 })
 
 describe('rollcall doctor', () => {
   it('prints a line for each check, and changes no file', async (t) => {
-    const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(configOf()) })
-    t.after(() => directory.remove())
-    const { code, stdout, stderr } = await runCli(['doctor'], { cwd: directory.path })
+    const cwd = await directoryWith(t, { 'rollcall.yaml': configOf() })
+    const { code, stdout, stderr } = await runCli(['doctor'], { cwd })
     assert.deepEqual([code, stderr], [0, ''])
     assert.match(
       stdout,
       /^config\n {2}√ rollcall\.yaml is valid: web\n {2}√ this node is app@127\.0\.0\.1, which is a long name/,
     )
+    assert.match(stdout, /\nagent\n {2}! No agent is running for this node/)
     assert.match(stdout, /\nsources\n {2}√ web\/static lists 1 member\n {2}√ web lists this node\n/)
   })
 })

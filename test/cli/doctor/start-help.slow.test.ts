@@ -1,21 +1,18 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { startHelpFor } from '../../../cli/doctor/start-help.ts'
-import { temporaryDirectory } from '../../support/cli-process.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
+import { directoryWith } from '../set-up.ts'
 
 const BEAM = { beam: { mode: 'controller', cookie: 'secret' }, env: {}, isLong: true } as const
 
 test('on a dual-stack host, the node is named after one address of the listed family', {
   skip: missingNamespaces(),
 }, async (t) => {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  const hosts = join(directory.path, 'hosts')
-  await writeFile(hosts, 'fd00::9 web-2\n10.0.0.5 web\nfd00::5 web.test web\n')
+  const directory = await directoryWith(t, { hosts: 'fd00::9 web-2\n10.0.0.5 web\nfd00::5 web.test web\n' })
+  const hosts = join(directory, 'hosts')
   // The last one is what BusyBox prints.
   for (const printed of ['10.0.0.5 fd00::5', 'fd00::5 10.0.0.5 10.0.0.6', '10.0.0.5']) {
     const names = ['app@10.0.0.1', 'app@fd00::1'].map((listed) => {

@@ -1,13 +1,15 @@
 // Runs `rollcall init` as a process, and the commands that it prints in a shell.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { chmod, readFile } from 'node:fs/promises'
+import { chmod, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { runCli } from '../../support/cli-process.ts'
 import { missingPrograms } from '../../support/programs.ts'
-import { GLEAM, init, PHOENIX, REBAR, writeProject } from './projects.ts'
+import { directoryWith } from '../set-up.ts'
+import { GLEAM, init, libcluster, PHOENIX, REBAR } from './projects.ts'
 
+const GOSSIP = libcluster('Cluster.Strategy.Gossip')
 // Like flyctl, `ssh console` prints a line of its own before the command's output.
 const FLY = `#!/bin/sh
 echo "$1 $2" >> calls
@@ -17,7 +19,7 @@ if [ "$1" = ssh ]; then echo "Connecting to fdaa::3"; test -n "$RUNNING" && echo
 /** Runs the commands of `init fly`, and returns the calls of flyctl after that for the cookie. */
 async function deploy(t: TestContext, project: object, shell: string[], env = {}): Promise<string[]> {
   const { next } = await init(t, { ...project, 'fly.toml': 'app = "shop"' })
-  const cwd = await writeProject(t, { fly: FLY, calls: '' })
+  const cwd = await directoryWith(t, { fly: FLY, calls: '' })
   await chmod(join(cwd, 'fly'), 0o755)
   const [program, ...args] = shell
   // In a session of its own, an interactive shell leaves the terminal of the tests alone.
@@ -47,8 +49,39 @@ it('the line for a script gives erl the boot names intact', { skip: missingProgr
 })
 
 it('init refuses to write over a deployment, and says how to keep its name', async (t) => {
-  const cwd = await writeProject(t, { ...PHOENIX, 'rollcall/Dockerfile': '' })
+  const cwd = await directoryWith(t, { ...PHOENIX, 'rollcall/Dockerfile': '' })
   const { code, stderr } = await runCli(['init', 'kubernetes', '--app', 'shop'], { cwd })
   assert.equal(code, 2)
   assert.match(stderr, /^rollcall\/Dockerfile already exists\. Rename the directory to rollcall\.old/m)
+})
+
+// In quadratic time these files take many minutes. The fuzz target `init` has many more.
+it('init reads a string that never ends, and skips a file with too many strategies', {
+  timeout: 120_000,
+}, async (t) => {
+  const cwd = await directoryWith(t, {
+    'config/runtime.exs': GOSSIP + '\\"'.repeat(450_000),
+    'config/prod.exs': GOSSIP + '[strategy: X, '.repeat(70_000),
+  })
+  const { code, stdout } = await runCli(['init'], { cwd })
+  assert.equal(code, 0)
+  assert.match(stdout, /used: +Cluster\.Strategy\.Gossip .* config\/runtime\.exs:1/)
+  assert.match(stdout, /config\/prod\.exs: it mentions clustering more than 100 times/)
+})
+
+it('Ctrl-C while init reads the project ends it, and nothing is written', async (t) => {
+  const cwd = await directoryWith(t, { 'config/runtime.exs': GOSSIP })
+  // The signal arrives while the first file is read.
+  const preload = `import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    const { readFileSync } = fs
+    fs.readFileSync = (file, ...rest) => {
+      if (String(file).endsWith('.exs')) process.kill(process.pid, 'SIGINT')
+      return readFileSync(file, ...rest)
+    }
+    syncBuiltinESMExports()`
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preload)}` }
+  const { code } = await runCli(['init'], { cwd, env })
+  assert.equal(code, 130)
+  assert.deepEqual(await readdir(cwd), ['config'])
 })

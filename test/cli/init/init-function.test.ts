@@ -8,13 +8,13 @@ import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
 import tools from '../../package.json' with { type: 'json' }
+import { ARCHIVE } from './projects.ts'
 
 const STATIC = 'static: { nodes: [a@h] }'
 const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
 // This directory has no app.
 const origin = { file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
-const archive = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
-const INSTALLED = { archive, runsTypeScript: true }
+const INSTALLED = { archive: ARCHIVE, runsTypeScript: true }
 const workerFiles = (config: ProjectConfig, installation = INSTALLED) => generateWorker(config, installation)
 const lambdaFiles = (config: ProjectConfig, installation = INSTALLED) => generateLambda(config, installation)
 
@@ -42,12 +42,12 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
     it('installs rollcall from the tarball in its directory', () => {
       const { files, archives } = filesOf(given(STATIC))
       const { dependencies } = JSON.parse(files[`rollcall-${host}/package.json`] ?? '')
-      assert.deepEqual([dependencies.rollcall, dependencies.node], [`file:${archive.file}`, undefined])
-      assert.deepEqual(archives, { [`rollcall-${host}/${archive.file}`]: archive.bytes })
+      assert.deepEqual([dependencies.rollcall, dependencies.node], [`file:${ARCHIVE.file}`, undefined])
+      assert.deepEqual(archives, { [`rollcall-${host}/${ARCHIVE.file}`]: ARCHIVE.bytes })
     })
 
     it('brings a newer Node.js for the deployment tools where they could not run, and says so', () => {
-      const { files, notes } = filesOf(given(STATIC), { archive, runsTypeScript: false })
+      const { files, notes } = filesOf(given(STATIC), { archive: ARCHIVE, runsTypeScript: false })
       assert.match(JSON.parse(files[`rollcall-${host}/package.json`] ?? '').dependencies.node, /^24\./)
       assert.match(notes.join('\n'), /need Node\.js 22\.18/)
     })

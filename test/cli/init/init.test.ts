@@ -2,12 +2,9 @@ import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
 import { announce } from '../../../beam/epmd/client.ts'
-import { serveEpmd } from '../../../beam/epmd/server.ts'
-import { startMember } from '../../../beam/member.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { freePort } from '../../support/free-ports.ts'
-import { soon } from '../../support/until.ts'
-import { createFakeLog } from '../../support/fakes.ts'
+import { serveOwnEpmd } from '../set-up.ts'
 import { ARCHIVE, deployment, init, libcluster, modeOf, PHOENIX, sourceOf } from './projects.ts'
 
 const MANIFESTS = new URL('../../../infra/kubernetes/controller/', import.meta.url)
@@ -232,25 +229,19 @@ describe('rollcall init finds the nodes as the project does', () => {
   })
 
   it('in that epmd, those with one host and one cookie', async (t) => {
-    const log = createFakeLog()
-    const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log })
-    t.after(() => soon('the end of the epmd', epmd.close()))
-    const start = async (name: string, cookie: string) => {
-      const member = await startMember({ name, cookie, listen: '127.0.0.1', epmd: { port: epmd.port } })
-      t.after(() => member.stop())
-    }
+    const { epmd, startNode } = await serveOwnEpmd(t)
     const env = { ERL_EPMD_PORT: String(epmd.port), RELEASE_COOKIE: 'ours' }
-    await start('web1@127.0.0.1', 'ours')
-    await start('web2@127.0.0.1', 'ours')
+    await startNode('web1@127.0.0.1', 'ours')
+    await startNode('web2@127.0.0.1', 'ours')
     const alike = await init(t, {}, { env })
     assert.deepEqual(sourceOf(alike), { epmd: { hosts: ['127.0.0.1'] } })
     assert.equal(alike.output, 'Nodes running on this machine: web1@127.0.0.1, web2@127.0.0.1.\nrollcall agent')
 
-    await start('jobs@127.0.0.1', 'theirs')
+    await startNode('jobs@127.0.0.1', 'theirs')
     const mixed = await init(t, {}, { env })
     assert.deepEqual(sourceOf(mixed), { epmd: { hosts: ['127.0.0.1'], match: ['web*'] } })
     assert.match(mixed.output, /^Excluded, .*host or cookie differs: jobs@127\.0\.0\.1\.$/m)
-    await start('web3@localhost', 'ours')
+    await startNode('web3@localhost', 'ours')
     const named = await init(t, {}, { env })
     assert.deepEqual(sourceOf(named), { epmd: { hosts: ['127.0.0.1'], match: ['web1', 'web2'] } })
     const refused = await init(t, {}, { env: { ...env, RELEASE_COOKIE: 'wrong' } })
@@ -258,8 +249,7 @@ describe('rollcall init finds the nodes as the project does', () => {
   })
 
   it('in a list if they are named after localhost, and says so if none reports its name', async (t) => {
-    const epmd = await serveEpmd({ port: 0, addresses: ['127.0.0.1'], log: createFakeLog() })
-    t.after(() => soon('the end of the epmd', epmd.close()))
+    const { epmd, startNode } = await serveOwnEpmd(t)
     const env = { ERL_EPMD_PORT: String(epmd.port), RELEASE_COOKIE: 'ours' }
     // Nobody listens there, so the node looks like one that has only another address, or TLS.
     const announcement = { basename: 'mute', port: await freePort(), hidden: false }
@@ -268,9 +258,7 @@ describe('rollcall init finds the nodes as the project does', () => {
     const silent = await init(t, {}, { env })
     assert.match(silent.output, /^These nodes did not report their full names, .*: mute\. Add their host to hosts\.$/m)
     const names = ['a@localhost', 'b@localhost']
-    const beam = { cookie: 'ours', listen: '127.0.0.1', epmd: { port: epmd.port } }
-    const members = await Promise.all(names.map((name) => startMember({ name, ...beam })))
-    t.after(() => Promise.all(members.map((member) => member.stop())))
+    for (const name of names) await startNode(name, 'ours')
     assert.deepEqual(sourceOf(await init(t, {}, { env })), { static: { nodes: names } })
   })
 

@@ -5,7 +5,8 @@ import { requireAppName } from '../../../cli/init/deployment-name.ts'
 import { lambdaFiles } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
-import { ARCHIVE, deployment, GLEAM, init, PHOENIX, REBAR, writeProject } from './projects.ts'
+import { directoryWith } from '../set-up.ts'
+import { ARCHIVE, deployment, GLEAM, init, PHOENIX, REBAR } from './projects.ts'
 
 type Files = Readonly<Record<string, string>>
 
@@ -15,7 +16,7 @@ topologies: { web: { sources: [{ static: { nodes: [a@h] } }] } }`)
 const mix = (app: string) => ({ 'mix.exs': `def project, do: [app: :${app}]` })
 
 async function initFunction(t: TestContext, project: Files, { generate, raw, flag }) {
-  const given = { raw, file: 'rollcall.yaml', env: {}, flag, files: openProject(await writeProject(t, project)) }
+  const given = { raw, file: 'rollcall.yaml', env: {}, flag, files: openProject(await directoryWith(t, project)) }
   const { files, notes, next } = generate(given, { archive: ARCHIVE, runsTypeScript: true })
   return { files: files as Files, output: [...notes, ...next].join('\n') }
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdir, utimes, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { utimes } from 'node:fs/promises'
+import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { packDirectory } from '../../../cli/init/package-archive.ts'
-import { temporaryDirectory } from '../../support/cli-process.ts'
+import { directoryWith } from '../set-up.ts'
 
 const MANIFEST = { name: 'rollcall', bin: { rollcall: 'dist/agent/cli.js' }, files: ['dist', 'docs', 'LICENSE'] }
 const LONG_PATH = `docs/${'deep/'.repeat(20)}é.md`
@@ -17,14 +17,8 @@ const PACKAGE = {
 }
 
 async function pack(t: TestContext, files: Record<string, string>, modified = 0) {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  const root = directory.path
-  for (const [name, text] of Object.entries(files)) {
-    await mkdir(dirname(join(root, name)), { recursive: true })
-    await writeFile(join(root, name), text)
-    await utimes(join(root, name), modified, modified)
-  }
+  const root = await directoryWith(t, files)
+  for (const name of Object.keys(files)) await utimes(join(root, name), modified, modified)
   return packDirectory(root, root)
 }
 

@@ -1,13 +1,11 @@
 // Runs `rollcall init` in a temporary project, and has the files that several tests put there.
 import assert from 'node:assert/strict'
-import { mkdir, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { parse } from 'yaml'
 import { type InitPlatform, generateInitFiles } from '../../../cli/init/platform.ts'
 import { type Config, parseConfig } from '../../../core/config/config.ts'
-import { temporaryDirectory } from '../../support/cli-process.ts'
 import { freePort } from '../../support/free-ports.ts'
+import { directoryWith } from '../set-up.ts'
 
 export const PHOENIX = {
   'mix.exs': 'def project, do: [\n  # app: :old,\n  app: :shop,\n  deps: deps()]\n',
@@ -31,24 +29,13 @@ interface InitResult {
 
 export const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
 
-/** Writes these files into a directory that is removed after the test. */
-export async function writeProject(t: TestContext, project: Readonly<Record<string, string | Uint8Array>>) {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  for (const [name, text] of Object.entries(project)) {
-    await mkdir(dirname(join(directory.path, name)), { recursive: true })
-    await writeFile(join(directory.path, name), text)
-  }
-  return directory.path
-}
-
 /** What `rollcall init` writes beside these files, on a machine without nodes. */
 export async function init(
   t: TestContext,
   project: Readonly<Record<string, string | Uint8Array>>,
   { place, env = {}, flag }: { place?: InitPlatform; env?: Record<string, string>; flag?: string } = {},
 ): Promise<InitResult> {
-  const directory = await writeProject(t, project)
+  const directory = await directoryWith(t, project)
   const variables = { ERL_EPMD_PORT: String(await freePort()), ...env }
   const { files, notes, next } = await generateInitFiles(place, {
     directory,

@@ -4,20 +4,17 @@ import { createLog } from '../../../agent/loop/log.ts'
 import { lineOf } from '../../../functions/http/plain-text.ts'
 import { createConsoleLog } from '../../../runtime/console-log.ts'
 import { html, sourceOf } from '../../../runtime/page/html.ts'
-import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { runCli } from '../../support/cli-process.ts'
+import { directoryWith } from '../set-up.ts'
 
 const TEXT = 'left\u202eright'
 
 it('a command prints no direction mark that a source lists', async (t) => {
   const members = [{ node: 'app@10.0.0.2', address: { host: TEXT, port: 1 } }]
   const config = { topologies: { web: { sources: [{ exec: { command: ['cat', 'members.json'] } }] } } }
-  const directory = await temporaryDirectory({
-    'rollcall.yaml': JSON.stringify(config),
-    'members.json': JSON.stringify(members),
-  })
-  t.after(() => directory.remove())
-  assert.match((await runCli(['look'], { cwd: directory.path })).stdout, /at left\?right port 1/)
-  assert.match((await runCli(['look', '--json'], { cwd: directory.path })).stdout, /"left\\u202eright"/)
+  const cwd = await directoryWith(t, { 'rollcall.yaml': config, 'members.json': members })
+  assert.match((await runCli(['look'], { cwd })).stdout, /at left\?right port 1/)
+  assert.match((await runCli(['look', '--json'], { cwd })).stdout, /"left\\u202eright"/)
 })
 
 it('a log writes no direction mark', (t) => {
