@@ -1,32 +1,41 @@
 // The agent keeps a node in its cluster or, as a controller, connects all listed nodes to each other. This file is its lifecycle: it opens the
 // parts, connects them, and closes them. Data flows through them in one direction:
 //
-//   sources (loop/watch.ts) -> loop/inbox.ts -> plan() (loop/reconciler.ts) -> loop/dialler.ts -> the driver
+//   sources (run/watch.ts) -> run/runner.ts -> step() (state/step.ts) -> effects -> the driver
 //
-// loop/loop.ts decides when a round runs, and state/snapshot.ts concludes everything that the agent reports.
-import { type Config, nameRuleOf } from '../core/config/config.ts'
-import { RollcallError } from '../core/common/error.ts'
+// state/ makes every decision of the loop, and state/snapshot.ts concludes everything that the agent reports.
+import type { SocketSeam } from '../beam/open-socket.ts'
+import { type Config, controllerOf, nameRuleOf, type SourceConfig } from '../core/config/config.ts'
+import { describeError, RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
-import { plan as defaultPlan } from '../core/plan/plan.ts'
-import { systemClock } from '../runtime/clock.ts'
+import { plan } from '../core/plan/plan.ts'
+import { type Clock, systemClock } from '../runtime/clock.ts'
+import type { Log } from '../runtime/log.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
+import type { Source } from '../sources/source.ts'
+import { withCookieOrigin } from './config/cookie-origin.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
 import { roleFor } from './distributions/adapter.ts'
-import type { AgentPlan } from './state/agent-plan.ts'
-import { type AgentEventType, createEvents, type Listener, type RecentEvent } from './loop/events.ts'
-import { createInbox } from './loop/inbox.ts'
+import type { BootRules, Distribution } from './distributions/distribution.ts'
+import type { Driver, NodeDriver } from './distributions/driver.ts'
+import { fullMeshes } from './distributions/open.ts'
+import { createEvents, type Listener, type RecentEvent } from './loop/events.ts'
 import { createLog } from './loop/log.ts'
-import { createLoop } from './loop/loop.ts'
-import { createReconciler } from './loop/reconciler.ts'
+import { createSurvey, type Survey } from './loop/survey.ts'
 import { watchConnections, watchSource } from './loop/watch.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
-import { type AgentResources, type AgentSeams, closeResources, type HostSeams, openResources } from './run/resources.ts'
-import { createView } from './run/view.ts'
-import { describeCause } from './state/snapshot.ts'
-import { publicViewOf } from './status/public-view.ts'
-import type { StatusView } from './status/view.ts'
+import { type AgentResources, closeResources, openResources } from './run/resources.ts'
+import { createRunner, type Runner } from './run/runner.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
+import type { AgentPlan } from './state/agent-plan.ts'
+import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
+import type { AgentEventType } from './state/event-types.ts'
+import { isLeaving } from './state/leave.ts'
+import { hasRun } from './state/round.ts'
+import { describeCause } from './state/snapshot.ts'
+import { type ExportOptions, publicViewOf } from './status/public-view.ts'
+import type { StatusView } from './status/view.ts'
 
 /** Keeps one node in its cluster. A controller connects all listed nodes to each other instead. */
 export interface Agent {
@@ -60,6 +69,30 @@ export interface Agent {
   stop(): Promise<void>
 }
 
+/** What a program or a test can replace in an agent. */
+export interface AgentSeams {
+  /** Receives the log lines. @default a log on stderr, at the level of the config */
+  log?: Log
+  /** Lists, opens and closes the node's connections. @default the distribution in the config */
+  distribution?: Distribution
+  /** Loads the code of a configured source. @default the built-in source of that kind */
+  loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
+  /** @default the system's clock */
+  clock?: Clock
+  /** Decides what to connect and disconnect. @default `plan` of `rollcall/core` */
+  plan?: typeof plan
+  /** Sends the metrics somewhere until the signal aborts. @default nothing */
+  exportMetrics?: (options: ExportOptions) => Promise<void>
+}
+
+/** What a host inside this package can replace too. It is not part of the public API. */
+export interface HostSeams extends AgentSeams, SocketSeam {
+  /** @default that of the distribution */
+  driver?: Driver
+  /** As `exportMetrics`, with the whole view. @default nothing */
+  exportView?: (view: StatusView, options: Omit<ExportOptions, 'view'>) => Promise<void>
+}
+
 /**
  * Creates an agent. It does nothing before `start`, `discover` or `leave`, and then runs until `stop`.
  *
@@ -78,32 +111,41 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
 /** As {@link createAgent}, for the hosts inside this package. They have more seams, and read the agent through its view. */
 export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: StatusView } {
   requireModernRuntime('rollcall/agent')
-  const { clock = systemClock, plan = defaultPlan } = seams
+  const { clock = systemClock } = seams
   const role = roleFor(config, seams)
   const names = seams.distribution?.names ?? nameRuleOf(config)
   const shutdown = new AbortController()
   const { signal } = shutdown
   const log = seams.log ?? createLog(config.log.level)
   const events = createEvents(() => log, clock.now)
-  const loop = createLoop(config, { clock, signal, log })
-  const { wake } = loop
-  const inbox = createInbox({ signal, wake })
-  const reconciler = createReconciler(config, { plan, names, inbox, clock, emit: events.emit, wake })
-  const { pause, resume, bootRules, isMember } = reconciler
-  const view = createView(config, {
-    role,
-    reconciler,
-    resources: () => resources,
-    events,
-    clock,
-  })
+  const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
+  const { state, post, snapshot } = runner
+  const running = { runner, clock, signal }
+  const bootRules = bootRulesOf(config, runner)
+  const pause = () => post({ type: 'pause' })
+  const resume = () => post({ type: 'resume' })
   /** The background work, which `stop` waits for. */
   const tasks: Promise<void>[] = []
   let opening: Promise<AgentResources> | undefined
   let resources: AgentResources | undefined
+  let survey: Survey | undefined
   let started: Promise<void> | undefined
   let stopped: Promise<void> | undefined
   let isDaemon = false
+
+  // The control socket opens before the node is reached, so the view must also work without the resources.
+  const view: StatusView = {
+    snapshot,
+    events,
+    dialFailures: () => state.dials.failureCounts,
+    bootCalls: () => bootRules && state.boot.stats,
+    hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
+    confirm: async (node) => await resources?.driver.confirm(node),
+    get survey() {
+      if (survey !== undefined) return survey
+      throw new RollcallError('no_plan_yet', 'The agent has just started and has no plan yet.')
+    },
+  }
 
   /** Opens the resources and starts the loop, at the first call only. */
   async function open(): Promise<AgentResources> {
@@ -113,18 +155,10 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   }
 
   async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, {
-      role,
-      signal,
-      events,
-      wake,
-      isMember,
-      plan: reconciler.lastPlan,
-      snapshot: () => view.snapshot(),
-    })
-    reconciler.restore(resources.state)
-    tasks.push(loop.run(reconciler, resources))
-    tasks.push(watchConnections(resources.driver, { clock, signal, log, wake }))
+    resources = await openResources(config, { ...seams, role, state, clock, signal, events })
+    survey = createSurvey({ ...resources, topologies: fullMeshes(config.topologies), clock, signal, snapshot })
+    runner.start(resources)
+    tasks.push(watchConnections(resources, running))
     return resources
   }
 
@@ -135,7 +169,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
       const controls = { leave, discover: discoverNow, pause, resume }
       const control = await openControlSocket(config, { ...serving, controls })
       if (control !== undefined) tasks.push(control.closed)
-      const { driver, sources, survey } = await open()
+      const { driver, sources } = await open()
       if (bootRules !== undefined && driver.kind === 'cluster') await driver.answerBootCalls(bootRules)
       const warnings = securityWarningsOf(config, driver.self)
       if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
@@ -145,9 +179,9 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
         seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
       if (exporting !== undefined) tasks.push(exporting)
       if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
-        tasks.push(survey.run())
+        tasks.push(view.survey.run())
       isDaemon = true
-      tasks.push(...sources.map((source) => watchSource(source, { clock, signal, inbox })))
+      tasks.push(...sources.map((source) => watchSource(source, running)))
     } catch (error) {
       await stop()
       throw error
@@ -155,36 +189,32 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   }
 
   async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
-    if (reconciler.isPaused()) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
-    const opened = await open()
-    wake()
-    const round = {
-      plan: reconciler.lastPlan,
-      unnamed: reconciler.unnamed,
-      deliver: inbox.deliver,
-      nextRound: loop.nextRound,
-    }
-    return await discover(opened, { timeoutMs, clock, signal, ...round })
+    if (state.isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
+    const { sources } = await open()
+    return await discover(sources, { ...running, timeoutMs })
   }
 
   async function leave(): Promise<void> {
-    const { node } = role.kind === 'node' ? await open() : {}
-    if (node === undefined) throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
-    await node.gracefulLeave.leave()
+    const { driver } = role.kind === 'node' ? await open() : {}
+    if (driver?.kind !== 'node') throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
+    await leaveCluster(driver)
+  }
+
+  async function leaveCluster(driver: NodeDriver): Promise<void> {
+    post({ type: 'leave', incarnation: driver.incarnation() })
+    await runner.until(() => !isLeaving(state))
+    if (state.leave.removal.phase === 'failed') throw state.leave.removal.failure.thrown
   }
 
   async function shutDown(): Promise<void> {
     // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
     const opened = await opening?.catch(() => undefined)
     // Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is.
-    if (isDaemon && opened?.node !== undefined && (config.agent.leaveOnExit || opened.node.driver.stopsWithAgent)) {
-      await opened.node.gracefulLeave.leave().catch(() => undefined) // the `leave_failed` event reports it
+    if (isDaemon && opened?.driver.kind === 'node' && (config.agent.leaveOnExit || opened.driver.stopsWithAgent)) {
+      await leaveCluster(opened.driver).catch(() => undefined) // the `leave_failed` event reports it
     }
     shutdown.abort()
-    wake()
-    inbox.discard()
     await Promise.all(tasks)
-    loop.releaseWaiters()
     if (opened !== undefined) await closeResources(opened, { clock, log })
     events.close()
   }
@@ -200,14 +230,32 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     start: () => (started ??= startDaemon()),
     discover: discoverNow,
     get hasRun() {
-      return reconciler.hasRun()
+      return hasRun(state)
     },
-    plan: () => view.snapshot().plan,
-    missing: () => view.snapshot().causes.map(describeCause),
+    plan: () => snapshot().plan,
+    missing: () => snapshot().causes.map(describeCause),
     pause,
     resume,
     leave,
     stop,
   }
   return { agent, view }
+}
+
+/** Connects a controller's boot calls to the rules in state/boot-rules.ts. Undefined if the config has no `boot`. */
+function bootRulesOf(config: Config, { state, post }: Runner): BootRules | undefined {
+  const [topology] = Object.values(config.topologies)
+  const beam = controllerOf(config)
+  if (topology === undefined || beam?.boot === undefined) return undefined
+  return {
+    graceMs: topology.policy.grace,
+    canDecide: (node) => canDecide(node, state, topology),
+    refusal: (node) => refusalOf(node, state, topology),
+    mayDial: (node, host) => mayDial(node, host, topology),
+    onAdmitted: (node) => post({ type: 'boot_admitted', node }),
+    onResult: (outcome) => post({ type: 'boot_ended', outcome }),
+    onUnlisted: (node) => post({ type: 'boot_unlisted', node }),
+    onStranger: (error, address) =>
+      post({ type: 'boot_stranger', error: describeError(withCookieOrigin(error, beam)), address }),
+  }
 }

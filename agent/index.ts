@@ -6,9 +6,10 @@ export type { AgentPlan, DialFailure } from './state/agent-plan.ts'
 export type { AgentFailure, Discovery } from './run/discover.ts'
 export type { Distribution } from './distributions/distribution.ts'
 export { distributionOf } from './distributions/member.ts'
-export type { AgentEvent, AgentEventType, RecentEvent, Listener } from './loop/events.ts'
+export type { RecentEvent, Listener } from './loop/events.ts'
+export type { AgentEvent, AgentEventType } from './state/event-types.ts'
 export type { CustomSource, PluginResult, SourcePlugin } from './plugins/plugin.ts'
-export type { AgentSeams } from './run/resources.ts'
+export type { AgentSeams } from './agent.ts'
 
 // Deprecated re-exports. They add nothing to a bundle, because an agent needs the protocol anyway.
 export {

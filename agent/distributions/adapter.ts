@@ -5,7 +5,8 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { createStream } from '../../runtime/stream.ts'
 import { type Role, roleOf } from '../state/role.ts'
 import type { Distribution } from './distribution.ts'
-import type { ConnectionReport, Driver } from './driver.ts'
+import type { Driver } from './driver.ts'
+import type { ConnectionReport } from '../state/inputs.ts'
 
 const NO_NODES: ReadonlySet<NodeName> = new Set()
 
@@ -31,6 +32,7 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
     return {
       connected: await list(),
       stale: distribution.trouble?.(),
+      incarnation: kind === 'node' ? distribution.life?.() : undefined,
       leaveNotices: distribution.farewells?.() ?? {},
       awake: distribution.awake?.() ?? NO_NODES,
       silent: new Map(),

@@ -12,6 +12,7 @@ import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
 import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { BootResult, PlannedMembers, UnexpectedNodes } from '../state/inputs.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
 
 /**
@@ -127,32 +128,6 @@ export interface PairProbe {
   /** Why the last `canMeet` for a peer failed, and what to check. */
   causeOf?(peer: NodeName): string | undefined
 }
-
-/** The nodes of a plan. */
-export interface PlannedMembers {
-  /** All nodes that the plan still knows, including those that it is about to disconnect. */
-  readonly known: ReadonlySet<NodeName>
-  /** The nodes in the last response of a source, without those that are leaving. */
-  readonly listed: ReadonlySet<NodeName>
-  /** Where to dial the nodes for which a source has an address. */
-  readonly addresses: ReadonlyMap<NodeName, Readonly<HostPort>>
-  /** `pending`: the first lookup of a source has not ended. `failed`: a source has never responded. */
-  readonly sources: 'pending' | 'failed' | 'answered'
-}
-
-/** Nodes that an operator should know about, sorted by name. */
-export interface UnexpectedNodes {
-  /** Visible nodes in the cluster that no source lists, such as a removed node that has reconnected by itself. */
-  readonly unlisted: readonly NodeName[]
-  /** Listed nodes that run with `-hidden`. No other node has them in `nodes()`. */
-  readonly hidden: readonly NodeName[]
-}
-
-/** How a boot call ended. After `refused` and `failed`, the node boots without having joined. */
-export type BootResult = { readonly node: NodeName; readonly waitedMs: number } & (
-  | { readonly result: 'joined'; readonly peers: number }
-  | { readonly result: 'refused' | 'failed'; readonly error: unknown }
-)
 
 /** Which booting nodes a controller joins, and what it reports about them. */
 export interface BootRules {

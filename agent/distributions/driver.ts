@@ -1,28 +1,12 @@
 // A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are two kinds, and neither has an
 // optional method. controller/ implements `ClusterDriver`. Everything else is a public `Distribution`, which adapter.ts turns into a driver.
-import type { ErrorInfo } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { BootRules, Distribution, PairProbe, PlannedMembers, UnexpectedNodes } from './distribution.ts'
+import type { BootRules, Distribution, PairProbe } from './distribution.ts'
+import type { ConnectionReport, PlannedMembers } from '../state/inputs.ts'
 
 /** Controls the connections of one node, or of a whole cluster. */
 export type Driver = NodeDriver | ClusterDriver
-
-/** The connections, and everything else that a round needs from a driver, all read at one moment. */
-export interface ConnectionReport extends UnexpectedNodes {
-  /** The nodes that this one is connected to. At a controller, those that are connected to all others of their group. */
-  readonly connected: NodeName[]
-  /** Why `connected` may be out of date. */
-  readonly stale: ErrorInfo | undefined
-  /** The age in ms of each node's leave notice. */
-  readonly leaveNotices: Readonly<Record<NodeName, number>>
-  /** The nodes that were down at their last dial, and respond now. */
-  readonly awake: ReadonlySet<NodeName>
-  /** At a controller: since when each of the connected nodes that have stopped responding is silent, in ms since the Unix epoch. */
-  readonly silent: ReadonlyMap<NodeName, number>
-  /** At a controller: the nodes that have shut down in order. */
-  readonly ended: ReadonlySet<NodeName>
-}
 
 /** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */
 interface BaseDriver extends Required<Pick<Distribution, 'self' | 'connect' | 'disconnect' | 'linksOf' | 'close'>> {

@@ -1,75 +1,11 @@
 // The event bus of an agent. Each event goes to the log, to listeners and streams, to the list of recent events, and to the counters of the metrics.
-import type { PlanEvent } from '../../core/plan/types.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
 import { type ComponentEvent, EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
 import type { Log } from '../../runtime/log.ts'
-
-/** An event, as listeners and the log receive it. `type` is stable across versions. docs/reference/monitoring.md lists all types. */
-export type AgentEvent =
-  | PlanEvent
-  | {
-      type:
-        | 'nodeup'
-        | 'nodedown'
-        | 'node_silent'
-        | 'node_responding'
-        | 'partition_healed'
-        | 'formed'
-        | 'not_formed'
-        | 'dial_failed'
-        | 'disconnect_disputed'
-        | 'disconnect_failed'
-        | 'eviction_undone'
-        | 'distribution_unreachable'
-        | 'distribution_recovered'
-        | 'agent_replaced'
-        | 'boot_joined'
-        | 'boot_refused'
-        | 'boot_failed'
-        | 'node_not_listed'
-        | 'node_ignored'
-        | 'similar_basenames'
-        | 'cookie_changed'
-        | 'cookie_unreadable'
-        | 'leaving'
-        | 'left'
-        | 'leave_failed'
-        | 'leave_not_announced'
-        | 'plan_failed'
-        | 'plan_recovered'
-        | 'paused'
-        | 'resumed'
-        | 'control_failed'
-        | 'exposed'
-        | 'state_not_written'
-        | 'state_written'
-        | 'registration_failed'
-        | 'registration_recovered'
-        | 'lease_shortened'
-        | 'gossip_ignored'
-        | 'postgres_ignored'
-        | 'leaving_hidden'
-        | 'watch_refused'
-        | 'source_went_back'
-        | 'accept_failed'
-        | 'epmd_limited'
-        | 'events_dropped'
-      topology?: string
-      source?: string
-      node?: NodeName
-      /** The code of the error that the event reports. */
-      code?: string
-      /** For `partition_healed`: the nodes of each side, and for how many ms the controller saw them apart. */
-      sides?: NodeName[][]
-      durationMs?: number
-      message: string
-    }
+import { type AgentEvent, type AgentEventType, EVENT_LEVELS } from '../state/event-types.ts'
 
 /** An event that has happened. `at` is in ms since the Unix epoch. */
 export type RecentEvent = AgentEvent & { readonly at: number }
 
-/** The type of an event, such as `nodeup`. */
-export type AgentEventType = AgentEvent['type']
 /** Receives events. If it throws or rejects, the error is logged and the agent continues. */
 export type Listener = (event: RecentEvent) => void | Promise<void>
 
@@ -95,72 +31,6 @@ export interface Events {
 const MAX_BUFFERED = 1_000
 const MAX_RECENT = 100
 
-// `warn` is for what a person should check. `debug` is for events that come once for each member: a start would log them all.
-const LEVELS: Readonly<Record<AgentEventType, 'debug' | 'info' | 'warn'>> = {
-  member_listed: 'debug',
-  member_absent: 'info',
-  member_forgotten: 'debug',
-  member_leaving: 'info',
-  member_renewed: 'debug',
-  members_skipped: 'warn',
-  source_failed: 'warn',
-  source_recovered: 'info',
-  source_doubted: 'warn',
-  source_trusted: 'info',
-  source_blocks_removal: 'warn',
-  guard_raised: 'warn',
-  limit_reached: 'warn',
-  source_slow: 'info',
-  source_unknown: 'warn',
-  guard_released: 'info',
-  self_not_listed: 'warn',
-  state_discarded: 'warn',
-  nodeup: 'info',
-  nodedown: 'info',
-  node_silent: 'warn',
-  node_responding: 'info',
-  partition_healed: 'warn',
-  dial_failed: 'warn',
-  formed: 'info',
-  not_formed: 'warn',
-  disconnect_disputed: 'warn',
-  disconnect_failed: 'warn',
-  eviction_undone: 'warn',
-  distribution_unreachable: 'warn',
-  distribution_recovered: 'info',
-  agent_replaced: 'warn',
-  boot_joined: 'info',
-  boot_refused: 'warn',
-  boot_failed: 'warn',
-  node_not_listed: 'warn',
-  node_ignored: 'warn',
-  similar_basenames: 'warn',
-  cookie_changed: 'info',
-  cookie_unreadable: 'warn',
-  leaving: 'info',
-  left: 'info',
-  leave_failed: 'warn',
-  leave_not_announced: 'warn',
-  plan_failed: 'warn',
-  plan_recovered: 'info',
-  paused: 'warn',
-  resumed: 'info',
-  control_failed: 'warn',
-  exposed: 'warn',
-  state_not_written: 'warn',
-  state_written: 'info',
-  registration_failed: 'warn',
-  registration_recovered: 'info',
-  lease_shortened: 'warn',
-  gossip_ignored: 'warn',
-  postgres_ignored: 'warn',
-  leaving_hidden: 'warn',
-  watch_refused: 'warn',
-  source_went_back: 'warn',
-  accept_failed: 'warn',
-  epmd_limited: 'warn',
-  events_dropped: 'info',
-}
 // The events that report the start of a problem, each with the event that reports its end. An alert needs to know whether a problem is ongoing.
 const RESOLVED_BY: Partial<Record<AgentEventType, AgentEventType>> = {
   plan_failed: 'plan_recovered',
@@ -174,7 +44,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
   const recent: RecentEvent[] = []
   const listeners = new Set<{ type: string; listener: Listener }>()
   const closed = new AbortController()
-  const counts = new Map(Object.keys(LEVELS).map((type) => [type, 0]))
+  const counts = new Map(Object.keys(EVENT_LEVELS).map((type) => [type, 0]))
   const ongoing = new Map(Object.keys(RESOLVED_BY).map((type) => [type, new Set<string>()]))
 
   /** Calls a listener. A listener that throws or rejects must not stop the agent. */
@@ -195,7 +65,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
   function publish(given: AgentEvent): void {
     const event = { at: now(), ...given }
     counts.set(event.type, (counts.get(event.type) ?? 0) + 1)
-    if (LEVELS[event.type] !== 'debug') recent.unshift(event)
+    if (EVENT_LEVELS[event.type] !== 'debug') recent.unshift(event)
     if (recent.length > MAX_RECENT) recent.pop()
     const about = JSON.stringify([event.topology, event.source])
     ongoing.get(event.type)?.add(about)
@@ -211,7 +81,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
 
     emit(event) {
       const { message, ...fields } = event
-      log()[LEVELS[event.type]](fields, message)
+      log()[EVENT_LEVELS[event.type]](fields, message)
       publish(event)
     },
 

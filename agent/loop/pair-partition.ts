@@ -6,7 +6,7 @@
 // 1. A node whose dials fail sends those peers an *unreachability report*: the members that it cannot connect to, and whether it is already out.
 //    The report travels through a *relay*, a third node that is connected to the peer, and the peer's agent replies with its own report.
 // 2. If the two reports name each other, both agents apply `staysOut` to them and get the same result.
-// 3. The node that has to stay out probes the peer three more times, and then leaves the cluster (leave.ts).
+// 3. The node that has to stay out probes the peer three more times, and then leaves the cluster (state/leave.ts).
 // 4. It keeps probing and exchanging reports, with backoff. It rejoins when it can reach the peer, or when the peer's last report is 20 s old.
 //
 // Invariants:
@@ -22,8 +22,9 @@ import type { Clock } from '../../runtime/clock.ts'
 import { backoffMs } from '../../core/common/backoff.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { FailedDial } from '../state/facts.ts'
+import type { PairVerdict } from '../state/inputs.ts'
 import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
-import type { AgentEvent } from './events.ts'
+import type { AgentEvent } from '../state/event-types.ts'
 
 /** What {@link createPairPartition} needs from the agent. */
 export interface PairPartitionOptions {
@@ -33,18 +34,12 @@ export interface PairPartitionOptions {
   clock: Clock
   signal: AbortSignal
   emit: (event: AgentEvent) => void
-  /** Called when this node has to leave, or may rejoin. */
-  wake: () => void
+  /** Called after each check. */
+  onVerdict: (verdict: PairVerdict) => void
 }
 
 /** This node's side of the protocol for unreachable pairs. */
 export interface PairPartition {
-  /** Whether this node stays out of the cluster. */
-  readonly isOut: () => boolean
-  /** Why it stays out, one message for each peer. */
-  reasons(): string[]
-  /** Why dials of the peer fail, if it is known to form an unreachable pair with this node. */
-  readonly causeOf: (peer: NodeName) => ErrorInfo | undefined
   /** Takes the dials that are failing, and starts the checks if there are any. `members` are all known nodes, and `links` the connected ones. */
   review(failures: ReadonlyMap<NodeName, FailedDial>, members: Iterable<NodeName>, links: ReadonlySet<NodeName>): void
 }
@@ -75,7 +70,14 @@ function staysOut(own: UnreachableReport, other: UnreachableReport): boolean {
 }
 
 /** Creates the protocol state of one node, and starts listening for its peers' reports. */
-export function createPairPartition({ self, pairs, clock, signal, emit, wake }: PairPartitionOptions): PairPartition {
+export function createPairPartition({
+  self,
+  pairs,
+  clock,
+  signal,
+  emit,
+  onVerdict,
+}: PairPartitionOptions): PairPartition {
   /** The members that this node cannot connect to. */
   let failing = new Set<NodeName>()
   let members: readonly NodeName[] = []
@@ -143,9 +145,8 @@ export function createPairPartition({ self, pairs, clock, signal, emit, wake }: 
     for (const node of found.keys()) if (!failing.has(node)) found.delete(node)
     for (const [node, cause] of found) if (!causes.has(node)) emit({ type: 'dial_failed', node, ...cause })
     causes = found
-    if (mustLeave === isOut) return
     isOut = mustLeave
-    wake()
+    onVerdict({ isOut, causes })
   }
 
   function describe(peer: NodeName, outside: NodeName): string {
@@ -174,11 +175,6 @@ export function createPairPartition({ self, pairs, clock, signal, emit, wake }: 
   })
 
   return {
-    isOut: () => isOut,
-
-    reasons: () => (isOut ? Array.from(causes.values(), ({ message }) => message) : []),
-    causeOf: (peer) => causes.get(peer),
-
     review(failures, listed, links) {
       if (pairs === undefined) return
       members = [...listed].filter((node) => node !== self)

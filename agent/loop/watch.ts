@@ -1,17 +1,28 @@
 // The two kinds of stream that feed the loop: the observations of each source, and the connection changes of the driver.
 import { describeError } from '../../core/common/error.ts'
+import type { Observation } from '../../core/model/member.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Driver } from '../distributions/driver.ts'
 import type { OpenSource } from '../plugins/open.ts'
-import type { ObservationInbox } from './inbox.ts'
+import type { Runner } from '../run/runner.ts'
 import { supervise } from './supervisor.ts'
 
+interface WatchContext {
+  readonly runner: Runner
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+/** Hands an observation to the next plan, and resolves after that plan or when the agent stops. */
+export async function deliver(runner: Runner, { topology, id }: OpenSource, observation: Observation): Promise<void> {
+  const input = { type: 'observation', topology, observation: { ...observation, source: id } } as const
+  runner.post(input)
+  await runner.until(() => !runner.state.observations.queued.includes(input))
+}
+
 /** Delivers the observations of a source until `signal` aborts. A stream that ends counts as a failed lookup, and is opened again. */
-export function watchSource(
-  source: OpenSource,
-  { clock, signal, inbox }: { clock: Clock; signal: AbortSignal; inbox: ObservationInbox },
-): Promise<void> {
+export function watchSource(source: OpenSource, { runner, clock, signal }: WatchContext): Promise<void> {
   return supervise((childSignal) => source.watch(childSignal), {
     name: source.id,
     signal,
@@ -19,28 +30,28 @@ export function watchSource(
     silenceMs: source.silenceMs,
     // A source that was told to retry later is silent for that long.
     extraSilenceMs: (observation) => (observation.outcome === 'failed' ? observation.error.retryAfterMs || 0 : 0),
-    onItem: (observation) => inbox.deliver(source, observation),
+    onItem: (observation) => deliver(runner, source, observation),
     onEnd(thrown) {
       const error = describeError(thrown)
-      void inbox.deliver(source, { source: source.id, at: clock.now(), outcome: 'failed', error })
+      void deliver(runner, source, { source: source.id, at: clock.now(), outcome: 'failed', error })
     },
   })
 }
 
 /** Wakes the loop whenever a connection changes, until `signal` aborts. The loop then lists the connections itself. */
 export function watchConnections(
-  { changes }: Driver,
-  { clock, signal, log, wake }: { clock: Clock; signal: AbortSignal; log: Log; wake: () => void },
+  { driver, log }: { driver: Driver; log: Log },
+  { runner, clock, signal }: WatchContext,
 ): Promise<void> {
-  return supervise(changes, {
+  return supervise(driver.changes, {
     name: 'distribution',
     signal,
     clock,
     silenceMs: Infinity,
-    onItem: wake,
+    onItem: () => runner.post({ type: 'changed' }),
     onEnd(err) {
       log.debug({ err }, 'stream of connection changes ended')
-      wake()
+      runner.post({ type: 'changed' })
     },
   })
 }

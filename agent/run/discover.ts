@@ -2,14 +2,14 @@
 // waits until the loop has acted on it.
 import { isPersistent } from '../../core/model/dial-errors.ts'
 import { describeError } from '../../core/common/error.ts'
-import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { Plan } from '../../core/plan/types.ts'
-import { type Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
+import { deliver } from '../loop/watch.ts'
 import type { OpenSource } from '../plugins/open.ts'
-import type { UnnamedAddress } from '../state/facts.ts'
-import type { AgentResources } from './resources.ts'
+import { isDiallingSince } from '../state/dials.ts'
+import { unnamedIn } from '../state/facts.ts'
+import type { Runner } from './runner.ts'
 
 /** One failure of a round: a lookup failed, a dial failed, a listed address has no member, or the distribution could not be reached. */
 export interface AgentFailure {
@@ -29,32 +29,23 @@ export interface Discovery {
 /** The default time limit of a round. */
 export const DISCOVER_TIMEOUT_MS = 30_000
 
-/** What a round needs from the agent. */
-export interface DiscoverOptions {
-  /** The longest time for the round. */
-  timeoutMs: number
-  clock: Clock
-  signal: AbortSignal
-  plan: () => Plan | undefined
-  unnamed: () => readonly UnnamedAddress[]
-  /** Hands an observation to the next plan, and resolves after that plan. */
-  deliver: (source: OpenSource, observation: Observation) => Promise<void>
-  /** Resolves at the end of the next round of the loop. */
-  nextRound: () => Promise<void>
-}
-
 /**
  * Queries every source once. Waits until the loop has planned with the responses and the first dial of every peer has ended.
  * Stops earlier at the timeout, or when this node refuses the agent.
  */
 export async function discover(
-  { sources, connections, dialler }: AgentResources,
-  options: DiscoverOptions,
+  sources: readonly OpenSource[],
+  { runner, timeoutMs: ms, clock, signal }: { runner: Runner; timeoutMs: number; clock: Clock; signal: AbortSignal },
 ): Promise<Discovery> {
-  const { timeoutMs: ms, clock, signal, plan, deliver, nextRound } = options
+  const { state } = runner
   const errors: AgentFailure[] = []
   const pending = new Set(sources)
   const startedAt = clock.now()
+
+  async function nextRound(): Promise<void> {
+    const before = state.round
+    await runner.until(() => signal.aborted || (state.round.phase === 'idle' && state.round !== before))
+  }
 
   async function query(source: OpenSource, childSignal: AbortSignal): Promise<void> {
     const { topology, id } = source
@@ -62,31 +53,20 @@ export async function discover(
     if (childSignal.aborted) return
     pending.delete(source)
     if (observation.outcome === 'failed') errors.push({ topology, source: id, ...observation.error })
-    await deliver(source, observation)
+    await deliver(runner, source, observation)
   }
 
   async function settle(childSignal: AbortSignal): Promise<void> {
     await Promise.all([nextRound(), ...sources.map((source) => query(source, childSignal))])
-    while (!childSignal.aborted && (dialler.isDisconnecting() || isDialling(plan()))) await nextRound()
-  }
-
-  function isDialling(plan: Plan | undefined): boolean {
-    // Keep waiting while the name is in use: another round that has it ends soon, and so does a dead connection of an earlier one.
-    if (plan === undefined || connections.lastError()?.code === 'name_in_use') return true
-    const held = plan.hold.filter(({ node, reason }) => {
-      // A peer whose connection was lost waits a little before its first dial. The round waits for that dial too.
-      const isUntried = reason === 'backoff' && plan.state.peers[node]?.attempt === 0
-      return isUntried || reason === 'dialling' || reason === 'round_full'
-    })
-    // Count a peer as done after its first failure: with several dead peers, one of them is almost always being dialled again.
-    const hasFailed = (node: NodeName) => (dialler.failures().get(node)?.error.at ?? 0) >= startedAt
-    return [...plan.connect, ...held].some(({ node }) => !hasFailed(node))
+    const isBusy = () => state.disconnects.running.size > 0 || isDiallingSince(state, startedAt)
+    while (!childSignal.aborted && isBusy()) await nextRound()
   }
 
   async function untilRefused(childSignal: AbortSignal): Promise<void> {
-    while (!childSignal.aborted && !isPersistent(connections.lastError()?.code)) await nextRound()
+    while (!childSignal.aborted && !isPersistent(state.connections.fault?.error.code)) await nextRound()
   }
 
+  runner.post({ type: 'changed' })
   try {
     const round = (childSignal: AbortSignal) => Promise.race([settle(childSignal), untilRefused(childSignal)])
     await withDeadline(round, { ms, signal, clock, expected: 'the discovery round to finish' })
@@ -94,11 +74,9 @@ export async function discover(
     const error = describeError(thrown)
     errors.push(error, ...[...pending].map(({ topology, id }) => ({ topology, source: id, ...error })))
   }
-  errors.push(
-    ...[...dialler.failures()].map(([node, { error }]) => ({ node, code: error.code, message: error.message })),
-  )
-  errors.push(...options.unnamed().map(({ code, message }) => ({ code, message })))
-  const lastError = connections.lastError()
-  if (lastError !== undefined) errors.push(lastError)
-  return { connected: [...connections.links()], errors }
+  const { dials, observations, connections } = state
+  for (const [node, { error }] of dials.failures) errors.push({ node, code: error.code, message: error.message })
+  for (const { code, message } of unnamedIn(observations.scanned.values())) errors.push({ code, message })
+  if (connections.fault !== undefined) errors.push(connections.fault.error)
+  return { connected: [...connections.links], errors }
 }

@@ -1,106 +1,64 @@
-// Opens and closes everything that an agent needs at run time, and wires the parts of the loop to each other. The other files in this directory
-// serve agent.ts too: discover.ts runs a round on demand, and view.ts is what the servers read.
+// Opens and closes what the runner acts on: the state file, the sources and the driver.
 import { type Config, controllerOf, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { plan } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
-import type { Plan } from '../../core/plan/types.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
-import { type Clock, systemClock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { createPairPartition } from '../loop/pair-partition.ts'
-import { createGracefulLeave } from '../loop/leave.ts'
-import { createDialler } from '../loop/dialler.ts'
-import type { Snapshot } from '../state/snapshot.ts'
-import type { StatusView } from '../status/view.ts'
-import type { Distribution } from '../distributions/distribution.ts'
-import { driverOf } from '../distributions/adapter.ts'
-import type { ClusterDriver, Driver } from '../distributions/driver.ts'
-import { fullMeshes, openDriver } from '../distributions/open.ts'
-import type { Role } from '../state/role.ts'
-import { createSelfRemoval } from '../loop/self-removal.ts'
-import type { Events } from '../loop/events.ts'
-import { createConnectionTracker } from '../loop/connections.ts'
-import type { ExportOptions } from '../status/public-view.ts'
-import { createReadiness } from '../loop/readiness.ts'
 import { findSelf, ownNode } from '../config/node-name.ts'
-import type { LoopParts, NodeParts } from '../loop/reconciler.ts'
-import { createSurvey, type Survey } from '../loop/survey.ts'
+import { driverOf } from '../distributions/adapter.ts'
+import type { Distribution } from '../distributions/distribution.ts'
+import type { ClusterDriver, Driver } from '../distributions/driver.ts'
+import { openDriver } from '../distributions/open.ts'
+import type { Events } from '../loop/events.ts'
+import type { StateWriter } from '../loop/state-file.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
-import { addressesIn } from '../state/members.ts'
-import { configuredGroups } from '../state/groups.ts'
 import type { GroupOf } from '../state/facts.ts'
+import { configuredGroups } from '../state/groups.ts'
+import { addressesIn, isMember } from '../state/members.ts'
+import type { Role } from '../state/role.ts'
+import type { AgentState } from '../state/state.ts'
 
-/** What a program or a test can replace in an agent. */
-export interface AgentSeams {
-  /** Receives the log lines. @default a log on stderr, at the level of the config */
-  log?: Log
-  /** Lists, opens and closes the node's connections. @default the distribution in the config */
-  distribution?: Distribution
-  /** Loads the code of a configured source. @default the built-in source of that kind */
-  loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
-  /** @default the system's clock */
-  clock?: Clock
-  /** Decides what to connect and disconnect. @default `plan` of `rollcall/core` */
-  plan?: typeof plan
-  /** Sends the metrics somewhere until the signal aborts. @default nothing */
-  exportMetrics?: (options: ExportOptions) => Promise<void>
-}
-
-/** What a host inside this package can replace too. It is not part of the public API. */
-export interface HostSeams extends AgentSeams, SocketSeam {
-  /** @default that of the distribution */
-  driver?: Driver
-  /** As `exportMetrics`, with the whole view. @default nothing */
-  exportView?: (view: StatusView, options: Omit<ExportOptions, 'view'>) => Promise<void>
-}
-
-/** The parts of a running agent. */
-export interface AgentResources extends LoopParts {
+/** What a running agent holds open. */
+export interface AgentResources {
   /** The log of all parts. It also delivers their events. */
   readonly log: Log
-  readonly survey: Survey
+  readonly driver: Driver
   /** Undefined unless the agent is a controller. */
   readonly groupOf: GroupOf | undefined
   readonly sources: readonly OpenSource[]
-  /** The state of an earlier run. Undefined without a state file. */
-  readonly state: State | undefined
+  /** The state of an earlier run, and the writer of this one's. Undefined without a state file. */
+  readonly saved: State | undefined
+  readonly writer: StateWriter | undefined
 }
 
-/** What the parts need from the agent. */
-export interface ResourceOptions {
-  role: Role
-  signal: AbortSignal
-  events: Events
-  wake: () => void
-  /** Whether a source lists the node, or listed it before. */
-  isMember: (node: NodeName) => boolean
-  /** The last plan. */
-  plan: () => Plan | undefined
-  snapshot: () => Snapshot
+/** The seams of an agent that replace a resource, and what the resources need from the agent. */
+interface ResourceOptions extends SocketSeam {
+  readonly driver?: Driver
+  readonly distribution?: Distribution
+  readonly loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
+  readonly role: Role
+  readonly state: Readonly<AgentState>
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  readonly events: Events
 }
 
 const CLOSE_TIMEOUT_MS = 5_000
 
 /** Opens the state file, the sources and the driver. The driver comes last, so nothing needs closing if an earlier step fails. */
-export async function openResources(
-  config: Config,
-  seams: HostSeams,
-  options: ResourceOptions,
-): Promise<AgentResources> {
-  const { clock = systemClock, loadSource: load, openSocket } = seams
-  const { role, signal, events, wake, isMember, plan, snapshot } = options
+export async function openResources(config: Config, options: ResourceOptions): Promise<AgentResources> {
+  const { distribution, loadSource: load, openSocket, role, state, clock, signal, events } = options
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
-  const self = config.node ?? seams.distribution?.self ?? findSelf(config, process.env)
+  const self = config.node ?? distribution?.self ?? findSelf(config, process.env)
   if (self === undefined) {
     const message = 'node: the name of this node is missing. Set it in the config, in ROLLCALL_NODE or in RELEASE_NODE.'
     throw new RollcallError('config', message)
   }
-  const { emit } = events
   let opened: Driver | undefined
   // A source asks for the address only when it is queried, and the driver is open by then.
   const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
@@ -118,7 +76,7 @@ export async function openResources(
       log,
       state: saved,
       creationOf,
-      isKnown: isMember,
+      isKnown: (node) => isMember(state.planState, node),
       openSocket,
     })
   const open = controller?.openSource ?? openSource
@@ -138,40 +96,18 @@ export async function openResources(
     ),
   )
   const sources = await Promise.all(opening)
-  const addressOf = (node: NodeName) => addressesIn(plan()?.state ?? saved).get(node)
+  const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   const driver =
-    seams.driver ??
-    (seams.distribution && driverOf(seams.distribution, role)) ??
+    options.driver ??
+    (distribution && driverOf(distribution, role)) ??
     (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
   opened = driver
-  const groupOf = driver.kind === 'cluster' ? groupsOf(config, driver) : undefined
-  // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
-  const dialTimeoutMs = Math.min(...topologies.map(([, { policy }]) => policy.dialTimeout))
-  const shared = { role, clock, signal, emit, isMember, wake }
-  const connections = createConnectionTracker({ ...shared, driver })
-  const causeOf = (peer: NodeName) => node?.pairPartition.causeOf(peer)
-  const dialler = createDialler({ ...shared, driver, dialTimeoutMs, causeOf })
-  let node: NodeParts | undefined
-  if (driver.kind === 'node') {
-    const selfRemoval = createSelfRemoval({ ...shared, driver, connections })
-    node = {
-      driver,
-      selfRemoval,
-      gracefulLeave: createGracefulLeave({ ...shared, driver, sources, selfRemoval, dialler, log }),
-      pairPartition: createPairPartition({ ...shared, self: driver.self, pairs: driver.pairs }),
-    }
-  }
   return {
     log,
     driver,
-    node,
-    groupOf,
-    connections,
-    dialler,
-    readiness: createReadiness({ snapshot, clock, emit }),
-    survey: createSurvey({ driver, groupOf, topologies: fullMeshes(config.topologies), clock, signal, log, snapshot }),
+    groupOf: driver.kind === 'cluster' ? groupsOf(config, driver) : undefined,
     sources,
-    state:
+    saved:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
     writer: stateFile?.createStateWriter(stateFile.file, { signal, clock, log }),
   }

@@ -1,4 +1,4 @@
-// The input of `snapshot`: what an agent has observed and decided, without any conclusion. A running agent collects it from its parts (run/view.ts),
+// The input of `snapshot`: what an agent has observed and decided, without any conclusion. A running agent collects it from its state (state.ts),
 // and `plan` and `doctor` from their own queries.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { TopologyConfig } from '../../core/config/config.ts'

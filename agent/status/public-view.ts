@@ -1,7 +1,7 @@
 // The view that a program's `exportMetrics` gets. It is public, so it keeps its shape, and is rendered from the snapshot like every other report.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { BootStats } from '../loop/boot-rules.ts'
+import type { BootStats } from '../state/boot-rules.ts'
 import type { Events } from '../loop/events.ts'
 import type { Survey } from '../loop/survey.ts'
 import type { AgentPlan } from '../state/agent-plan.ts'

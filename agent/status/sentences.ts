@@ -2,7 +2,7 @@
 import type { ErrorInfo } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import type { Plan } from '../../core/plan/types.ts'
-import type { UnexpectedNodes } from '../distributions/distribution.ts'
+import type { UnexpectedNodes } from '../state/inputs.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
 import type { PeerReport } from '../state/peers.ts'
 

@@ -1,6 +1,6 @@
 // What the servers and the metrics may read of an agent. Everything in this directory only renders it, as metrics, documents and sentences.
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { BootStats } from '../loop/boot-rules.ts'
+import type { BootStats } from '../state/boot-rules.ts'
 import type { Events } from '../loop/events.ts'
 import type { Survey } from '../loop/survey.ts'
 import type { Snapshot } from '../state/snapshot.ts'

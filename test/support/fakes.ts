@@ -7,6 +7,7 @@ import type { Distribution } from '../../agent/distributions/distribution.ts'
 import { createEvents } from '../../agent/loop/events.ts'
 import type { AgentPlan } from '../../agent/state/agent-plan.ts'
 import type { Facts } from '../../agent/state/facts.ts'
+import type { ConnectionReport } from '../../agent/state/inputs.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import { NODE_ROLE } from '../../agent/state/role.ts'
 import { snapshotOf } from '../../agent/state/snapshot.ts'
@@ -64,6 +65,12 @@ export function createFakeMesh(self: NodeName, behaviour: Partial<Distribution> 
     ...(life && { life }),
     ...(stay && { stay }),
   }
+}
+
+/** What the driver of a node reports to `step`. */
+export function reportOf(connected: NodeName[], leaveNotices = {}): ConnectionReport {
+  const nothing = { stale: undefined, awake: new Set(), silent: new Map(), ended: new Set(), unlisted: [], hidden: [] }
+  return { connected, leaveNotices, ...nothing }
 }
 
 /** A log that stores its lines. */

@@ -6,7 +6,7 @@
 import { isPersistent } from '../../../core/model/dial-errors.ts'
 import { basenameOf, type NodeName } from '../../../core/model/node-name.ts'
 import type { Reach } from '../../state/reach.ts'
-import type { PlannedMembers } from '../distribution.ts'
+import type { PlannedMembers } from '../../state/inputs.ts'
 import { areLinked, haveStrayLink, type Views } from './cluster-view.ts'
 import type { NodeRecord } from './node-record.ts'
 import type { WatchedGroup } from './watched-group.ts'

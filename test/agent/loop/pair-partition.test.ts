@@ -22,6 +22,7 @@ async function watch(
   const named: (string | undefined)[] = []
   const woken: boolean[] = []
   let hear: ((report: UnreachableReport) => void) | undefined
+  const verdict = { isOut: false, causes: new Map() }
   const partition = createPairPartition({
     self,
     pairs: {
@@ -33,7 +34,10 @@ async function watch(
     clock,
     signal: ending.signal,
     emit: (event) => void ('node' in event && named.push(event.node)),
-    wake: () => void woken.push(partition.isOut()),
+    onVerdict({ isOut, causes }) {
+      if (isOut !== verdict.isOut) woken.push(isOut)
+      Object.assign(verdict, { isOut, causes })
+    },
   })
   async function fail(...peers: string[]) {
     partition.review(new Map(peers.map((peer) => [peer, FAILURE])), MEMBERS, links)
@@ -44,16 +48,16 @@ async function watch(
     await clock.advance(0)
   }
   await fail(...Object.keys(others))
-  return { partition, others, clock, met, named, woken, fail, reportFrom, ending }
+  return { verdict, others, clock, met, named, woken, fail, reportFrom, ending }
 }
 
 test('of an unreachable pair the node whose name sorts last stays out, until they can connect', async (t) => {
-  const { partition, clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
+  const { verdict, clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
   await clock.advance(60_000)
-  assert.match(partition.reasons().join(), /b@h and a@h cannot connect to each other.* b@h stays out/)
+  assert.match(verdict.causes.get('a@h').message, /b@h and a@h cannot connect to each other.* b@h stays out/)
   met.add('a@h')
   await clock.advance(20_000)
-  assert.deepEqual([woken, partition.reasons(), clock.sleeping()], [[true, false], [], 0])
+  assert.deepEqual([woken, verdict.causes.size, clock.sleeping()], [[true, false], 0, 0])
 })
 
 test('a node rejoins without waiting for the probe of a dead peer', async (t) => {
@@ -72,15 +76,15 @@ test('a node that cannot reach more peers than it asks rejoins after one check',
 })
 
 test('a node that cannot reach more members stays out, whatever its name', async (t) => {
-  const { partition } = await watch(t, 'a@h', { 'b@h': ['a@h'], 'c@h': ['a@h'] })
-  assert.equal(partition.isOut(), true)
+  const { verdict } = await watch(t, 'a@h', { 'b@h': ['a@h'], 'c@h': ['a@h'] })
+  assert.equal(verdict.isOut, true)
 })
 
 test('the other node stays, names the pair once, and keeps checking until its agent stops', async (t) => {
-  const { partition, clock, named, woken, ending } = await watch(t, 'a@h', { 'b@h': ['a@h'] })
+  const { verdict, clock, named, woken, ending } = await watch(t, 'a@h', { 'b@h': ['a@h'] })
   await clock.advance(60_000)
   assert.deepEqual([woken, named], [[], ['b@h']])
-  assert.match(partition.causeOf('b@h')?.message ?? '', /so b@h stays out/)
+  assert.match(verdict.causes.get('b@h')?.message ?? '', /so b@h stays out/)
   ending.abort()
   await clock.advance(0)
   assert.equal(clock.sleeping(), 0)
@@ -100,11 +104,11 @@ test('a node that cannot reach its peer through a relay goes out as soon as the 
 })
 
 test('a node stays if its peer is out already, and names the pair', async (t) => {
-  const { partition, clock, reportFrom, woken } = await watch(t, 'b@h', { 'a@h': undefined })
+  const { verdict, clock, reportFrom, woken } = await watch(t, 'b@h', { 'a@h': undefined })
   await reportFrom('a@h', true)
   await clock.advance(10_000)
   assert.deepEqual(woken, [])
-  assert.match(partition.causeOf('a@h')?.message ?? '', /so a@h stays out/)
+  assert.match(verdict.causes.get('a@h')?.message ?? '', /so a@h stays out/)
 })
 
 test('a node stays out while its peer is silent for some seconds, and comes back if that lasts', async (t) => {

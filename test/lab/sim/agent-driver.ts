@@ -12,34 +12,20 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Source } from '../../../sources/source.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { DialEnd } from './beam.ts'
-import type { AgentEnvironment } from './environment.ts'
+import { type AgentEnvironment, configOf } from './environment.ts'
 import { watchCall, withFaults } from './operator.ts'
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** Starts the real agent with a simulated clock, distribution and sources, and with the algorithm's `plan`. */
 export function startAgent(environment: AgentEnvironment): void {
-  const { self, sources, intervalMs, policy, mesh, decide: plan } = environment
-  const config = {
-    node: self,
-    topologies: {
-      web: {
-        intervalMs,
-        policy,
-        ...(mesh && { mesh }),
-        sources: sources.map((id) => ({ id, kind: 'static', options: {} })),
-      },
-    },
-    agent: { leaveOnExit: false },
-    log: { level: 'silent' as const },
-  }
   const driver = controlled(environment) ?? driverOf(distributionOf(environment), NODE_ROLE)
-  const { agent, view } = assembleAgent(config, {
+  const { agent, view } = assembleAgent(configOf(environment), {
     log: { ...SILENT, warn: (_fields, message) => environment.warned(message) },
     clock: clockOf(environment),
     driver: withFaults(driver, environment),
     loadSource: async ({ id }) => sourceOf(id, environment),
-    plan,
+    plan: environment.decide,
   })
   // Do not handle a rejection: it must end the run, because no simulated part can fail. Do not stop the agent either: when its machine
   // stops, the agent waits forever, and the garbage collector removes it.

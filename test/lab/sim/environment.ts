@@ -1,5 +1,6 @@
 import type { ControllerSeams } from '../../../agent/distributions/controller/controller.ts'
 import type { BootRules, PairProbe } from '../../../agent/distributions/distribution.ts'
+import type { Config } from '../../../core/config/config.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { MeshShape } from '../../../core/model/mesh-shape.ts'
@@ -52,4 +53,15 @@ export interface AgentEnvironment extends CallWatch {
   readonly decide: Decide
   /** What a controller has instead of connections: see `ControllerSeams`. Undefined for the agent of a node. */
   readonly controls?: (Omit<ControllerSeams, 'self'> & { readonly bootRules: BootRules }) | undefined
+}
+
+/** The config of a simulated agent. It has one topology, `web`. */
+export function configOf({ self, sources, intervalMs, policy, mesh }: AgentEnvironment): Config {
+  const web = {
+    intervalMs,
+    policy,
+    ...(mesh && { mesh }),
+    sources: sources.map((id) => ({ id, kind: 'static', options: {} })),
+  }
+  return { node: self, topologies: { web }, agent: { leaveOnExit: false }, log: { level: 'silent' } }
 }

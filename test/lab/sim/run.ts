@@ -1,7 +1,7 @@
 import { plan } from '../../../core/plan/plan.ts'
 import { startAgent } from './agent-driver.ts'
 import type { Invariant, Violation } from './invariant.ts'
-import { startPlanning } from './plan-driver.ts'
+import { startStepping } from './plan-driver.ts'
 import type { Scenario } from './scenario.ts'
 import { takeOverEventLoop } from './event-loop.ts'
 import { type Algorithm, createWorld, type Monitor, type World } from './world.ts'
@@ -12,7 +12,7 @@ export const rollcall: Algorithm = { name: 'rollcall', decide: () => plan, cutti
 export interface RunOptions {
   seed: number
   algorithm?: Algorithm
-  /** `agent`: the real loop of the agent. `plan`: only the real `plan`, called in the same way. */
+  /** `agent`: the whole agent. `plan`: only its `step`, without promises, which is faster. */
   driver?: 'agent' | 'plan'
   invariants?: readonly Invariant[]
   /** Creates another monitor. */
@@ -28,7 +28,7 @@ export interface Run {
 /** Runs a scenario from beginning to end. The same scenario, seed and options give the same hash on every machine. */
 export async function run(scenario: Scenario, options: RunOptions): Promise<Run> {
   const { seed, algorithm = rollcall, driver = 'agent', invariants = [], watch } = options
-  const startDriver = driver === 'agent' ? startAgent : startPlanning
+  const startDriver = driver === 'agent' ? startAgent : startStepping
   const world = createWorld(scenario, { seed, algorithm, startDriver })
   const violations: Violation[] = []
   for (const { name, watch: watchOver } of invariants) {

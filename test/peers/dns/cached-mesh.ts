@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { AgentEvent } from '../../../agent/loop/events.ts'
+import type { AgentEvent } from '../../../agent/state/event-types.ts'
 import type { Plan } from '../../../core/plan/types.ts'
 import { type Running, startCli } from '../../support/cli-process.ts'
 import { randomFor } from '../../lab/sim/random.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test, type TestContext } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
-import type { AgentEvent, AgentEventType } from '../../../../agent/loop/events.ts'
+import type { AgentEvent, AgentEventType } from '../../../../agent/state/event-types.ts'
 import type { AgentPlan } from '../../../../agent/state/agent-plan.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { createFakeLog } from '../../../support/fakes.ts'

@@ -1,0 +1,76 @@
+// The connections, as the loop sees them: the last report of the driver, and the events that follow from it.
+import { backoffMs } from '../../core/common/backoff.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
+import type { ConnectionReport, ListPurpose, Thrown } from './inputs.ts'
+import { isMember } from './members.ts'
+import { describeSilence } from './peers.ts'
+import { type AgentState, emit, type Turn } from './state.ts'
+
+const LIST_TIMEOUT_MS = 10_000
+// The wait between two attempts to reach a node that is down. A node boots in seconds, and an attempt is cheap.
+const LIST_RETRY = { baseMs: 500, maxMs: 5_000 }
+
+/** Asks the driver for a report. */
+export function listConnections(purpose: ListPurpose, { effects }: Turn): void {
+  effects.push({ type: 'list', purpose, timeoutMs: LIST_TIMEOUT_MS })
+}
+
+/** Keeps the result of a list, and emits the changes. Returns the report, or undefined if the driver did not respond. */
+export function recordList(
+  state: AgentState,
+  result: ConnectionReport | Thrown,
+  turn: Turn,
+): ConnectionReport | undefined {
+  if ('thrown' in result) {
+    recordFault(state, describeError(result.thrown), turn)
+    return undefined
+  }
+  state.connections.report = result
+  state.connections.links = new Set(result.connected)
+  recordFault(state, result.stale, turn)
+  emitConnectionChanges(state, turn)
+  emitSilence(state, result, turn)
+  return result
+}
+
+/**
+ * Emits `nodeup` and `nodedown` for the members whose connection has changed. Connections of other nodes are not reported: each remote shell and each
+ * diagnosis by another agent is one.
+ */
+export function emitConnectionChanges({ connections, planState }: AgentState, turn: Turn): void {
+  const { links, reportedUp } = connections
+  for (const node of links) {
+    if (reportedUp.has(node) || !isMember(planState, node)) continue
+    reportedUp.add(node)
+    emit(turn, { type: 'nodeup', node, message: turn.role.words.nodeup })
+  }
+  for (const node of reportedUp) {
+    if (links.has(node)) continue
+    reportedUp.delete(node)
+    emit(turn, { type: 'nodedown', node, message: turn.role.words.nodedown })
+  }
+}
+
+/** A node that has left the mesh has a `nodedown` instead. While the report is stale, all nodes are silent, and that has its own event. */
+function emitSilence({ connections }: AgentState, { silent, stale }: ConnectionReport, turn: Turn): void {
+  if (stale !== undefined) return
+  const { links, reportedSilent } = connections
+  for (const node of silent.keys())
+    if (!reportedSilent.has(node)) emit(turn, { type: 'node_silent', node, ...describeSilence(node) })
+  for (const node of reportedSilent)
+    if (!silent.has(node) && links.has(node))
+      emit(turn, { type: 'node_responding', node, message: 'node responds again' })
+  connections.reportedSilent = new Set(silent.keys())
+}
+
+function recordFault({ connections }: AgentState, error: ErrorInfo | undefined, turn: Turn): void {
+  const before = connections.fault
+  if (error === undefined) {
+    connections.fault = undefined
+    if (before !== undefined) emit(turn, { type: 'distribution_recovered', message: 'connections can be listed again' })
+    return
+  }
+  const count = (before?.count ?? 0) + 1
+  connections.fault = { error, count, retryAt: turn.now + backoffMs(count - 1, { ...LIST_RETRY, clock: turn }) }
+  if (error.code !== before?.error.code) emit(turn, { type: 'distribution_unreachable', ...error })
+}

@@ -1,0 +1,151 @@
+// Graceful leave: how a node gets out of its cluster without healthy nodes losing their connections. A controller is not in the cluster, and never leaves.
+//
+// Closing the connections is not enough. `global` takes each of them for a netsplit and disconnects other nodes too, and the peers' agents dial the
+// node again while a source still lists it. So `rollcall leave` and `leaveOnExit` go through these steps:
+//
+// 1. Cancel this node's dials. From now on `plan()` gets `leaving`, and plans no new ones.
+// 2. Announce the leave through each source that can, such as a registry or gossip.
+// 3. Call the driver's `leave`, which sends the peers a leave notice and disconnects (agent/distributions has the wire format). Repeat that until no
+//    member is connected, for at most 10 s.
+// 4. Leave again, with backoff, whenever a peer that missed the notice reconnects the node.
+//
+// A node also leaves when its sources have dropped it, or when it cannot reach a peer (run/pair-partition.ts). That takes steps 1, 3 and 4, and the
+// node comes back as soon as `plan()` no longer says `leave`.
+//
+// Invariants:
+// - The node does not disconnect before step 2 has ended, and no source can delay that by more than 2 s.
+// - A request to leave holds for one incarnation of the node. If the node restarts next to the same agent, it joins again.
+import { describeError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { longestGrace } from '../../core/plan/node-status.ts'
+import { areSourcesTrusted } from '../../core/plan/report.ts'
+import type { Plan, PlanInput } from '../../core/plan/types.ts'
+import { listConnections } from './connections.ts'
+import { cancelDials } from './dials.ts'
+import type { ConnectionReport, Thrown } from './inputs.ts'
+import { isMember } from './members.ts'
+import { mayLeaveByPlan } from './observations.ts'
+import { type AgentState, emit, type Turn } from './state.ts'
+
+// `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that hangs must not use up the rest.
+const ANNOUNCE_TIMEOUT_MS = 2_000
+const LEAVE_TIMEOUT_MS = 10_000
+// The wait after a failure. A node that is down boots in seconds.
+const RETRY_MS = 5_000
+// The wait doubles each time the node leaves again: a peer that keeps dialling has sources that still list this node.
+const LEAVE_AGAIN = { baseMs: 5_000, maxMs: 60_000 }
+
+/** Steps 1 and 2. The announcement comes first because a peer that still finds this node in a source would dial it again. */
+export function requestLeave(state: AgentState, incarnation: number | undefined, turn: Turn): void {
+  state.leave.request = { incarnation }
+  state.leave.isAnnouncing = true
+  cancelDials(state, turn)
+  turn.effects.push({ type: 'announce', timeoutMs: ANNOUNCE_TIMEOUT_MS })
+}
+
+/** Goes on to step 3, unless the node is there or has left already. A command does not wait for a plan, or for the end of a pause. */
+export function endAnnouncing(state: AgentState, turn: Turn): void {
+  const { phase } = state.leave.removal
+  state.leave.isAnnouncing = false
+  if (phase === 'in' || phase === 'failed') startRemoval(state, turn)
+}
+
+/** Takes the result of the driver's `leave`. After a success, a list shows whether a member is still connected. */
+export function endDisconnecting(state: AgentState, failure: Thrown | undefined, turn: Turn): void {
+  const { leave } = state
+  if (leave.removal.phase !== 'disconnecting') return
+  const { endsAt } = leave.removal
+  if (failure !== undefined) {
+    leave.removal = { phase: 'failed', retryAt: turn.now + RETRY_MS, failure }
+    return emit(turn, { type: 'leave_failed', ...describeError(failure.thrown) })
+  }
+  if (turn.now >= endsAt || state.life === 'stopped') return endRemoval(state, turn)
+  leave.removal = { phase: 'checking', endsAt }
+  listConnections('leave', turn)
+}
+
+/** Takes that list. A node that no longer responds has nothing left to disconnect. */
+export function checkLeft(state: AgentState, report: ConnectionReport | undefined, turn: Turn): void {
+  const { leave } = state
+  if (leave.removal.phase !== 'checking') return
+  const members = report === undefined ? [] : connectedMembers(state)
+  if (members.length === 0) return endRemoval(state, turn)
+  leave.removal = { phase: 'waiting', endsAt: leave.removal.endsAt, since: turn.now, members }
+}
+
+/** Repeats the driver's `leave` for the members that were still connected. */
+export function disconnectAgain({ leave }: AgentState, turn: Turn): void {
+  if (leave.removal.phase !== 'waiting') return
+  const { endsAt, members } = leave.removal
+  leave.removal = { phase: 'disconnecting', endsAt }
+  turn.effects.push({ type: 'leave', members, timeoutMs: LEAVE_TIMEOUT_MS })
+}
+
+/** Takes the node out of the cluster if the plan says so, and keeps it out. Otherwise the node counts as never having left. */
+export function applyLeave(state: AgentState, round: { plan: Plan; input: PlanInput }, turn: Turn): void {
+  const { leave } = state
+  const { plan, input } = round
+  const mustLeave = plan.leave && (input.leaving || mayLeaveByPlan(state, plan, turn)) && !leave.isAnnouncing
+  if (!mustLeave) leave.history = undefined
+  // Step 3 always runs to its end.
+  if ('endsAt' in leave.removal) return
+  if (!mustLeave) leave.removal = { phase: 'in' }
+  else if (leave.removal.phase === 'in') startRemoval(state, turn)
+  else {
+    if (leave.removal.phase === 'out') leave.removal = { phase: 'out', retryAt: leaveAgainAt(state, round, turn) }
+    if (leave.removal.retryAt <= turn.now) startRemoval(state, turn)
+  }
+}
+
+/**
+ * Ends the request if the node has restarted: a container that was told to stop may be started again next to the same agent. The sources that
+ * announced the leave are then restarted too.
+ */
+export function endRequestIfRestarted({ leave }: AgentState, incarnation: number | undefined, turn: Turn): void {
+  if (leave.request === undefined) return
+  // The request may come before the first connection to the node.
+  leave.request.incarnation ??= incarnation
+  if (leave.request.incarnation === incarnation) return
+  leave.request = undefined
+  turn.effects.push({ type: 'restart_sources' })
+}
+
+/** Whether the node is at step 2 or 3. The command waits for their end. */
+export function isLeaving({ leave }: Readonly<AgentState>): boolean {
+  return leave.isAnnouncing || 'endsAt' in leave.removal
+}
+
+function startRemoval(state: AgentState, turn: Turn): void {
+  state.leave.removal = { phase: 'disconnecting', endsAt: turn.now + LEAVE_TIMEOUT_MS }
+  emit(turn, { type: 'leaving', message: 'leaving the cluster' })
+  turn.effects.push({ type: 'leave', members: connectedMembers(state), timeoutMs: LEAVE_TIMEOUT_MS })
+}
+
+function endRemoval({ leave }: AgentState, turn: Turn): void {
+  const { count = 0, firstAt = turn.now } = leave.history ?? {}
+  leave.history = { count: count + 1, firstAt, lastAt: turn.now }
+  leave.removal = { phase: 'out', retryAt: Infinity }
+  emit(turn, { type: 'left', message: 'this node has left the cluster' })
+}
+
+/**
+ * Step 4: when a node that is out leaves again, or Infinity. Peers that do not know yet that it has left may dial it, so for the longest grace period
+ * it leaves again whenever a member is connected. After that, their sources may really list it. It then leaves again only if it was told to leave or
+ * trusts its own sources, and each wait is as long as all the time since it first left.
+ */
+function leaveAgainAt(state: AgentState, { plan, input }: { plan: Plan; input: PlanInput }, { now }: Turn): number {
+  const { history, removal } = state.leave
+  if (history === undefined || connectedMembers(state).length === 0) return Infinity
+  const { count, firstAt, lastAt } = history
+  // A dial that was in progress when the node left can still connect it: net_kernel gives up after 7 s.
+  const windowMs = Math.max(longestGrace(plan.state, input.topologies), LEAVE_TIMEOUT_MS)
+  const isLate = now - firstAt > windowMs
+  if (isLate && !input.leaving && !areSourcesTrusted(plan)) return Infinity
+  if ('retryAt' in removal && removal.retryAt < Infinity) return removal.retryAt
+  const soonAt = now + Math.min(LEAVE_AGAIN.maxMs, LEAVE_AGAIN.baseMs * 2 ** (count - 1))
+  return isLate ? Math.max(soonAt, lastAt + Math.max(windowMs, lastAt - firstAt)) : soonAt
+}
+
+function connectedMembers({ connections, planState }: AgentState): NodeName[] {
+  return [...connections.links].filter((node) => isMember(planState, node))
+}

@@ -1,0 +1,138 @@
+// One round of the loop, as in a Kubernetes controller: list the connections, call `plan()`, and apply the result. `plan()` decides every connect and
+// disconnect. The round withholds what must not be applied: everything while the agent is paused, and removals that rest only on old responses
+// (observations.ts). It only starts dials and disconnects and never waits for them, so a peer that hangs delays no other.
+import { describeError } from '../../core/common/error.ts'
+import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
+import { forgetEarlierIncarnations } from './boot-rules.ts'
+import { emitConnectionChanges, listConnections } from './connections.ts'
+import { applyDials } from './dials.ts'
+import { applyDisconnects } from './disconnects.ts'
+import { resetFormed, updateFormed } from './formed-history.ts'
+import type { ConnectionReport, PlannedMembers, QueuedObservation } from './inputs.ts'
+import { nextDeadline } from './jobs.ts'
+import { applyLeave, endRequestIfRestarted } from './leave.ts'
+import { addressesIn, listedNodes, membersOf } from './members.ts'
+import { allowedDisconnects, recordObservations } from './observations.ts'
+import { type AgentState, emit, type Turn } from './state.ts'
+
+const OVERDUE =
+  'The next round is due in the past, so the agent waits 1 s between rounds. This is a bug in rollcall, or in a custom plan function.'
+
+/** Begins a round by asking for the connections. A change from now on requests the next round. */
+export function startRound(state: AgentState, turn: Turn): void {
+  state.isRoundRequested = false
+  // The plan gets only the dials that ended before the list began: if a successful one is not in the list, its connection was lost again.
+  state.round = { phase: 'listing', outcomeCount: state.dials.outcomes.length }
+  listConnections('round', turn)
+}
+
+/** Ends a round whose connections could not be listed. The observations and the outcomes of dials wait for the next plan. */
+export function skipRound(state: AgentState, turn: Turn): void {
+  state.observations.isQueueLate = true
+  resetFormed(state, turn)
+  endRound(state, undefined, turn)
+}
+
+/** Calls `plan()`, keeps its state and emits its events. If it throws, the round ends, and the previous plan and state stay in place. */
+export function planRound(state: AgentState, report: ConnectionReport, turn: Turn): void {
+  if (state.round.phase !== 'listing') return
+  endRequestIfRestarted(state, report.incarnation, turn)
+  forgetEarlierIncarnations(state)
+  const queued = state.observations.queued.splice(0)
+  const outcomes = state.dials.outcomes.splice(0, state.round.outcomeCount)
+  const input = { ...planInput(state, { report, queued }, turn), outcomes }
+  let plan: Plan
+  try {
+    plan = turn.plan(state.planState, input)
+  } catch (error) {
+    const { code, message } = describeError(error)
+    if (message !== state.planError?.message) emit(turn, { type: 'plan_failed', code, message })
+    state.planError = { code, message }
+    return endRound(state, undefined, turn)
+  }
+  if (state.planError !== undefined) emit(turn, { type: 'plan_recovered', message: 'planning works again' })
+  state.planError = undefined
+  state.plan = plan
+  state.planState = plan.state
+  recordObservations(state, queued, turn)
+  for (const event of plan.events) emit(turn, event)
+  // A plan can bring new members that are already connected.
+  emitConnectionChanges(state, turn)
+  state.round = { phase: 'planned', plan, input }
+  turn.effects.push({ type: 'apply' })
+}
+
+/** Starts the dials, the disconnects and the leave that the plan asks for, and ends the round. */
+export function applyPlan(state: AgentState, turn: Turn): void {
+  if (state.round.phase !== 'planned') return
+  const { plan, input } = state.round
+  const isNode = turn.role.kind === 'node'
+  if (!state.isPaused) {
+    if (isNode && !plan.leave) turn.effects.push({ type: 'stay' })
+    applyDials(state, plan, turn)
+    applyDisconnects(state, allowedDisconnects(state, plan, turn), turn)
+    if (isNode) turn.effects.push({ type: 'review_pairs' })
+    if (isNode) applyLeave(state, { plan, input }, turn)
+  }
+  turn.effects.push({ type: 'planned', state: plan.state, members: plannedMembers(state, plan) })
+  updateFormed(state, turn)
+  endRound(state, input.now, turn)
+}
+
+/** Whether every source has responded or failed at least once before the last plan. */
+export function hasRun({ plan }: Readonly<AgentState>): boolean {
+  return plan !== undefined && sourceReports(plan).every(({ outcome }) => outcome !== undefined)
+}
+
+/** `plannedAt` is undefined if the round has made no plan. A round does everything that is due at that time, so an earlier deadline is a fault. */
+function endRound(state: AgentState, plannedAt: number | undefined, turn: Turn): void {
+  const hasPlanned = plannedAt !== undefined
+  const overdueMs = (plannedAt ?? turn.now) - nextDeadline(state, { hasPlanned })
+  // NaN is overdue too.
+  const isOverdue = !(overdueMs < 0)
+  if (isOverdue && !state.isOverdue)
+    turn.effects.push({ type: 'warn', fields: { code: 'internal', overdueMs }, message: OVERDUE })
+  state.isOverdue = isOverdue
+  state.round = { phase: 'idle', since: turn.now, hasPlanned }
+}
+
+function planInput(
+  state: AgentState,
+  { report, queued }: { report: ConnectionReport; queued: readonly QueuedObservation[] },
+  { config, role, names, now }: Turn,
+): PlanInput {
+  const topologies = Object.entries(config.topologies).map(
+    ([name, { sources, intervalMs, hosts, allow, mesh, policy }]): [string, PlanTopology] => {
+      const observations = queued.filter(({ topology }) => topology === name).map(({ observation }) => observation)
+      // A dial that is planned but never made would count as failed.
+      const rules = state.isPaused ? { ...policy, dialsPerRound: 0 } : policy
+      const ids = sources.map(({ id }) => id)
+      return [name, { sources: ids, intervalMs, hosts, allow, names, mesh, policy: rules, observations }]
+    },
+  )
+  return {
+    self: state.self,
+    isController: role.kind === 'cluster',
+    now,
+    links: report.connected,
+    topologies: Object.fromEntries(topologies),
+    leaving: state.leave.request !== undefined || state.pair.isOut,
+    farewells: report.leaveNotices,
+    awake: report.awake,
+  }
+}
+
+/** What a driver needs to know about the nodes of a plan. */
+function plannedMembers({ observations }: AgentState, plan: Plan): PlannedMembers {
+  const { state } = plan
+  const members = { known: new Set(membersOf(state)), listed: listedNodes(state), addresses: addressesIn(state) }
+  if (observations.pending.length > 0) return { ...members, sources: 'pending' }
+  const hasFailed = sourceReports(plan).some(
+    ({ outcome, staleSince }) => outcome === 'failed' && staleSince === undefined,
+  )
+  return { ...members, sources: hasFailed ? 'failed' : 'answered' }
+}
+
+function sourceReports({ topologies }: Plan): Plan['topologies'][string]['sources'][string][] {
+  return Object.values(topologies).flatMap(({ sources }) => Object.values(sources))
+}
