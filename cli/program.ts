@@ -5,7 +5,7 @@ import { readList } from '../core/model/parse-name.ts'
 import { printError, writeStdout } from './shared/print.ts'
 import { runAsProcess, endAtSignal } from './shared/own-process.ts'
 import { findConfig } from '../agent/config/find.ts'
-import { LEVEL_NAMES } from '../agent/loop/log.ts'
+import { LEVEL_NAMES } from '../agent/run/log.ts'
 import { VERSION } from '../runtime/version.ts'
 
 const EXAMPLES = `

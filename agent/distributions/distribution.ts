@@ -109,7 +109,7 @@ export interface UnreachableReport {
 }
 
 /**
- * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/loop/pair-partition.ts explains
+ * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/run/pair-partition.ts explains
  * the protocol.
  */
 export interface PairProbe {

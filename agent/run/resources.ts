@@ -13,8 +13,8 @@ import { driverOf } from '../distributions/adapter.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { ClusterDriver, Driver } from '../distributions/driver.ts'
 import { openDriver } from '../distributions/open.ts'
-import type { Events } from '../loop/events.ts'
-import type { StateWriter } from '../loop/state-file.ts'
+import type { Events } from './events.ts'
+import type { StateWriter } from './state-file.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
 import type { GroupOf } from '../state/facts.ts'
 import { configuredGroups } from '../state/groups.ts'
@@ -64,7 +64,7 @@ export async function openResources(config: Config, options: ResourceOptions): P
   const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
-  const stateFile = file === undefined ? undefined : { file, ...(await import('../loop/state-file.ts')) }
+  const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
   const saved = await stateFile?.readState(stateFile.file, log)
   const beam = controllerOf(config)
   const creationOf = (node: NodeName) => (opened?.kind === 'cluster' ? opened.creationOf(node) : undefined)

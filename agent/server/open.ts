@@ -4,7 +4,7 @@ import type { Config } from '../../core/config/config.ts'
 import { controlPathOf } from '../../core/config/control-path.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Events } from '../loop/events.ts'
+import type { Events } from '../run/events.ts'
 import type { Controls } from './control-socket.ts'
 import type { StatusView } from '../status/view.ts'
 

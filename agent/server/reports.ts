@@ -1,6 +1,6 @@
 import { describeError } from '../../core/common/error.ts'
 import { type AgentResponse, json, problem } from './respond.ts'
-import type { RecentEvent } from '../loop/events.ts'
+import type { RecentEvent } from '../run/events.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 import type { StatusView } from '../status/view.ts'
 import { statusOf } from '../status/status.ts'

@@ -1,8 +1,8 @@
-// Turns a survey (loop/survey.ts) into a diagnosis for `status --mesh` and the page. A node that is down is missed by every other node, so the raw
+// Turns a survey (run/survey.ts) into a diagnosis for `status --mesh` and the page. A node that is down is missed by every other node, so the raw
 // list of missing connections hides the cause.
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { countMissing, isFullyConnected, type MeshReport } from '../loop/survey.ts'
+import { countMissing, isFullyConnected, type MeshReport } from '../run/survey.ts'
 
 /** The missing connections of a mesh by their cause. One node that is down is one fault, however many others miss it. */
 export interface MeshFaults {

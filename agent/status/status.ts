@@ -2,7 +2,7 @@
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { RecentEvent } from '../loop/events.ts'
+import type { RecentEvent } from '../run/events.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
 import type { UnnamedAddress } from '../state/facts.ts'
 import type { PeerReport } from '../state/peers.ts'

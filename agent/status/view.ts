@@ -1,8 +1,8 @@
 // What the servers and the metrics may read of an agent. Everything in this directory only renders it, as metrics, documents and sentences.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { BootStats } from '../state/boot-rules.ts'
-import type { Events } from '../loop/events.ts'
-import type { Survey } from '../loop/survey.ts'
+import type { Events } from '../run/events.ts'
+import type { Survey } from '../run/survey.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 
 /** The read-only side of an agent: its state, its history, and the two ways to ask the nodes themselves. */

@@ -1,6 +1,6 @@
 // Formats the output of `rollcall status --mesh`.
 import { faultsOf, splitByGroup, summarizeMesh } from '../../agent/status/mesh-faults.ts'
-import type { MeshReport } from '../../agent/loop/survey.ts'
+import type { MeshReport } from '../../agent/run/survey.ts'
 
 // A wider matrix does not fit on a screen.
 const MAX_MATRIX_NODES = 50

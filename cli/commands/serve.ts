@@ -1,6 +1,6 @@
 // `rollcall serve`: runs the discovery function of functions/node.ts as a process.
 import { dirname } from 'node:path'
-import { createLog } from '../../agent/loop/log.ts'
+import { createLog } from '../../agent/run/log.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Config } from '../../core/config/config.ts'
 import { serve as listen } from '../../functions/node.ts'

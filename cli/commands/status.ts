@@ -2,7 +2,7 @@
 // the agent's events.
 import type { IncomingMessage } from 'node:http'
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
-import type { RecentEvent } from '../../agent/loop/events.ts'
+import type { RecentEvent } from '../../agent/run/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
 import type { NotReadyCause } from '../../agent/state/snapshot.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
@@ -16,7 +16,7 @@ import {
 } from '../../agent/state/peers.ts'
 import type { GroupReport } from '../../agent/state/agent-plan.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import { isFullyConnected, type MeshReport } from '../../agent/loop/survey.ts'
+import { isFullyConnected, type MeshReport } from '../../agent/run/survey.ts'
 import { type Role, roleOf } from '../../agent/state/role.ts'
 import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { describeDuration } from '../../core/schema/duration.ts'

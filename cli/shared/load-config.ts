@@ -5,7 +5,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { readConfig, readConfigForControl } from '../../agent/config/read.ts'
-import { createLog } from '../../agent/loop/log.ts'
+import { createLog } from '../../agent/run/log.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
 
 /** The options of every command that reads the config. */

@@ -1,8 +1,8 @@
 // Agents for the tests of the page and of `rollcall status`. A test chooses only the faults: the plan is that of `plan()`, and all that an agent
 // concludes is that of `snapshotOf`.
 import { explainStep } from '../../agent/distributions/erlang/preflight.ts'
-import { createEvents } from '../../agent/loop/events.ts'
-import { countMissing, type NodeReport } from '../../agent/loop/survey.ts'
+import { createEvents } from '../../agent/run/events.ts'
+import { countMissing, type NodeReport } from '../../agent/run/survey.ts'
 import type { DialFailure } from '../../agent/state/agent-plan.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import { roleOf } from '../../agent/state/role.ts'

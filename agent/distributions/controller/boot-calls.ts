@@ -3,7 +3,7 @@
 // With `sync_nodes_optional`, a booting node's kernel pings the controller's boot name, and starts no application until the ping ends. The listener
 // (beam/boot-listener.ts) checks the caller's cookie, and holds back the last message of the handshake. Meanwhile this module opens the usual hidden
 // connection to the caller, joins it (plan-joins.ts), makes it sync `global`, and sets `rollcall_joined`. Then the listener closes the socket, the
-// ping fails as if nobody had been listening, and the boot continues. agent/loop/boot-rules.ts decides which callers are admitted.
+// ping fails as if nobody had been listening, and the boot continues. agent/state/boot-rules.ts decides which callers are admitted.
 //
 // The hidden connection takes six round trips. So in a running cluster the members probe and dial the caller without it, and one of
 // them relays the sync: an early join. Two callers that the controller cannot ask could not probe each other, so only one at a time joins early.

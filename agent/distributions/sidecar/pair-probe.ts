@@ -1,5 +1,5 @@
 // A sidecar's I/O for unreachable pairs: it probes a peer, and exchanges unreachability reports with the peer's agent through a relay, a third node
-// that is connected to the peer. agent/loop/pair-partition.ts explains the protocol and makes the decisions.
+// that is connected to the peer. agent/run/pair-partition.ts explains the protocol and makes the decisions.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'

@@ -1,7 +1,7 @@
 // The sidecar: an agent that manages the connections of one BEAM node from outside. It keeps a hidden connection to the node (connection.ts), runs a
 // watcher process in it (watcher.ts), and calls OTP functions there to connect, list and leave. The node needs no library.
 //
-// erlang/leave-notices.ts explains how a node leaves, and agent/loop/pair-partition.ts what happens when two nodes cannot connect to each other.
+// erlang/leave-notices.ts explains how a node leaves, and agent/run/pair-partition.ts what happens when two nodes cannot connect to each other.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'

@@ -1,5 +1,5 @@
 // The Erlang process that a sidecar runs in its node. It reports the node's connections, sends and receives leave notices (erlang/leave-notices.ts),
-// and replies to unreachability reports (agent/loop/pair-partition.ts). It is interpreted by erl_eval, so no module is loaded, and it ends with the
+// and replies to unreachability reports (agent/run/pair-partition.ts). It is interpreted by erl_eval, so no module is loaded, and it ends with the
 // sidecar's connection.
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'

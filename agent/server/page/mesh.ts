@@ -2,7 +2,7 @@ import { describeDuration } from '../../../core/schema/duration.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Html, html } from '../../../runtime/page/html.ts'
 import { faultsOf, type MeshFaults, splitByGroup, summarizeMesh } from '../../status/mesh-faults.ts'
-import { isFullyConnected, type MeshReport, type NodeReport } from '../../loop/survey.ts'
+import { isFullyConnected, type MeshReport, type NodeReport } from '../../run/survey.ts'
 import { drawMatrix } from './matrix.ts'
 
 // In a ring of more nodes, the lines can no longer be told apart.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeMesh } from '../../../cli/commands/describe-mesh.ts'
-import type { NodeReport } from '../../../agent/loop/survey.ts'
+import type { NodeReport } from '../../../agent/run/survey.ts'
 
 function meshOf(nodes: readonly NodeReport[], missingConnections = 0) {
   return { at: 0, by: 'a@h', missingConnections, nodes }

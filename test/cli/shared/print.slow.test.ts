@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { createLog } from '../../../agent/loop/log.ts'
+import { createLog } from '../../../agent/run/log.ts'
 import { lineOf } from '../../../functions/http/plain-text.ts'
 import { createConsoleLog } from '../../../runtime/console-log.ts'
 import { html, sourceOf } from '../../../runtime/page/html.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { ageState } from '../../../agent/loop/state-file.ts'
+import { ageState } from '../../../agent/run/state-file.ts'
 import type { Member } from '../../../core/model/member.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { agent, members, names } from '../../support/rounds.ts'

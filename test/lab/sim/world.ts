@@ -1,5 +1,5 @@
 import { createEvictions } from '../../../agent/distributions/erlang/evictions.ts'
-import { ageState, withoutDials } from '../../../agent/loop/state-file.ts'
+import { ageState, withoutDials } from '../../../agent/run/state-file.ts'
 import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'

@@ -1,5 +1,5 @@
 import { systemClock } from '../../../../runtime/clock.ts'
-import { createLog } from '../../../../agent/loop/log.ts'
+import { createLog } from '../../../../agent/run/log.ts'
 import { register } from '../../../../beam/epmd/registration.ts'
 
 // A process that only holds a registration: node registrant.ts BASENAME PORT EPMD_PORT. It ends with its stdin.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { createPairPartition } from '../../../agent/loop/pair-partition.ts'
+import { createPairPartition } from '../../../agent/run/pair-partition.ts'
 import type { UnreachableReport } from '../../../agent/distributions/distribution.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { supervise } from '../../../agent/loop/supervisor.ts'
+import { supervise } from '../../../agent/run/supervisor.ts'
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts'
 
 function setUp(

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
-import { createStateWriter, readState, writeState } from '../../../agent/loop/state-file.ts'
+import { createStateWriter, readState, writeState } from '../../../agent/run/state-file.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { emptyState, type State } from '../../../core/plan/state.ts'

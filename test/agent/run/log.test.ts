@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createLog } from '../../../agent/loop/log.ts'
+import { createLog } from '../../../agent/run/log.ts'
 
 function createTerminal({ isTTY = true } = {}) {
   const lines: string[] = []

@@ -5,7 +5,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Driver } from '../distributions/driver.ts'
 import type { OpenSource } from '../plugins/open.ts'
-import type { Runner } from '../run/runner.ts'
+import type { Runner } from './runner.ts'
 import { supervise } from './supervisor.ts'
 
 interface WatchContext {
