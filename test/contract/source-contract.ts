@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import type { RequestListener } from 'node:http'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import type { Clock } from '../../runtime/clock.ts'
@@ -13,6 +14,7 @@ import { CONTRACT_NOW, createRestlessClock, httpContract, type HttpOptions } fro
 import type { Source, SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { HANG_MS, soon } from '../support/until.ts'
+import { BAD_BODIES, serveLoopback } from '../support/loopback.ts'
 
 /** What a source reads in a test: a server on the loopback, a directory or a program. It ends with its test (`t.after`). */
 export interface Fixture {
@@ -317,6 +319,20 @@ export function parseOptions(kind: string, options: Record<string, unknown>): Re
   const { web } = parseConfig(raw, { file: 'rollcall.yaml', env: {} }).topologies
   const parsed = web?.sources[0]?.options ?? {}
   return 'timeout' in parsed && !('timeout' in options) ? { ...parsed, timeout: HANG_MS } : parsed
+}
+
+/** Returns a function that makes a fixture of a request handler. `optionsOf` gives the source's options for the address of the server. */
+export function servedFixtures(optionsOf: (url: string) => Fixture['options']) {
+  return (handle: RequestListener, rest: Partial<Fixture> = {}): OpenFixture =>
+    async (t) => {
+      const { url, asked } = await serveLoopback(t, handle)
+      return { options: optionsOf(url), asked, ...rest }
+    }
+}
+
+/** One fixture for each response body that no source may accept, for `failing`. */
+export function badBodies(fixtureOf: (body: string) => OpenFixture): Record<string, OpenFixture> {
+  return Object.fromEntries(Object.entries(BAD_BODIES).map(([what, body]) => [what, fixtureOf(body)]))
 }
 
 interface Outcome {

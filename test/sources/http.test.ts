@@ -5,10 +5,10 @@ import { parseConfig } from '../../core/config/config.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { createHttpSource } from '../../sources/http.ts'
 import { observe } from '../../sources/source.ts'
-import { createFakeLog } from '../support/fakes.ts'
-import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../support/loopback.ts'
-import { parseOptions, sourceContract } from '../contract/source-contract.ts'
+import { flooding, nowhere, serveLoopback } from '../support/loopback.ts'
+import { badBodies, parseOptions, servedFixtures, sourceContract } from '../contract/source-contract.ts'
 import { recipeNames, serveRecipes } from '../support/http-recipes.ts'
+import { contextOf, errorOf } from '../support/observations.ts'
 
 const SELF = 'app@10.0.0.1'
 const A = { ip: '10.0.0.1', state: 'on' }
@@ -27,12 +27,7 @@ function responds(
   }
 }
 
-const fixture =
-  (handle: RequestListener, rest: object = {}) =>
-  async (t: TestContext) => {
-    const { url, asked } = await serveLoopback(t, handle)
-    return { options: { url, host: '{ip}' }, asked, ...rest }
-  }
+const fixture = servedFixtures((url) => ({ url, host: '{ip}' }))
 
 sourceContract({
   name: 'http',
@@ -66,9 +61,7 @@ sourceContract({
       options: { url: await nowhere(), host: '{ip}' },
       code: 'unreachable',
     }),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(responds(body), { code: 'bad_answer' })]),
-    ),
+    ...badBodies((body) => fixture(responds(body), { code: 'bad_answer' })),
   },
   hangs: fixture(() => undefined),
   floods: fixture(flooding('['), { code: 'bad_answer' }),
@@ -76,8 +69,7 @@ sourceContract({
 
 async function open(t: TestContext, handle: RequestListener, options: object = {}, now = () => 1_000) {
   const { url } = await serveLoopback(t, handle)
-  const { signal } = new AbortController()
-  const context = { source: 'http', self: SELF, signal, now, log: createFakeLog(), fetch }
+  const context = contextOf('http', { self: SELF, now })
   const source = createHttpSource()
   const parsed = parseOptions('http', { url, ...('node' in options ? {} : { host: '{ip}' }), ...options })
   return async () => await observe(source, parsed as never, context)
@@ -100,8 +92,7 @@ describe('the recipes of docs/guides/json-api.md', () => {
     )
     for (const { name, source, nodes } of recipes) {
       const { web } = parseConfig({ topologies: { web: { sources: [source] } } }, { file: name, env }).topologies
-      const { signal } = new AbortController()
-      const context = { source: name, signal, now: Date.now, log: createFakeLog(), fetch }
+      const context = contextOf(name, { now: Date.now })
       const observation = await observe(createHttpSource(), web?.sources[0]?.options as never, context)
       assert.equal(observation.outcome, 'complete', `${name}: ${messageOf(observation)}`)
       const found = observation.members?.map(({ node, status, id }) => `${node} ${status} ${id}`)
@@ -179,7 +170,7 @@ describe('the http source', () => {
       else response.end(JSON.stringify({ all: [A], next: '?page=2' }))
     }
     const observation = await look(t, reply, { items: 'all', next: { from: 'next' } })
-    assert.equal(observation.outcome === 'failed' && observation.error.retryAfterMs, 600_000)
+    assert.equal(errorOf(observation).retryAfterMs, 600_000)
   })
 
   it('ends at a page that it has read, and after 100 pages', async (t) => {

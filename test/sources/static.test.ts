@@ -1,23 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { portableSources } from '../../sources/portable.ts'
-import { observe, type SourceContext } from '../../sources/source.ts'
+import { observe } from '../../sources/source.ts'
 import { staticSource } from '../../sources/static.ts'
 import { sourceContract } from '../contract/source-contract.ts'
-
-const quiet = { debug() {}, info() {}, warn() {}, error() {} }
-const context: SourceContext = {
-  source: 'fixed',
-  signal: new AbortController().signal,
-  now: () => 1_000,
-  log: quiet,
-  fetch,
-}
+import { contextOf } from '../support/observations.ts'
 
 async function look(options: unknown) {
   const source = await portableSources.static?.()
   assert.ok(source)
-  return observe(source, source.options.parse(options), context)
+  return observe(source, source.options.parse(options), contextOf('fixed'))
 }
 
 test('a static list is complete, with names and members', async () => {

@@ -54,7 +54,7 @@ export function challengeOf(name: string, challenge: number, flags = 0xd07df7fbd
   return Buffer.concat([head, Buffer.from(name, 'latin1')])
 }
 
-export function ackOf(reply: Buffer, cookie: string): Buffer {
+function ackOf(reply: Buffer, cookie: string): Buffer {
   const proof = createHash('md5')
     .update(cookie + String(reply.readUInt32BE(1)))
     .digest()

@@ -268,8 +268,6 @@ export async function startKubernetesServer({
   }
 }
 
-export type KubernetesServer = Awaited<ReturnType<typeof startKubernetesServer>>
-
 /** Answers with a Status object. */
 export function refuse(
   response: ServerResponse,

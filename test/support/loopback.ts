@@ -1,4 +1,4 @@
-import { createServer, request as forward, type RequestListener } from 'node:http'
+import { createServer, type OutgoingHttpHeaders, request as forward, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { TestContext } from 'node:test'
 import { freePort } from './free-ports.ts'
@@ -39,6 +39,11 @@ export async function serveSigningProxy(t: TestContext, target: string): Promise
     request.pipe(onward.on('error', () => response.destroy()))
   })
   return { ...proxy, tokens }
+}
+
+/** Answers every request with this body. */
+export function responds(body: string | Uint8Array, status = 200, headers: OutgoingHttpHeaders = {}): RequestListener {
+  return (_request, response) => void response.writeHead(status, headers).end(body)
 }
 
 const SPACES = Buffer.alloc(1024 * 1024, ' ')

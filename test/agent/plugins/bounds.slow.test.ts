@@ -7,6 +7,7 @@ import { openSource } from '../../../agent/plugins/open.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { serveLoopback } from '../../support/loopback.ts'
 import { parseOptions } from '../../contract/source-contract.ts'
+import { errorOf } from '../../support/observations.ts'
 
 const MIB = 1024 * 1024
 const LIST = { kind: 'EndpointSliceList', metadata: { resourceVersion: '1' }, items: [] }
@@ -44,7 +45,7 @@ for (const [kind, optionsOf, document, bytes] of cases) {
     assert.equal(full.outcome, 'complete', JSON.stringify(full))
     size++
     const over = await (await openSource(config, options)).look(signal)
-    assert.equal(over.outcome === 'failed' && over.error.code, 'bad_answer', JSON.stringify(over))
+    assert.equal(errorOf(over).code, 'bad_answer')
   })
 }
 

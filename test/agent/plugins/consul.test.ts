@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict'
-import type { RequestListener } from 'node:http'
 import { describe, it, type TestContext } from 'node:test'
 import { createConsulSource } from '../../../agent/plugins/consul/source.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
 import type { Observation } from '../../../core/model/member.ts'
-import { observe } from '../../../sources/source.ts'
-import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../../support/loopback.ts'
-import { parseOptions, sourceContract } from '../../contract/source-contract.ts'
+import { observe, type SourceContext } from '../../../sources/source.ts'
+import { flooding, nowhere, responds, serveLoopback } from '../../support/loopback.ts'
+import { badBodies, parseOptions, servedFixtures, sourceContract } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { type ConsulAgent, type ConsulAgentOptions, startConsulAgent } from '../../support/consul-agent.ts'
 import { soon } from '../../support/until.ts'
+import { codeOf, contextOf, errorOf, nodesOf, partialReasonOf } from '../../support/observations.ts'
 
 const SELF = 'app@10.0.0.1'
 const TOKEN = '3f1c9e52-token'
@@ -19,17 +19,7 @@ const INTERVAL_MS = 5_000
 // The wait that the source requests with an interval of 5 s and a random value of 1. Consul may add a 16th to it.
 const WAIT_MS = 4_705
 
-const responds =
-  (body: string, status = 200): RequestListener =>
-  (_request, response) =>
-    void response.writeHead(status).end(body)
-
-const fixture =
-  (handle: RequestListener, rest: object = {}) =>
-  async (t: TestContext) => {
-    const { url, asked } = await serveLoopback(t, handle)
-    return { options: { url, service: 'web' }, asked, ...rest }
-  }
+const fixture = servedFixtures((url) => ({ url, service: 'web' }))
 
 const agent =
   (given: ConsulAgentOptions, rest: object = {}, options: object = {}) =>
@@ -97,28 +87,43 @@ sourceContract({
     'a token that may see nothing': agent({ acl: acl('deny') }, { code: 'acl_filtered' }, { token: TOKEN }),
     'no token where one is needed': agent({ acl: acl('deny') }, { code: 'acl_filtered' }),
     'no datacenter that is there': agent({}, { code: 'http_500' }, { datacenters: ['dc7', 'dc8'] }),
-    'a redirect': fixture((_request, response) => void response.writeHead(301, { Location: '/' }).end(), {
-      code: 'http_301',
-    }),
+    'a redirect': fixture(responds('', 301, { Location: '/' }), { code: 'http_301' }),
     'a port with no listener': async () => ({
       options: { url: await nowhere(), service: 'web' },
       code: 'unreachable',
     }),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(responds(body), { code: 'bad_answer' })]),
-    ),
+    ...badBodies((body) => fixture(responds(body), { code: 'bad_answer' })),
   },
   hangs: fixture(() => undefined),
   floods: fixture(flooding('['), { code: 'bad_answer' }),
 })
 
+/** A source that is connected to a Consul agent. Its clock does not move. */
+async function setUp(
+  t: TestContext,
+  given: ConsulAgentOptions,
+  options: Record<string, unknown> = {},
+  rest: Partial<SourceContext> = {},
+) {
+  const consul = await startConsulAgent(t, given)
+  const [clock, log] = [createManualClock(), createFakeLog()]
+  const parsed = parseOptions('consul', { url: consul.url, service: 'web', ...options }) as never
+  const context = contextOf('consul', { self: SELF, now: clock.now, log, ...rest })
+  const source = createConsulSource(clock)
+  return {
+    consul,
+    clock,
+    log,
+    look: () => observe(source, parsed, context),
+    watch: () => source.watch?.(parsed, context)[Symbol.asyncIterator]() ?? assert.fail('expected a watch'),
+    leave: () => source.leave?.(parsed, context),
+  }
+}
+
 /** Queries a source once. */
 async function look(t: TestContext, given: ConsulAgentOptions, options: Record<string, unknown> = {}) {
-  const consul = await startConsulAgent(t, given)
-  const { signal } = new AbortController()
-  const context = { source: 'consul', self: SELF, signal, now: () => 1_000, log: createFakeLog(), fetch }
-  const parsed = parseOptions('consul', { url: consul.url, service: 'web', ...options })
-  return { ...consul, observation: await observe(createConsulSource(), parsed, context) }
+  const subject = await setUp(t, given, options, { now: () => 1_000 })
+  return { ...subject.consul, observation: await subject.look() }
 }
 
 /** Watches a source with a clock that does not move. */
@@ -127,34 +132,17 @@ async function follow(
   given: ConsulAgentOptions = {},
   { intervalMs = INTERVAL_MS, ...options }: Record<string, unknown> & { intervalMs?: number } = {},
 ) {
-  const consul = await startConsulAgent(t, given)
-  const clock = createManualClock()
   const ended = new AbortController()
-  const context = {
-    source: 'consul',
-    self: SELF,
-    signal: ended.signal,
-    now: clock.now,
-    intervalMs,
-    log: createFakeLog(),
-    fetch,
-  }
-  const parsed = parseOptions('consul', { url: consul.url, service: 'web', timeout: '5s', ...options }) as never
-  const source = createConsulSource(clock)
-  const stream = source.watch?.(parsed, context)
-  const iterator = stream?.[Symbol.asyncIterator]() ?? assert.fail('expected a watch')
+  const subject = await setUp(t, given, { timeout: '5s', ...options }, { signal: ended.signal, intervalMs })
+  const iterator = subject.watch()
   t.after(async () => {
     ended.abort()
     await iterator.return?.()
   })
   return {
-    consul,
-    clock,
+    ...subject,
     ended,
     iterator,
-    source,
-    parsed,
-    context,
     next: async (): Promise<Observation> => {
       const { done, value } = await soon('an observation', iterator.next())
       return done === true ? assert.fail('expected the watch to go on, got its end') : value
@@ -166,10 +154,6 @@ async function follow(
 async function settled({ url }: ConsulAgent): Promise<void> {
   for (let count = 0; count < 3; count++) await (await fetch(`${url}/nothing`)).text()
 }
-
-const nodesOf = ({ members = [] }: Observation) => members.map(({ node }) => node)
-const codeOf = (observation: Observation) =>
-  observation.outcome === 'failed' ? observation.error.code : observation.outcome
 
 describe('a lookup in Consul', () => {
   it('lists every instance without waiting, and only those whose checks pass if wanted', async (t) => {
@@ -208,12 +192,12 @@ describe('a lookup in Consul', () => {
     const { observation } = await look(t, { datacenters }, { datacenters: ['dc1', 'dc2', 'dc3'] })
     assert.equal(observation.outcome, 'partial')
     assert.deepEqual(nodesOf(observation), [SELF, 'app@10.2.0.1'])
-    assert.match(observation.outcome === 'partial' ? observation.reason : '', /\?dc=dc3 .*500 No path to datacenter/)
+    assert.match(partialReasonOf(observation), /\?dc=dc3 .*500 No path to datacenter/)
   })
 
   it('says what to check when a token is refused', async (t) => {
     const { observation } = await look(t, { acl: acl('deny') }, { token: 'another' })
-    const message = observation.outcome === 'failed' ? observation.error.message : ''
+    const message = errorOf(observation).message
     assert.match(message, /403 ACL not found.*Check token.*service:read, node:read/)
   })
 })
@@ -346,7 +330,7 @@ describe('a watch of Consul', () => {
     for (const waitMs of [5_000, 10_000, 20_000, 30_000, 30_000]) {
       const observation = await next()
       assert.equal(codeOf(observation), 'http_500')
-      messages.push(observation.outcome === 'failed' ? observation.error.message : '')
+      messages.push(errorOf(observation).message)
       const { length } = consul.questions
       while (clock.sleeping() === 0) await settled(consul)
       await clock.advance(waitMs - 1)
@@ -389,7 +373,7 @@ describe('a watch of Consul', () => {
     await clock.advance(1)
     const observation = await hung
     assert.equal(codeOf(observation), 'timeout')
-    assert.match(observation.outcome === 'failed' ? observation.error.message : '', / 7000 ms .*\/web\.$/)
+    assert.match(errorOf(observation).message, / 7000 ms .*\/web\.$/)
     consul.disconnect()
     while (clock.sleeping() === 0) await settled(consul)
     await clock.advance(INTERVAL_MS)
@@ -416,7 +400,7 @@ describe('a watch of Consul', () => {
     const partial = await next()
     assert.equal(partial.outcome, 'partial')
     assert.deepEqual(nodesOf(partial), [SELF])
-    assert.match(partial.outcome === 'partial' ? partial.reason : '', /dc=dc2.*No path to datacenter/)
+    assert.match(partialReasonOf(partial), /dc=dc2.*No path to datacenter/)
     consul.change(['10.0.0.1', '10.0.0.3'])
     const still = await next()
     assert.equal(still.outcome, 'partial')
@@ -433,7 +417,7 @@ describe('a watch of Consul', () => {
     const { url, asked } = await serveLoopback(t, () => undefined)
     const clock = createManualClock()
     const ended = new AbortController()
-    const context = { source: 'consul', self: SELF, signal: ended.signal, now: clock.now, log: createFakeLog(), fetch }
+    const context = contextOf('consul', { self: SELF, signal: ended.signal, now: clock.now })
     const responses: typeof fetch = async (target, init) =>
       JSON.stringify(target).includes('dc=dc1')
         ? Response.json([], { headers: { 'X-Consul-Index': '1' } })
@@ -525,33 +509,32 @@ describe('a node that registers itself in Consul', () => {
   })
 
   it('is not registered by default, nor by a lookup that only listens', async (t) => {
-    const consul = await startConsulAgent(t)
-    for (const [options, rest] of [
-      [{}, {}],
-      [{ register: true }, { listenOnly: true }],
-    ] as const) {
-      const parsed = parseOptions('consul', { url: consul.url, service: 'web', ...options })
-      const { signal } = new AbortController()
-      const context = { source: 'consul', self: SELF, signal, now: () => 1_000, log: createFakeLog(), fetch, ...rest }
-      assert.equal((await observe(createConsulSource(), parsed, context)).outcome, 'complete')
+    for (const { consul, look } of [await setUp(t, {}), await setUp(t, {}, { register: true }, { listenOnly: true })]) {
+      assert.equal((await look()).outcome, 'complete')
+      assert.deepEqual(consul.changes, [])
     }
-    assert.deepEqual(consul.changes, [])
+  })
+
+  it('is told by a lookup that only listens that its token may not register it', async (t) => {
+    const requests: unknown[] = []
+    const { url } = await serveLoopback(t, (request, response) => {
+      requests.push([request.method, request.url, request.headers['x-consul-token']])
+      response.end(request.method === 'PUT' ? 'Permission denied' : '[]')
+    })
+    const { look } = await setUp(t, {}, { url, register: true, token: TOKEN }, { listenOnly: true })
+    assert.equal(codeOf(await look()), 'http_403')
+    assert.deepEqual(requests.at(-1), ['PUT', '/v1/txn', TOKEN])
   })
 
   it('is seen leaving for a second when it leaves, and is then deregistered and not registered again', async (t) => {
-    const consul = await startConsulAgent(t)
-    const clock = createManualClock()
-    const source = createConsulSource(clock)
-    const parsed = parseOptions('consul', { url: consul.url, service: 'web', register: true }) as never
-    const { signal } = new AbortController()
-    const context = { source: 'consul', self: SELF, signal, now: clock.now, log: createFakeLog(), fetch }
-    const leaving = source.leave?.(parsed, context)
+    const { consul, clock, look, leave } = await setUp(t, {}, { register: true })
+    const leaving = leave()
     await consul.changed(1)
     while (clock.sleeping() === 0) await settled(consul)
     assert.equal(consul.changes.length, 1)
     await clock.advance(1_000)
     await leaving
-    await source.look?.(parsed, context)
+    await look()
     assert.deepEqual(paths(consul), LEAVE)
   })
 
@@ -561,11 +544,11 @@ describe('a node that registers itself in Consul', () => {
       if (path === REGISTER[0]) isOther = false
       return isOther ? 404 : 200
     }
-    const { consul, clock, next, parsed, context, source } = await follow(t, { changeStatus }, { register: true })
+    const { consul, clock, next, leave } = await follow(t, { changeStatus }, { register: true })
     await next()
     const before = consul.changes.length
     isOther = true
-    const leaving = source.leave?.(parsed, context)
+    const leaving = leave()
     await consul.changed(before + 3)
     while (clock.sleeping() < 2) await settled(consul)
     await clock.advance(1_000)
@@ -574,21 +557,14 @@ describe('a node that registers itself in Consul', () => {
   })
 
   it('leaves without an error if Consul does not know it', async (t) => {
-    const consul = await startConsulAgent(t, { changeStatus: () => 404 })
-    const parsed = parseOptions('consul', { url: consul.url, service: 'web', register: true }) as never
-    const { signal } = new AbortController()
-    const context = { source: 'consul', self: SELF, signal, now: () => 1_000, log: createFakeLog(), fetch }
-    await createConsulSource().leave?.(parsed, context)
+    const { consul, leave } = await setUp(t, { changeStatus: () => 404 }, { register: true })
+    await leave()
     assert.equal(consul.changes.length, 1)
   })
 
   it('still finds the others if it may not be registered, and the log says why', async (t) => {
-    const consul = await startConsulAgent(t, { changeStatus: () => 403 })
-    const log = createFakeLog()
-    const parsed = parseOptions('consul', { url: consul.url, service: 'web', register: true })
-    const { signal } = new AbortController()
-    const context = { source: 'consul', self: SELF, signal, now: () => 1_000, log, fetch }
-    assert.deepEqual(nodesOf(await observe(createConsulSource(), parsed, context)), [SELF])
+    const { look, log } = await setUp(t, { changeStatus: () => 403 }, { register: true })
+    assert.deepEqual(nodesOf(await look()), [SELF])
     assert.match(JSON.stringify(log.lines), /registration_failed .*403.*service:write/)
   })
 })

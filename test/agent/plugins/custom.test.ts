@@ -11,6 +11,7 @@ import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 import type { Source } from '../../../sources/source.ts'
 import { sourceContract, type Fixture } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
+import { contextOf, errorOf, nodesOf } from '../../support/observations.ts'
 
 const [A, B] = ['app@10.0.0.1', 'app@10.0.0.2'] as const
 const MINI = import.meta.resolve('zod/mini')
@@ -160,7 +161,7 @@ describe('a custom source', () => {
     for (const [thrown, code] of Object.entries(codes)) {
       const source = await open(await write(`export default { async look() { throw ${thrown} } }`))
       const observation = await source.look(signal)
-      assert.equal(observation.outcome === 'failed' && observation.error.code, code)
+      assert.equal(errorOf(observation).code, code)
     }
   })
 
@@ -172,7 +173,7 @@ describe('a custom source', () => {
       ),
     )
     const observation = await source.look(signal)
-    const observed = observation.outcome === 'failed' ? observation.error : assert.fail(observation.outcome)
+    const observed = errorOf(observation)
     assert.equal(observed.code, 'bad_observation')
     assert.ok(observed.message.includes(`${source.id} returned no valid node`), observed.message)
   })
@@ -222,7 +223,7 @@ describe('a plugin that returns a plain array', () => {
     const path = await write('export default { look: (_options, { now }) => [`app@h${now()}`] }')
     const source = await loadCustomSource(sourceIn(parse(path, null)))
     let time = 0
-    const context = { source: path, signal, now: () => ++time, log: createFakeLog(), fetch }
+    const context = contextOf(path, { now: () => ++time })
     const { at, members } = (await source.look?.({}, context)) ?? assert.fail()
     assert.deepEqual([at, members], [1, [up('app@h2')]])
   })
@@ -317,11 +318,7 @@ describe('a mistake with a custom source gives one sentence', () => {
       assert.ok(source)
       return await openSource(source, { topology: 'web', intervalMs: 5_000, log: createFakeLog() })
     }
-    const { members } = await (await opened('4369')).look(signal)
-    assert.deepEqual(
-      members?.map(({ node }) => node),
-      [A, B],
-    )
+    assert.deepEqual(nodesOf(await (await opened('4369')).look(signal)), [A, B])
     await assert.rejects(opened('hunter2'), /^(?!.*hunter2).*port: (?=.*number).*\bPORT\b/)
   })
 

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { createEpmdSource, type EpmdSeams } from '../../../agent/plugins/epmd.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { observe } from '../../../sources/source.ts'
 import { parseOptions, sourceContract } from '../../contract/source-contract.ts'
-import { createFakeLog } from '../../support/fakes.ts'
+import { contextOf, errorOf, nodesOf, partialReasonOf } from '../../support/observations.ts'
+import { createDirectory } from '../../support/directory.ts'
 
 const SELF = 'app@127.0.0.1'
 
@@ -84,14 +84,8 @@ interface Looking extends EpmdSeams {
 }
 
 async function look(options: Record<string, unknown>, { self = SELF, ...seams }: Looking = {}): Promise<Observation> {
-  const { signal } = new AbortController()
-  const context = { source: 'epmd', self, signal, now: () => 1_000, log: createFakeLog(), fetch }
-  return await observe(createEpmdSource(seams), parseOptions('epmd', options), context)
+  return await observe(createEpmdSource(seams), parseOptions('epmd', options), contextOf('epmd', { self }))
 }
-
-const nodesOf = ({ members = [] }: Observation) => members.map(({ node }) => node)
-const errorOf = (observation: Observation) =>
-  observation.outcome === 'failed' ? observation.error : { code: '', message: '' }
 
 describe('the epmd source', () => {
   it('gives the nodes of localhost the host of this node', async (t) => {
@@ -103,8 +97,7 @@ describe('the epmd source', () => {
 
   it('cannot name the nodes of localhost without a node name', async (t) => {
     const { port } = await startEpmd(t, ['app'])
-    const context = { source: 'e', signal: new AbortController().signal, now: () => 1, log: createFakeLog(), fetch }
-    const observation = await observe(createEpmdSource(), parseOptions('epmd', { port }), context)
+    const observation = await observe(createEpmdSource(), parseOptions('epmd', { port }), contextOf('epmd'))
     assert.equal(errorOf(observation).code, 'config')
   })
 
@@ -120,8 +113,7 @@ describe('the epmd source', () => {
     const { port } = await startEpmd(t, ['app'])
     const observation = await look({ port, hosts: ['127.0.0.1', '127.0.0.9'] })
     assert.deepEqual(nodesOf(observation), ['app@127.0.0.1'])
-    assert.equal(observation.outcome, 'partial')
-    assert.match(observation.outcome === 'partial' ? observation.reason : '', /127\.0\.0\.9:\d+.*ECONNREFUSED/)
+    assert.match(partialReasonOf(observation), /127\.0\.0\.9:\d+.*ECONNREFUSED/)
   })
 
   it('is partial if a host hangs until the timeout, and keeps the rest', async (t) => {
@@ -166,8 +158,7 @@ describe('its hosts file', () => {
     t: TestContext,
     files: { directory?: string; HOME?: string; ROOTDIR?: string; ERL_ROOTDIR?: string },
   ) {
-    const root = await mkdtemp(join(tmpdir(), 'rollcall-hosts-'))
-    t.after(() => rm(root, { recursive: true }))
+    const root = await createDirectory(t)
     const { port } = await startEpmd(t, ['app'])
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3', '127.0.0.4']
     for (const host of hosts.slice(1)) await startEpmd(t, ['app'], { host, port })

@@ -1,28 +1,22 @@
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
-import { mkdtemp, rm, watch, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { watch } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { execSource, parseOutput } from '../../../agent/plugins/exec.ts'
 import { observe } from '../../../sources/source.ts'
 import { BAD_BODIES } from '../../support/loopback.ts'
 import { type OpenFixture, sourceContract, type Fixture } from '../../contract/source-contract.ts'
-import { createFakeLog } from '../../support/fakes.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { soon, until } from '../../support/until.ts'
+import { codeOf, contextOf, errorOf, nodesOf } from '../../support/observations.ts'
+import { createDirectory } from '../../support/directory.ts'
 
 const [B, C] = ['b@10.0.0.2', 'c@10.0.0.3'] as const
 
 /** Runs a shell script as the source's command. */
 function look(script: string, { timeout = 30_000, signal = new AbortController().signal } = {}) {
-  const context = { source: 'exec', signal, now: () => 1_000, log: createFakeLog(), fetch }
-  return observe(execSource, { command: ['sh', '-c', script], timeout }, context)
-}
-
-async function codeOf(looked: ReturnType<typeof look>): Promise<string | undefined> {
-  const observation = await looked
-  return observation.outcome === 'failed' ? observation.error.code : observation.outcome
+  return observe(execSource, { command: ['sh', '-c', script], timeout }, contextOf('exec', { signal }))
 }
 
 test('a program lists nodes by printing one name a line', async () => {
@@ -45,30 +39,27 @@ test('no output and exit code 0 mean that there is no node', async () => {
 
 test('any other exit code is a failure with the error output of the program, whatever it printed', async () => {
   const observation = await look(`echo ${B}; printf '%s stack\n' 'no such' more >&2; exit 3`)
-  assert.equal(observation.outcome, 'failed')
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /code 3: no such stack$/)
+  assert.match(errorOf(observation).message, /code 3: no such stack$/)
 })
 
 test('a program that does not exist is a failure', async () => {
-  const context = { source: 's', signal: new AbortController().signal, now: () => 1, log: createFakeLog(), fetch }
-  const observation = await observe(execSource, { command: ['/no/such/program'], timeout: 1_000 }, context)
-  assert.equal(observation.outcome === 'failed' && observation.error.code, 'program_not_found')
+  const observation = await observe(execSource, { command: ['/no/such/program'], timeout: 1_000 }, contextOf('exec'))
+  assert.equal(errorOf(observation).code, 'program_not_found')
 })
 
 test('a program that is killed is a failure', async () => {
   const observation = await look(`echo ${B}; kill -KILL $$`)
-  assert.match(observation.outcome === 'failed' ? observation.error.message : '', /killed by SIGKILL/)
+  assert.match(errorOf(observation).message, /killed by SIGKILL/)
 })
 
 test('too much output is a failure', async () => {
-  assert.equal(await codeOf(look(`yes ${B} | head -c 9000000`)), 'program_output')
+  assert.equal(codeOf(await look(`yes ${B} | head -c 9000000`)), 'program_output')
 })
 
 test('the arguments do not go through a shell', async () => {
-  const context = { source: 's', signal: new AbortController().signal, now: () => 1, log: createFakeLog(), fetch }
   const script = 'process.exitCode = process.argv[1] === "$(id); `id` | cat" ? 0 : 1'
   const command = [process.execPath, '-e', script, '$(id); `id` | cat']
-  assert.equal((await observe(execSource, { command, timeout: 30_000 }, context)).outcome, 'complete')
+  assert.equal((await observe(execSource, { command, timeout: 30_000 }, contextOf('exec'))).outcome, 'complete')
 })
 
 test('a program that ignores SIGTERM is killed on abort, with the processes that it started', async (t) => {
@@ -81,7 +72,7 @@ test('a program that ignores SIGTERM is killed on abort, with the processes that
   const pids = written().split(' ').map(Number)
   await until('both processes to end', () => !pids.some(isAlive))
   const observation = await looked
-  assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
+  assert.equal(errorOf(observation).message, 'enough')
 })
 
 test('a process that left the group of the program, and holds its pipes, delays nothing', {
@@ -96,15 +87,15 @@ test('a process that left the group of the program, and holds its pipes, delays 
   t.after(() => process.kill(pid))
   ended.abort(new Error('enough'))
   const observation = await soon('the end of the lookup', looked)
-  assert.equal(observation.outcome === 'failed' && observation.error.message, 'enough')
+  assert.equal(errorOf(observation).message, 'enough')
 })
 
 test('a program that takes too long is stopped, which is a failure', async () => {
-  assert.equal(await codeOf(look('sleep 10', { timeout: 50 })), 'timeout')
+  assert.equal(codeOf(await look('sleep 10', { timeout: 50 })), 'timeout')
 })
 
 test('an aborted signal starts no program', async () => {
-  assert.equal(await codeOf(look('exit 9', { signal: AbortSignal.abort(new Error('ended')) })), 'internal')
+  assert.equal(codeOf(await look('exit 9', { signal: AbortSignal.abort(new Error('ended')) })), 'internal')
 })
 
 function isAlive(pid: number): boolean {
@@ -140,10 +131,7 @@ for (const [what, text, expected] of table) {
   test(`${what} can be read`, () => {
     const reply = parseOutput(text)
     assert.equal(reply.outcome, 'complete')
-    assert.deepEqual(
-      reply.members.map(({ node }) => node),
-      expected,
-    )
+    assert.deepEqual(nodesOf(reply), expected)
   })
 }
 
@@ -180,10 +168,7 @@ test('a member that the program prints wrongly is named with its field, and null
 test('a program may print in UTF-16, as PowerShell does', async () => {
   const printed = `process.stdout.write(Buffer.from('\\ufeff${B}\\r\\n${C}\\r\\n', 'utf16le'))`
   const observation = await look(`exec "${process.execPath}" -e "${printed}"`)
-  assert.deepEqual(
-    observation.members?.map(({ node }) => node),
-    [B, C],
-  )
+  assert.deepEqual(nodesOf(observation), [B, C])
 })
 
 test('a name with a port is a member', () => {
@@ -199,18 +184,11 @@ for (const text of ['Error: no credentials', '{"error":"denied"}', '[', '{"membe
   })
 }
 
-async function createDirectory(t: TestContext): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-exec-'))
-  t.after(() => rm(directory, { recursive: true }))
-  return directory
-}
-
 /** A fixture in which the program prints this text. */
 const prints =
   (text: string, more: Omit<Fixture, 'options'> = {}): OpenFixture =>
   async (t) => {
-    const file = join(await createDirectory(t), 'output')
-    await writeFile(file, text)
+    const file = join(await createDirectory(t, { output: text }), 'output')
     return { options: { command: ['cat', file] }, ...more }
   }
 

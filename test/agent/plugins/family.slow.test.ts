@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { openSource } from '../../../agent/plugins/open.ts'
 import { createFakeLog } from '../../support/fakes.ts'
-import { serveLoopback } from '../../support/loopback.ts'
+import { responds, serveLoopback } from '../../support/loopback.ts'
 import { parseOptions } from '../../contract/source-contract.ts'
 import { withCredentials } from '../../support/aws-credentials.ts'
 import { ec2Page, serveAws } from '../../support/aws-server.ts'
+import { nodesOf } from '../../support/observations.ts'
 
 withCredentials()
 
@@ -37,7 +38,7 @@ const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<Record<string
 }
 
 async function serveJson(t: TestContext, body: object): Promise<string> {
-  return (await serveLoopback(t, (_request, response) => void response.end(JSON.stringify(body)))).url
+  return (await serveLoopback(t, responds(JSON.stringify(body)))).url
 }
 
 describe("a host with two addresses is listed by the one of this node's own family", () => {
@@ -52,11 +53,7 @@ describe("a host with two addresses is listed by the one of this node's own fami
         const given = { topology: 'web', intervalMs: 0, self, log: createFakeLog() }
         const source = await openSource({ id: kind, kind, options }, given)
         const observation = await source.look(new AbortController().signal)
-        assert.deepEqual(
-          observation.members?.map(({ node }) => node),
-          [`app@${host}`],
-          JSON.stringify(observation),
-        )
+        assert.deepEqual(nodesOf(observation), [`app@${host}`], JSON.stringify(observation))
       }
     })
   }

@@ -11,12 +11,13 @@ import { createGossipSource, type GossipSeams } from '../../../agent/plugins/gos
 import { openSource } from '../../../agent/plugins/open.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { type Heartbeat, CLOCK_TOLERANCE_MS, gossipOptionsSchema } from '../../../core/sources/gossip.ts'
-import type { SourceContext } from '../../../sources/source.ts'
 import { CONTRACT_NOW } from '../../contract/http-contract.ts'
 import { sourceContract, type Fixture } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { joinGroup } from '../../support/multicast-group.ts'
 import { soon } from '../../support/until.ts'
+import { random } from '../../support/rounds.ts'
+import { contextOf, errorOf } from '../../support/observations.ts'
 
 const SECRET = 'correct horse battery staple'
 const interfaceOnly = { interface: '127.0.0.1' }
@@ -47,24 +48,15 @@ interface Listening {
   self?: string
   listenOnly?: boolean
   seams?: GossipSeams
-  now?: () => number
 }
 
 /** A source that is watched until the test ends. */
-function listen(t: TestContext, { options, self, listenOnly, seams, now = Date.now }: Listening) {
+function listen(t: TestContext, { options, self, listenOnly, seams }: Listening) {
   const ended = new AbortController()
   t.after(() => ended.abort())
   const source = createGossipSource(seams)
   const log = createFakeLog()
-  const context: SourceContext = {
-    source: 'gossip',
-    signal: ended.signal,
-    now,
-    log,
-    fetch,
-    ...(self && { self }),
-    ...(listenOnly && { listenOnly }),
-  }
+  const context = contextOf('gossip', { self, listenOnly, signal: ended.signal, now: Date.now, log })
   const parsed = gossipOptionsSchema.parse(options)
   const given: Observation[] = []
   const more = new EventEmitter()
@@ -100,6 +92,17 @@ function listen(t: TestContext, { options, self, listenOnly, seams, now = Date.n
     },
   }
 }
+
+/** A group, and the node a@h with fast heartbeats in it. */
+async function setUp(t: TestContext, options: Record<string, unknown> = {}) {
+  const group = await joinGroup(t)
+  return { group, source: listen(t, { options: { ...fast, port: group.port, ...options }, self: 'a@h' }) }
+}
+
+/** An IPv4 address of an interface, as `os.networkInterfaces` lists it. */
+const v4 = (address: string, netmask = '255.255.255.0', internal = false) =>
+  ({ address, netmask, family: 'IPv4', mac: '', internal, cidr: null }) as const
+const LOOPBACK = v4('127.0.0.1', '255.0.0.0', true)
 
 const names = ({ members = [] }: Observation) =>
   members.map(({ node, status }) => (status === 'up' ? node : `${node} ${status}`)).sort()
@@ -211,8 +214,7 @@ describe('gossip', () => {
   })
 
   test('announces itself at once and with each heartbeat, and stops with its watch', TIMEOUT, async (t) => {
-    const group = await joinGroup(t)
-    const source = listen(t, { options: { ...fast, port: group.port }, self: 'a@h' })
+    const { group, source } = await setUp(t)
     await source.until(() => group.received.length >= 3)
     await source.end()
     const beats = group.received.map((datagram) => createRollcallWire({}).decode(datagram))
@@ -220,8 +222,7 @@ describe('gossip', () => {
   })
 
   test('lists no node while it is alone, but only after one heartbeat', TIMEOUT, async (t) => {
-    const group = await joinGroup(t)
-    const source = listen(t, { options: { ...fast, port: group.port }, self: 'a@h' })
+    const { group, source } = await setUp(t)
     const { outcome, members } = await source.until(() => true)
     assert.deepEqual([outcome, members], ['partial', []])
     await group.receive(2)
@@ -295,9 +296,7 @@ describe('gossip', () => {
     const group = await joinGroup(t)
     const source = createGossipSource()
     const options = gossipOptionsSchema.parse({ ...fast, port: group.port, secret: SECRET })
-    const { signal } = new AbortController()
-    const log = createFakeLog()
-    await source.leave?.(options, { source: 'gossip', self: 'a@h', signal, now: Date.now, log, fetch })
+    await source.leave?.(options, contextOf('gossip', { self: 'a@h', now: Date.now }))
     await group.receive(3)
     const { decode } = createRollcallWire({ secret: SECRET })
     for (const datagram of group.received) {
@@ -308,8 +307,7 @@ describe('gossip', () => {
 
   for (const wire of ['rollcall', 'libcluster']) {
     test(`a node that leaves sends nothing more in the format of ${wire} without a secret`, TIMEOUT, async (t) => {
-      const group = await joinGroup(t)
-      const source = listen(t, { options: { ...fast, port: group.port, wire }, self: 'a@h' })
+      const { group, source } = await setUp(t, { wire })
       await source.until(() => group.received.length > 0)
       await source.leave()
       await source.next()
@@ -320,8 +318,7 @@ describe('gossip', () => {
   }
 
   test('without a secret no datagram removes or silences a node, whatever it says and whenever', TIMEOUT, async (t) => {
-    const group = await joinGroup(t)
-    const source = listen(t, { options: { ...fast, port: group.port }, self: 'a@h' })
+    const { group, source } = await setUp(t)
     await group.receive()
     const now = Date.now()
     const details = Buffer.from(datagramOf('b@h', { at: now + 299_000 })).toString()
@@ -368,8 +365,7 @@ describe('gossip', () => {
   ]
   for (const [who, options, datagram, line] of strangers) {
     test(`ignores ${who}, and ${line === undefined ? 'does not mind' : 'says so once'}`, TIMEOUT, async (t) => {
-      const group = await joinGroup(t)
-      const source = listen(t, { options: { ...fast, port: group.port, ...options }, self: 'a@h' })
+      const { group, source } = await setUp(t, options)
       await group.receive()
       await group.send(datagram)
       await group.send(datagram)
@@ -381,8 +377,7 @@ describe('gossip', () => {
   }
 
   test('a replayed datagram changes nothing', TIMEOUT, async (t) => {
-    const group = await joinGroup(t)
-    const source = listen(t, { options: { ...fast, port: group.port, secret: SECRET }, self: 'a@h' })
+    const { group, source } = await setUp(t, { secret: SECRET })
     await group.receive()
     const now = Date.now()
     const leaveNotice = datagramOf('b@h', { secret: SECRET, at: now, status: 'leaving' })
@@ -396,61 +391,42 @@ describe('gossip', () => {
   })
 
   test('a heartbeat that was recorded more than 5 minutes ago does not bring its node back', TIMEOUT, async (t) => {
-    const group = await joinGroup(t)
-    const source = listen(t, { options: { ...fast, port: group.port, secret: SECRET }, self: 'a@h' })
+    const { group, source } = await setUp(t, { secret: SECRET })
     await group.receive()
     await group.send(datagramOf('b@h', { secret: SECRET, at: Date.now() - 301_000 }))
     await group.send(datagramOf('c@h', { secret: SECRET }))
     assert.deepEqual(names(await source.until((seen) => names(seen).includes('c@h'))), ['c@h'])
   })
 
-  test(
-    'after a failure of the network the group is joined again within a heartbeat, and the failure is reported',
-    TIMEOUT,
-    async (t) => {
-      const group = await joinGroup(t)
-      const loopback = {
-        address: '127.0.0.1',
-        netmask: '255.0.0.0',
-        family: 'IPv4',
-        mac: '',
-        internal: true,
-        cidr: null,
-      } as const
-      let isUp = true
-      const interfaces = () => (isUp ? { lo: [loopback] } : {})
-      const options = { port: group.port, heartbeat: '100ms' }
-      const source = listen(t, { options, self: 'a@h', seams: { interfaces } })
-      await source.until(({ outcome }) => outcome === 'partial')
-      isUp = false
-      const failed = await source.until(({ outcome }) => outcome === 'failed')
-      assert.equal(failed.outcome === 'failed' && failed.error.code, 'gossip_interface')
-      isUp = true
-      const mended = await source.until(() => true)
-      assert.equal(mended.outcome, 'partial')
-      await group.send(datagramOf('b@h'))
-      await source.until(naming('b@h'))
-    },
-  )
+  test('reports a failure of the network, and joins the group again within a heartbeat', TIMEOUT, async (t) => {
+    const group = await joinGroup(t)
+    let isUp = true
+    const interfaces = () => (isUp ? { lo: [LOOPBACK] } : {})
+    const options = { port: group.port, heartbeat: '100ms' }
+    const source = listen(t, { options, self: 'a@h', seams: { interfaces } })
+    await source.until(({ outcome }) => outcome === 'partial')
+    isUp = false
+    const failed = await source.until(({ outcome }) => outcome === 'failed')
+    assert.equal(errorOf(failed).code, 'gossip_interface')
+    isUp = true
+    const mended = await source.until(() => true)
+    assert.equal(mended.outcome, 'partial')
+    await group.send(datagramOf('b@h'))
+    await source.until(naming('b@h'))
+  })
 
   test('an interface that comes up later is joined too', TIMEOUT, async (t) => {
     const group = await joinGroup(t)
-    const address = (address: string) =>
-      ({ address, netmask: '255.0.0.0', family: 'IPv4', mac: '', internal: true, cidr: null }) as const
-    let up: Record<string, ReturnType<typeof address>[]> = {
-      tun0: [address('203.0.113.7')],
-      lo: [address('127.0.0.1')],
-    }
-    delete up.lo
+    let up: Record<string, object[]> = { tun0: [v4('203.0.113.7', '255.0.0.0', true)] }
     const source = listen(t, {
       options: { port: group.port, heartbeat: '100ms' },
       self: 'a@h',
       seams: { interfaces: () => up },
     })
     const failed = await source.until(({ outcome }) => outcome === 'failed')
-    assert.equal(failed.outcome === 'failed' && failed.error.code, 'gossip_interface')
+    assert.equal(errorOf(failed).code, 'gossip_interface')
     // An interface without multicast must not prevent the use of the other one.
-    up = { ...up, lo: [address('127.0.0.1')] }
+    up = { ...up, lo: [LOOPBACK] }
     await source.until(({ outcome }) => outcome === 'partial')
   })
 
@@ -548,7 +524,8 @@ describe('the datagrams', () => {
   }
   for (const [what, wire] of Object.entries(wires)) {
     test(`that are malformed never make the parser throw: ${what}, 25,000 of them`, TIMEOUT, () => {
-      const chance = createChance(42)
+      const next = random(42)
+      const chance = (below: number) => Math.floor(next() * below)
       const seeds = Object.values(wires).map(({ encode }) => Buffer.from(encode(beatOf('app@10.0.0.1')) ?? []))
       const counts: Record<string, number> = {}
       for (let count = 0; count < 25_000; count++) {
@@ -560,17 +537,6 @@ describe('the datagrams', () => {
     })
   }
 })
-
-/** Numbers below a limit, the same ones for the same seed (mulberry32). */
-function createChance(seed: number): (below: number) => number {
-  let state = seed
-  return (below) => {
-    state = (state + 0x6d2b79f5) | 0
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-    return Math.floor((((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32) * below)
-  }
-}
 
 /** Changes, cuts, repeats or inserts a few bytes. */
 function mutate(seed: Buffer, chance: (below: number) => number): Buffer {
@@ -590,19 +556,9 @@ function mutate(seed: Buffer, chance: (below: number) => number): Buffer {
 }
 
 describe('the interfaces', () => {
-  const v4 = (address: string, netmask = '255.255.255.0', internal = false) =>
-    ({ address, netmask, family: 'IPv4', mac: '', internal, cidr: null }) as const
-  const v6 = {
-    address: 'fe80::1',
-    netmask: 'ffff::',
-    family: 'IPv6',
-    mac: '',
-    internal: false,
-    cidr: null,
-    scopeid: 1,
-  } as const
+  const v6 = { ...v4('fe80::1', 'ffff::'), family: 'IPv6', scopeid: 1 } as const
   const all = {
-    lo: [v4('127.0.0.1', '255.0.0.0', true)],
+    lo: [LOOPBACK],
     eth0: [v6, v4('10.0.0.5'), v4('10.0.9.5')],
     eth1: [v4('10.1.0.5', '255.255.252.0')],
     sit0: [v6],

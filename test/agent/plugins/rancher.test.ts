@@ -8,10 +8,11 @@ import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { observe } from '../../../sources/source.ts'
-import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../../support/loopback.ts'
-import { parseOptions, sourceContract } from '../../contract/source-contract.ts'
+import { flooding, nowhere, responds, serveLoopback } from '../../support/loopback.ts'
+import { badBodies, parseOptions, servedFixtures, sourceContract } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { type Container, metadataService } from '../../support/rancher-metadata.ts'
+import { contextOf, errorOf, nodesOf } from '../../support/observations.ts'
 
 const SELF = 'app@10.42.0.1'
 const A: Container = { name: 'Mesh-web-1', uuid: 'u-1', state: 'running', health_state: 'healthy', ips: ['10.42.0.1'] }
@@ -35,17 +36,7 @@ function web(...containers: Container[]): RequestListener {
   })
 }
 
-const responds =
-  (body: string, status = 200): RequestListener =>
-  (_request, response) =>
-    void response.writeHead(status).end(body)
-
-const fixture =
-  (handle: RequestListener, rest: object = {}) =>
-  async (t: TestContext) => {
-    const { url, asked } = await serveLoopback(t, handle)
-    return { options: { url }, asked, ...rest }
-  }
+const fixture = servedFixtures((url) => ({ url }))
 
 sourceContract({
   name: 'rancher',
@@ -69,15 +60,11 @@ sourceContract({
   failing: {
     'a 404': fixture(metadataService({ stacks: [] }), { code: 'http_404' }),
     'a 500': fixture(responds('oops', 500), { code: 'http_500' }),
-    'a redirect': fixture((_request, response) => void response.writeHead(302, { Location: '/x' }).end(), {
-      code: 'http_302',
-    }),
+    'a redirect': fixture(responds('', 302, { Location: '/x' }), { code: 'http_302' }),
     'an empty list of services': fixture(responds('[]'), { code: 'no_service' }),
     'a service without the key containers': fixture(responds('{"name":"web"}'), { code: 'bad_answer' }),
     'a port with no listener': async () => ({ options: { url: await nowhere() }, code: 'unreachable' }),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [what, fixture(responds(body), { code: 'bad_answer' })]),
-    ),
+    ...badBodies((body) => fixture(responds(body), { code: 'bad_answer' })),
   },
   hangs: fixture(() => undefined),
   floods: fixture(flooding('{"containers":['), { code: 'bad_answer' }),
@@ -85,12 +72,12 @@ sourceContract({
 
 async function look(t: TestContext, handle: RequestListener, options: object = {}): Promise<Observation> {
   const { url } = await serveLoopback(t, handle)
-  const { signal } = new AbortController()
-  const context = { source: 'rancher', self: SELF, signal, now: () => 1_000, log: createFakeLog(), fetch }
-  return await observe(rancherSource, parseOptions('rancher', { url, ...options }), context)
+  return await observe(
+    rancherSource,
+    parseOptions('rancher', { url, ...options }),
+    contextOf('rancher', { self: SELF }),
+  )
 }
-
-const nodesOf = ({ members = [] }: Observation) => members.map(({ node }) => node)
 
 describe('the rancher source', () => {
   it('lists the containers of its own service, with their uuid as id', async (t) => {
@@ -124,14 +111,11 @@ describe('the rancher source', () => {
       paths.push(request.url)
       responds('{"containers":null}')(request, response)
     })
-    await observe(rancherSource, parseOptions('rancher', { url: `${url}/proxy/` }), {
-      source: 'rancher',
-      self: SELF,
-      signal: new AbortController().signal,
-      now: () => 1_000,
-      log: createFakeLog(),
-      fetch,
-    })
+    await observe(
+      rancherSource,
+      parseOptions('rancher', { url: `${url}/proxy/` }),
+      contextOf('rancher', { self: SELF }),
+    )
     assert.deepEqual(paths, ['/proxy/latest/self/service'])
   })
 
@@ -147,7 +131,7 @@ describe('the rancher source', () => {
   it('gives the message of the service and advice if it is refused', async (t) => {
     const observation = await look(t, metadataService({ stacks: [] }), { stack: 'mesh', service: 'web' })
     assert.match(
-      observation.outcome === 'failed' ? observation.error.message : '',
+      errorOf(observation).message,
       /\/latest\/stacks\/mesh\/services\/web .*404 .*Not found.*Check stack and service/,
     )
   })
@@ -159,7 +143,7 @@ describe('the rancher source', () => {
       { topology: 'web', intervalMs: 5_000, log: createFakeLog() },
     )
     const observation = await opened.look(new AbortController().signal)
-    assert.equal(observation.outcome === 'failed' && observation.error.code, 'config')
+    assert.equal(errorOf(observation).code, 'config')
   })
 })
 

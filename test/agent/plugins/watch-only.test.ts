@@ -5,6 +5,7 @@ import * as z from 'zod/mini'
 import { openSource } from '../../../agent/plugins/open.ts'
 import { type Observation, up } from '../../../core/model/member.ts'
 import type { Source } from '../../../sources/source.ts'
+import { errorOf, nodesOf } from '../../support/observations.ts'
 
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 
@@ -32,24 +33,15 @@ async function look(source: Source<unknown>, listenMs?: number): Promise<Observa
 
 describe('a lookup of a watch-only source', () => {
   it('gives the last nodes that it heard in its time', async () => {
-    const { members } = await look(hearing('a@h', 'b@h'), 20)
-    assert.deepEqual(
-      members?.map(({ node }) => node),
-      ['a@h', 'b@h'],
-    )
+    assert.deepEqual(nodesOf(await look(hearing('a@h', 'b@h'), 20)), ['a@h', 'b@h'])
   })
 
   it('gives the first observation if it has no time', async () => {
-    const { members } = await look(hearing('a@h', 'b@h'))
-    assert.deepEqual(
-      members?.map(({ node }) => node),
-      ['a@h'],
-    )
+    assert.deepEqual(nodesOf(await look(hearing('a@h', 'b@h'))), ['a@h'])
   })
 
   it('fails if it hears nothing, because silence is not a response', async () => {
     const observation = await look(hearing(), 20)
-    assert.equal(observation.outcome, 'failed')
-    assert.equal(observation.outcome === 'failed' && observation.error.code, 'nothing_heard')
+    assert.equal(errorOf(observation).code, 'nothing_heard')
   })
 })

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { serve } from '../../../functions/node.ts'
@@ -8,12 +7,7 @@ import { createClient } from '../../../clients/typescript/client.ts'
 import { createSqliteStores } from '../../../functions/stores/sqlite.ts'
 import { createInstance } from '../../contract/store-instance.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
-
-async function directoryOf(t: TestContext): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-file-'))
-  t.after(() => rm(directory, { recursive: true }))
-  return directory
-}
+import { createDirectory } from '../../support/directory.ts'
 
 /** Serves topologies that have a registry with these options, and gives a client for each. */
 async function start(t: TestContext, directory: string, registries: Record<string, object>) {
@@ -32,7 +26,7 @@ async function nodesOf(client: ReturnType<typeof createClient>): Promise<string[
 }
 
 test('topologies share a file, and each keeps its own nodes, even if only the case of their names differs', async (t) => {
-  const directory = await directoryOf(t)
+  const directory = await createDirectory(t)
   const names = { web: {}, Web: {}, '^web': {}, 'a "b"; --': {} }
   const { clients, close } = await start(t, directory, names)
   for (const [index, client] of clients.entries()) await client.register({ node: `n${index}@h`, id: '1' })
@@ -42,7 +36,7 @@ test('topologies share a file, and each keeps its own nodes, even if only the ca
 })
 
 test('a corrupt file is moved aside with a warning, and the new registry does not claim to know every node', async (t) => {
-  const directory = await directoryOf(t)
+  const directory = await createDirectory(t)
   const file = join(directory, 'rollcall.db')
   const first = await start(t, directory, { web: {} })
   const meta = { pad: 'x'.repeat(1_000) }
@@ -69,7 +63,7 @@ test('a corrupt file is moved aside with a warning, and the new registry does no
 })
 
 test('without a file that can be written, the registry uses memory with one warning, unless the config names the store', async (t) => {
-  const directory = await directoryOf(t)
+  const directory = await createDirectory(t)
   const other = join(directory, 'rollcall.db')
   await writeFile(other, 'a file of another program\n'.repeat(100))
   for (const [place, got] of [
@@ -92,7 +86,7 @@ test('without a file that can be written, the registry uses memory with one warn
 })
 
 test('registrations that arrive together share a transaction, which is committed before they resolve and waits for no timer', async (t) => {
-  const sqlite = createSqliteStores(await directoryOf(t))
+  const sqlite = createSqliteStores(await createDirectory(t))
   t.after(() => sqlite.close())
   const registry = createInstance({ store: 'sqlite' }, { sqlite: sqlite.open }, 'web')
   const now = Date.UTC(2026, 0, 1)

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createCloudmapSource } from '../../../sources/aws/cloudmap.ts'
 import { observe } from '../../../sources/source.ts'
-import { BAD_BODIES, flooding, nowhere } from '../../support/loopback.ts'
-import { type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
+import { flooding, nowhere } from '../../support/loopback.ts'
+import { badBodies, type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
 import { withCredentials } from '../../support/aws-credentials.ts'
 import { type AwsServer, cloudmapError, type Reply, serveAws } from '../../support/aws-server.ts'
+import { contextOf } from '../../support/observations.ts'
 
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2', 'app@fd00::3']
 const INSTANCES = [
@@ -21,7 +22,6 @@ const INSTANCES = [
   },
   { InstanceId: 'task-3', HealthStatus: 'HEALTHY', Attributes: { AWS_INSTANCE_IPV6: 'fd00:0:0::3' } },
 ]
-const quiet = { debug() {}, info() {}, warn() {}, error() {} }
 const env = { AWS_EC2_METADATA_DISABLED: 'true' }
 const SERVICE = { namespace: 'prod', service: 'web', region: 'eu-west-1' }
 
@@ -100,9 +100,7 @@ sourceContract({
       options: { ...SERVICE, endpoint: await nowhere() },
       code: 'unreachable',
     }),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([name, body]) => [name, responding(() => ({ body }), { code: 'bad_answer' })]),
-    ),
+    ...badBodies((body) => responding(() => ({ body }), { code: 'bad_answer' })),
   },
   hangs: responding(() => () => undefined),
   floods: responding(() => flooding('{"Instances":['), { code: 'bad_answer' }),
@@ -115,8 +113,7 @@ function lookWith(
   at = 1_000,
 ) {
   const given = source.options.parse({ ...SERVICE, endpoint: url, basename: 'app', timeout: '3m', ...options })
-  const { signal } = new AbortController()
-  return observe(source, given, { source: 'cloudmap', signal, now: () => at, log: quiet, fetch })
+  return observe(source, given, contextOf('cloudmap', { now: () => at }))
 }
 
 describe('the cloudmap source', { timeout: 600_000 }, () => {
@@ -224,23 +221,21 @@ describe('the cloudmap source', { timeout: 600_000 }, () => {
     process.env['AWS_ENDPOINT_URL_SERVICEDISCOVERY'] = server.url
     t.after(() => delete process.env['AWS_ENDPOINT_URL_SERVICEDISCOVERY'])
     const source = createCloudmapSource()
-    const { signal } = new AbortController()
     const options = source.options.parse({ ...SERVICE, basename: 'app' })
-    const seen = await observe(source, options, { source: 'cloudmap', signal, now: () => 1_000, log: quiet, fetch })
+    const seen = await observe(source, options, contextOf('cloudmap'))
     assert.equal(seen.outcome, 'complete', JSON.stringify(seen))
     assert.equal(server.calls[0]?.headers.host, new URL(server.url).host)
   })
 
   it('queries AWS at the host with the prefix for data', async () => {
     const source = createCloudmapSource({ env })
-    const { signal } = new AbortController()
     const hosts: string[] = []
     const fetch = async (url: unknown) => {
       hosts.push(new URL(String(url)).host)
       return new Response(list(INSTANCES).body)
     }
     const options = source.options.parse({ ...SERVICE, basename: 'app' })
-    const seen = await observe(source, options, { source: 'cloudmap', signal, now: () => 1_000, log: quiet, fetch })
+    const seen = await observe(source, options, contextOf('cloudmap', { fetch }))
     assert.equal(seen.outcome, 'complete', JSON.stringify(seen))
     assert.deepEqual(hosts, ['data-servicediscovery.eu-west-1.amazonaws.com'])
   })

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { createEc2Source } from '../../../sources/aws/ec2.ts'
 import { observe, type SourceContext } from '../../../sources/source.ts'
 import { setVariable } from '../../support/environment.ts'
-import { BAD_BODIES, flooding, nowhere } from '../../support/loopback.ts'
-import { type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
+import { flooding, nowhere } from '../../support/loopback.ts'
+import { badBodies, type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
 import {
   type AwsServer,
   type Call,
@@ -15,10 +15,10 @@ import {
   serveMetadata,
 } from '../../support/aws-server.ts'
 import { withCredentials } from '../../support/aws-credentials.ts'
+import { contextOf, errorOf } from '../../support/observations.ts'
 
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2', 'app@10.0.0.3']
 const INSTANCES: Instance[] = [1, 2, 3].map((n) => ({ id: `i-0${n}`, ip: `10.0.0.${n}` }))
-const quiet = { debug() {}, info() {}, warn() {}, error() {} }
 // With this setting, an unnecessary call of the metadata service fails at once instead of waiting.
 const env = { AWS_EC2_METADATA_DISABLED: 'true' }
 
@@ -117,9 +117,7 @@ sourceContract({
       const { url } = await serveAws(t, () => ({ body: ec2Page(INSTANCES) }))
       return { options: { region: 'eu-west-1', endpoint: url, tags: { cluster: null } }, code: 'no_metadata' }
     },
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([name, body]) => [name, responding(() => ({ body }), { code: 'bad_answer' })]),
-    ),
+    ...badBodies((body) => responding(() => ({ body }), { code: 'bad_answer' })),
   },
   hangs: responding(() => () => undefined),
   floods: responding(() => flooding('<DescribeInstancesResponse><reservationSet>'), { code: 'bad_answer' }),
@@ -133,8 +131,7 @@ function lookWith(
   context: Partial<SourceContext> = {},
 ) {
   const given = source.options.parse({ endpoint: url, basename: 'app', timeout: '3m', ...options })
-  const { signal } = new AbortController()
-  return observe(source, given, { source: 'ec2', signal, now: () => 1_000, log: quiet, fetch, ...context })
+  return observe(source, given, contextOf('ec2', context))
 }
 
 /** The filters of a call, by name. */
@@ -210,7 +207,7 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
   it('refuses a region from the metadata that would be another host', async (t) => {
     const { env } = await serveMetadata(t, { 'placement/region': 'evil.test/' })
     const seen = await lookWith(createEc2Source({ env }), { url: await nowhere() })
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_region')
+    assert.equal(errorOf(seen).code, 'no_region')
   })
 
   it('reads the value of this instance from the metadata at each lookup, and uses it literally', async (t) => {
@@ -246,7 +243,7 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     const server = await serveAws(t, () => ({ body: own }))
     const { env } = await serveMetadata(t, { 'instance-id': 'i-01' })
     const seen = await lookWith(createEc2Source({ env }), server, { region: 'eu-west-1', tags: { cluster: null } })
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_tag')
+    assert.equal(errorOf(seen).code, 'no_tag')
     assert.equal(server.calls.length, 1)
   })
 
@@ -255,8 +252,8 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     for (const url of [refusing.url, await nowhere()]) {
       const source = createEc2Source({ env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: url } })
       const seen = await lookWith(source, refusing, { region: 'eu-west-1', tags: { cluster: null } })
-      assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_metadata')
-      assert.match(seen.outcome === 'failed' ? seen.error.message : '', /hop limit of 2/)
+      assert.equal(errorOf(seen).code, 'no_metadata')
+      assert.match(errorOf(seen).message, /hop limit of 2/)
     }
   })
 
@@ -265,7 +262,7 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     const source = createEc2Source({ env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: silent.url } })
     const options = { region: 'eu-west-1', tags: { cluster: null }, timeout: '50ms' }
     const seen = await lookWith(source, { url: await nowhere() }, options)
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_metadata', JSON.stringify(seen))
+    assert.equal(errorOf(seen).code, 'no_metadata')
   })
 
   it('ends in time even if the credentials never arrive', async (t) => {
@@ -273,7 +270,7 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     setVariable(t, 'AWS_ACCESS_KEY_ID', undefined)
     setVariable(t, 'AWS_CONTAINER_CREDENTIALS_FULL_URI', `${silent.url}/role`)
     const seen = await lookWith(createEc2Source({ env }), silent, { region: 'eu-west-1', timeout: '100ms' })
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'timeout', JSON.stringify(seen))
+    assert.equal(errorOf(seen).code, 'timeout')
   })
 
   it('gives the time to wait when it is throttled', async (t) => {
@@ -283,7 +280,7 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     ] as const) {
       const server = await serveAws(t, () => ec2Error('RequestLimitExceeded', 503, headers))
       const seen = await lookWith(createEc2Source({ env }), server, { region: 'eu-west-1' })
-      assert.equal(seen.outcome === 'failed' && seen.error.retryAfterMs, expected)
+      assert.equal(errorOf(seen).retryAfterMs, expected)
       assert.equal(server.calls.length, 1)
     }
   })
@@ -323,13 +320,13 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     const server = await serveAws(t, web)
     setVariable(t, 'AWS_ACCESS_KEY_ID', undefined)
     const seen = await lookWith(createEc2Source({ env }), server, { region: 'eu-west-1' })
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'no_credentials', JSON.stringify(seen))
+    assert.equal(errorOf(seen).code, 'no_credentials')
     assert.equal(server.calls.length, 0)
   })
 
   it('requires a basename if there is no node name', async (t) => {
     const server = await serveAws(t, web)
     const seen = await lookWith(createEc2Source({ env }), server, { region: 'eu-west-1', basename: undefined })
-    assert.equal(seen.outcome === 'failed' && seen.error.code, 'config')
+    assert.equal(errorOf(seen).code, 'config')
   })
 })

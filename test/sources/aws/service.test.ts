@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { explainAwsError } from '../../../sources/aws/errors.ts'
 import { createAwsService } from '../../../sources/aws/service.ts'
-import { createFakeLog } from '../../support/fakes.ts'
 import { serveLoopback } from '../../support/loopback.ts'
 import { until } from '../../support/until.ts'
+import { contextOf } from '../../support/observations.ts'
 
 test('a request of the SDK for credentials, which has no signal, ends in time: it would keep the process alive', async (t) => {
   let open = 0
@@ -22,14 +22,12 @@ test('a request of the SDK for credentials, which has no signal, ends in time: i
       authenticate: () => requestHandler.handle(request),
     }),
   })
-  const { signal } = new AbortController()
-  const context = { source: 'ec2', signal, now: () => 1_000, log: createFakeLog(), fetch }
   const call = {
     operation: 'DescribeInstances',
     send: (client: { authenticate: () => Promise<object> }) => client.authenticate(),
   }
   const options = { region: 'eu-west-1', basename: 'app', timeout: 100 }
-  await assert.rejects(service(call, options, context), { code: 'timeout' })
+  await assert.rejects(service(call, options, contextOf('ec2')), { code: 'timeout' })
   // On a busy machine the time may be over before the server has seen the request.
   await until('the connection to end', () => open === 0)
 })

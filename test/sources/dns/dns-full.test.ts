@@ -2,18 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type DnsQuestion, dnsOptionsSchema, readResponse } from '../../../core/sources/dns.ts'
 import { lookUp } from '../../../sources/dns/lookup.ts'
+import { contextOf } from '../../support/observations.ts'
 
 /** Looks up names with the same 8 addresses, of which a filter keeps some. The decision keeps nodes if both numbers are equal. */
 async function listedAndMost(query: string[], kept: number) {
-  const log = { debug() {}, info() {}, warn() {}, error() {} }
-  const context = {
-    source: 'dns',
-    self: 'app@10.0.0.1',
-    signal: new AbortController().signal,
-    now: () => 0,
-    log,
-    fetch,
-  }
+  const context = contextOf('dns', { self: 'app@10.0.0.1' })
   async function ask(question: DnsQuestion) {
     const answers = Array.from({ length: 8 }, (_, index) => ({ ...question, class: 'IN', data: `10.0.0.${index}` }))
     const reply = readResponse(question, { type: 'response', questions: [question], answers }, 'the test')

@@ -11,30 +11,24 @@ import { parseResolvConf, systemResolver } from '../../../runtime/dns/resolv-con
 import { dnsSource } from '../../../sources/dns/source.ts'
 import { edgeDnsSource } from '../../../sources/dns/edge-source.ts'
 import { observe, type SourceContext } from '../../../sources/source.ts'
-import { BAD_BODIES, flooding, serveLoopback } from '../../support/loopback.ts'
-import { type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
+import { flooding, responds } from '../../support/loopback.ts'
+import { badBodies, type OpenFixture, servedFixtures, sourceContract } from '../../contract/source-contract.ts'
 import { freePort } from '../../support/free-ports.ts'
+import { contextOf, errorOf, nodesOf, partialReasonOf } from '../../support/observations.ts'
 
 const AA = 0x0400
 const TC = 0x0200
-const quiet = { debug() {}, info() {}, warn() {}, error() {} }
 const never = () => Promise.reject(new Error('expected no request'))
 
-function look(options: object, context: Partial<SourceContext> = {}) {
-  return observe(dnsSource, dnsSource.options.parse({ basename: 'app', ...options }), {
-    source: 'dns',
-    signal: new AbortController().signal,
-    now: () => 1_000,
-    log: quiet,
-    fetch: never,
-    ...context,
-  })
+function look(options: object, context: Partial<SourceContext> = {}, source = dnsSource) {
+  const parsed = source.options.parse({ query: 'web.test', basename: 'app', ...options })
+  return observe(source, parsed, contextOf('dns', { fetch: never, ...context }))
 }
 
 /** An observation as one line: the outcome, then the names or the error code. */
 async function outline(observation: ReturnType<typeof look>): Promise<string> {
   const { outcome, ...rest } = await observation
-  const details = 'error' in rest ? [rest.error.code] : (rest.members?.map(({ node }) => node) ?? [])
+  const details = 'error' in rest ? [rest.error.code] : (nodesOf(rest) ?? [])
   return [outcome, ...details].join(' ')
 }
 
@@ -147,14 +141,7 @@ describe('a lookup that finds no node', () => {
   }
 
   test('gives the reason over HTTPS too, if there are no sockets', async () => {
-    const fetch = async (_url: unknown, init?: RequestInit) => {
-      const body = new Uint8Array(responseTo(decode(Buffer.from(init?.body as Uint8Array)), NXDOMAIN))
-      return new Response(body, { headers: { 'content-type': 'application/dns-message' } })
-    }
-    const options = edgeDnsSource.options.parse({ query: 'web.test', basename: 'app' })
-    const signal = new AbortController().signal
-    const context = { source: 'dns', signal, now: () => 1_000, log: quiet, fetch: fetch as typeof globalThis.fetch }
-    const observation = await observe(edgeDnsSource, options, context)
+    const observation = await look({}, { fetch: https({ 'A web.test': NXDOMAIN }).fetch }, edgeDnsSource)
     const reason = 'NXDOMAIN for A web.test from https://cloudflare-dns.com/dns-query'
     assert.equal(observation.outcome === 'complete' && observation.reason, reason)
   })
@@ -453,7 +440,7 @@ describe('a lookup', () => {
       zone({ 'SRV s.test': { answers: targets } }),
     )
     assert.match(
-      observation.outcome === 'partial' ? observation.reason : '',
+      partialReasonOf(observation),
       /^n1\.test has no address.*n2\.test has no address.*n3\.test has no address[^\d]*2 more/,
     )
   })
@@ -510,8 +497,8 @@ describe('a lookup', () => {
 
   test('without a basename and a node name says what to set', async () => {
     const observation = await look({ server, query: 'web.test', basename: undefined }, zone({}))
-    assert.equal(observation.outcome === 'failed' && observation.error.code, 'config')
-    assert.match(observation.outcome === 'failed' ? observation.error.message : '', /`basename`/)
+    assert.equal(errorOf(observation).code, 'config')
+    assert.match(errorOf(observation).message, /`basename`/)
   })
 
   test('refuses a basename that gives no valid node names', () => {
@@ -743,7 +730,7 @@ describe('without a server', () => {
   test('a partial response without members says which name failed, and which has no addresses', async () => {
     const { exchange } = zone({ 'A web.a': SERVFAIL, 'A web': {} })
     const observation = await look({ query: 'web', types: ['A'] }, { exchange, ...conf('search a') })
-    const reason = observation.outcome === 'partial' ? observation.reason : ''
+    const reason = partialReasonOf(observation)
     assert.match(reason, /(?=.*A web\.a\b).*SERVFAIL/)
     assert.match(reason, /NODATA for A web from/)
   })
@@ -757,7 +744,7 @@ describe('without a server', () => {
   test('a failure names the server and the question that failed', async () => {
     const { exchange } = zone({ 'A web.a': SERVFAIL, 'A web': SERVFAIL })
     const observation = await look({ query: 'web', types: ['A'] }, { exchange, ...conf('search a') })
-    const message = observation.outcome === 'failed' ? observation.error.message : ''
+    const message = errorOf(observation).message
     for (const fact of ['A web.a', 'udp://127.0.0.1:53', 'SERVFAIL']) assert.ok(message.includes(fact), message)
   })
 
@@ -797,20 +784,7 @@ describe('without a server', () => {
 
   test('the source of edge hosts uses only HTTPS', async () => {
     const { fetch, requests } = https({ 'A web.test': found('web.test') })
-    const context = {
-      source: 'dns',
-      signal: new AbortController().signal,
-      now: () => 1_000,
-      log: quiet,
-      fetch,
-      exchange: never,
-    }
-    const lookAt = (options: object) =>
-      observe(
-        edgeDnsSource,
-        edgeDnsSource.options.parse({ query: 'web.test', types: ['A'], basename: 'app', ...options }),
-        context,
-      )
+    const lookAt = (options: object) => look({ types: ['A'], ...options }, { fetch, exchange: never }, edgeDnsSource)
     assert.equal(await outline(lookAt({})), 'complete app@10.0.0.1')
     assert.equal(requests.length, 1)
     assert.equal(await outline(lookAt({ server })), 'failed config')
@@ -892,24 +866,21 @@ describe('by HTTPS', () => {
   test('a response of more than 64 KiB is malformed', async () => {
     const { fetch } = https(replies, {}, () => new Uint8Array(65_536))
     const observation = await look(options, { fetch })
-    assert.match(observation.outcome === 'failed' ? observation.error.message : '', /more than 65535 bytes/)
+    assert.match(errorOf(observation).message, /more than 65535 bytes/)
   })
 
   test('the time to wait is passed on', async () => {
     const { fetch } = https(replies, { status: 429, headers: { 'retry-after': '7' } })
     const observation = await look(options, { fetch })
-    assert.equal(observation.outcome === 'failed' && observation.error.retryAfterMs, 7_000)
+    assert.equal(errorOf(observation).retryAfterMs, 7_000)
   })
 
   test('a connection that fails is a failure with the server in its message', async () => {
     const observation = await look(options, {
       fetch: () => Promise.reject(new TypeError('fetch failed', { cause: new Error('refused') })),
     })
-    assert.equal(observation.outcome === 'failed' && observation.error.code, 'dns_unreachable')
-    assert.match(
-      observation.outcome === 'failed' ? observation.error.message : '',
-      /https:\/\/dns\.test\/dns-query.*refused/,
-    )
+    assert.equal(errorOf(observation).code, 'dns_unreachable')
+    assert.match(errorOf(observation).message, /https:\/\/dns\.test\/dns-query.*refused/)
   })
 
   test('a server that does not respond is a timeout, and gets all the time for one question', async () => {
@@ -1077,7 +1048,7 @@ describe('on a socket', () => {
       const observation = await look({ ...options, server, timeout: '400ms' }, { exchange })
       assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 70])
       const port = server.split(':').at(-1)
-      const reason = observation.outcome === 'partial' ? observation.reason : ''
+      const reason = partialReasonOf(observation)
       assert.match(reason, new RegExp(`70 received.* TCP port ${port}`))
     })
   }
@@ -1253,12 +1224,7 @@ const udp =
 const listed = (...hosts: string[]): Packet => ({ answers: hosts.map((host) => a('web.test', host)) })
 
 /** A fixture for DNS over HTTPS, but with plain HTTP. */
-const doh =
-  (handle: Parameters<typeof serveLoopback>[1], code: string): OpenFixture =>
-  async (t) => {
-    const { url } = await serveLoopback(t, handle)
-    return { options: { query: 'web.test', types: ['A'], server: url }, code }
-  }
+const doh = servedFixtures((server) => ({ query: 'web.test', types: ['A'], server }))
 
 const http = {
   key: 'server',
@@ -1312,14 +1278,9 @@ sourceContract({
     'no response in time': udp(() => undefined, { code: 'dns_timeout', timeout: '50ms' }),
     'a referral': udp({ flags: 0, authorities: [{ type: 'NS', name: 'test', data: 'ns.test' }] }, { code: 'dns_lame' }),
     'a loop of aliases': udp({ answers: [cname('web.test', 'web.test')] }, { code: 'dns_alias_loop' }),
-    'a 500 of the resolver': doh((_request, response) => void response.writeHead(500).end(), 'dns_http'),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [
-        what,
-        doh((_request, response) => void response.end(body), 'dns_malformed'),
-      ]),
-    ),
+    'a 500 of the resolver': doh(responds('', 500), { code: 'dns_http' }),
+    ...badBodies((body) => doh(responds(body), { code: 'dns_malformed' })),
   },
   hangs: udp(() => undefined),
-  floods: doh(flooding(), 'dns_malformed'),
+  floods: doh(flooding(), { code: 'dns_malformed' }),
 })

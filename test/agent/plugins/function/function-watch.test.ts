@@ -7,6 +7,7 @@ import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 import { parseOptions } from '../../../contract/source-contract.ts'
 import { type ScriptedFunction, startFunction } from './scripted-function.ts'
+import { errorOf, nodesOf } from '../../../support/observations.ts'
 
 const SELF = 'app@10.0.0.1'
 const OTHER = 'app@10.0.0.2'
@@ -51,8 +52,6 @@ async function watch(t: TestContext, { members = [up(SELF), up(OTHER)], prepare,
   }
 }
 
-const namesIn = ({ members = [] }: Observation) => members.map(({ node }) => node)
-
 describe('the watch of a function', () => {
   it('lets the function wait for a change, and gives the list with a new time when the wait is over', async (t) => {
     const { remote, clock, next, last } = await watch(t)
@@ -76,7 +75,7 @@ describe('the watch of a function', () => {
     const waiting = next()
     await remote.came(2)
     remote.list([up(SELF)])
-    assert.deepEqual(namesIn(await waiting), [SELF])
+    assert.deepEqual(nodesOf(await waiting), [SELF])
   })
 
   it('reads constant changes at most once per polling interval', async (t) => {
@@ -157,7 +156,7 @@ describe('the watch of a function', () => {
     await clock.advance(16_000)
     remote.cut()
     await clock.advance(INTERVAL_MS)
-    assert.deepEqual(namesIn(await waiting), namesIn(first))
+    assert.deepEqual(nodesOf(await waiting), nodesOf(first))
     assert.equal(last().url, '/v1/topologies/web/members')
     void next().catch(() => undefined)
     await clock.advance(INTERVAL_MS)
@@ -169,7 +168,7 @@ describe('the watch of a function', () => {
     const refuse = () => ({ status: 503, code: 'no_answer_yet', headers: { 'Retry-After': '7' } })
     const { remote, clock, next } = await watch(t, { prepare: (remote) => void (remote.refuse = refuse) })
     const failed = await next()
-    assert.equal(failed.outcome === 'failed' && failed.error.code, 'no_answer_yet')
+    assert.equal(errorOf(failed).code, 'no_answer_yet')
     const waiting = next()
     await clock.advance(7_000 + INTERVAL_MS - 1)
     assert.equal(remote.requests.length, 1)
@@ -183,7 +182,7 @@ describe('a node that registers by its function', () => {
   it('gets the members in the same call, and waits for changes afterwards', async (t) => {
     const register = { ttl: '1m', meta: { zone: 'a' } }
     const { remote, next, last } = await watch(t, { register })
-    assert.deepEqual(namesIn(await next()), [SELF, OTHER])
+    assert.deepEqual(nodesOf(await next()), [SELF, OTHER])
     assert.equal(remote.requests.length, 1)
     const { method, url, headers, body } = last()
     assert.deepEqual([method, url], ['PUT', '/v1/topologies/web/members/app%4010.0.0.1'])
@@ -221,7 +220,7 @@ describe('a node that registers by its function', () => {
       register: true,
       prepare: (remote) => void (remote.refuse = refuse),
     })
-    assert.deepEqual(namesIn(await next()), [SELF, OTHER])
+    assert.deepEqual(nodesOf(await next()), [SELF, OTHER])
     void next().catch(() => undefined)
     await remote.came(3)
     await clock.advance(5_000)

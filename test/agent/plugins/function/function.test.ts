@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, RequestListener } from 'node:http'
 import { type TestContext, test } from 'node:test'
 import { createFunctionSource } from '../../../../agent/plugins/function/source.ts'
 import { openSource } from '../../../../agent/plugins/open.ts'
@@ -11,10 +10,11 @@ import { defaultPolicy } from '../../../../core/model/policy.ts'
 import type { MembersDocument } from '../../../../core/api/documents.ts'
 import { serve } from '../../../../functions/node.ts'
 import { observe } from '../../../../sources/source.ts'
-import { BAD_BODIES, flooding, nowhere, serveLoopback } from '../../../support/loopback.ts'
-import { type OpenFixture, sourceContract } from '../../../contract/source-contract.ts'
-import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { flooding, nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
+import { badBodies, servedFixtures, sourceContract } from '../../../contract/source-contract.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
+import { codeOf, contextOf, errorOf, nodesOf } from '../../../support/observations.ts'
+import { createDirectory } from '../../../support/directory.ts'
 
 const B = 'b@10.0.0.2'
 const START = 1_700_000_000_000
@@ -32,38 +32,30 @@ function documentOf(changes: Partial<MembersDocument> = {}): MembersDocument {
   }
 }
 
-type Handler = (request: IncomingMessage, response: ServerResponse) => void
-
 /** A function that answers as the test says, and a source that uses it with the test's clock. */
-async function setUp(t: TestContext, handler: Handler, options: { token?: string; timeout?: number } = {}) {
+async function setUp(t: TestContext, handler: RequestListener, options: { token?: string; timeout?: number } = {}) {
   const requests: IncomingMessage[] = []
   let handle = handler
-  const server = createServer((request, response) => {
+  const { url } = await serveLoopback(t, (request, response) => {
     requests.push(request)
     handle(request, response)
   })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  t.after(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  const { port } = server.address() as AddressInfo
   const source = createFunctionSource()
   const clock = { now: START }
   const ended = new AbortController()
-  const context = { source: 'function', signal: ended.signal, now: () => clock.now, log: createFakeLog(), fetch }
-  const given = { url: `http://127.0.0.1:${port}/`, topology: 'web', timeout: 180_000, register: false, ...options }
+  const context = contextOf('function', { signal: ended.signal, now: () => clock.now })
+  const given = { url: `${url}/`, topology: 'web', timeout: 180_000, register: false, ...options }
   return {
     requests,
     clock,
     ended,
     look: () => observe(source, given, context),
-    reply: (next: Handler) => void (handle = next),
+    reply: (next: RequestListener) => void (handle = next),
   }
 }
 
 /** Answers as a function does, with the revision and age of the document. */
-function responding(changes: Partial<MembersDocument> = {}, headers: Record<string, string> = {}): Handler {
+function responding(changes: Partial<MembersDocument> = {}, headers: Record<string, string> = {}): RequestListener {
   const document = documentOf(changes)
   return (request, response) => {
     const etag = `W/"${document.revision}"`
@@ -77,17 +69,11 @@ function responding(changes: Partial<MembersDocument> = {}, headers: Record<stri
 }
 
 const refusing =
-  (status: number, code: string, headers: Record<string, string> = {}): Handler =>
+  (status: number, code: string, headers: Record<string, string> = {}): RequestListener =>
   (_request, response) => {
     response.writeHead(status, { 'Content-Type': 'application/problem+json', ...headers })
     response.end(JSON.stringify({ type: 'about:blank', title: code, status, code, detail: code }))
   }
-
-async function errorOf(looked: ReturnType<typeof observe>) {
-  const observation = await looked
-  assert.equal(observation.outcome, 'failed')
-  return observation.outcome === 'failed' ? observation.error : { code: '', message: '' }
-}
 
 test('it queries the topology with its token, and gives the members with the time of the query', async (t) => {
   const { look, requests } = await setUp(t, responding({ ageMs: 1_234 }), { token: 'secret' })
@@ -126,7 +112,7 @@ test('a 304 whose age shows a new query is the same list at a new time', async (
 })
 
 test('the same revision in a full response counts once too', async (t) => {
-  const ignoring: Handler = (request, response) => {
+  const ignoring: RequestListener = (request, response) => {
     delete request.headers['if-none-match']
     responding({ ageMs: 1_000 })(request, response)
   }
@@ -193,7 +179,7 @@ test('a stale response is a failure with members, and recovers', async (t) => {
   const observation = await look()
   assert.equal(observation.outcome, 'failed')
   assert.deepEqual(observation.members, [{ node: B, status: 'up' }])
-  assert.match((await errorOf(look())).message, /stale \(90 s old\): dns failed \(timeout\)/)
+  assert.match(errorOf(await look()).message, /stale \(90 s old\): dns failed \(timeout\)/)
   clock.now += 5_000
   reply(responding({ ageMs: 100 }))
   const { members } = observation
@@ -209,7 +195,7 @@ for (const [status, code, advice] of [
 ] as const) {
   test(`a ${status} fails with the code of the function, or http_${status} if it has none, and with advice`, async (t) => {
     const { look } = await setUp(t, refusing(status, code))
-    const error = await errorOf(look())
+    const error = errorOf(await look())
     assert.equal(error.code, code === 'internal' ? 'http_500' : code)
     assert.match(error.message, new RegExp(`HTTP ${status} ${code}`))
     assert.match(error.message, advice)
@@ -218,11 +204,11 @@ for (const [status, code, advice] of [
 
 test('Retry-After is passed on, in seconds or as a date', async (t) => {
   const { look, reply } = await setUp(t, refusing(503, 'no_answer_yet', { 'Retry-After': '7' }))
-  assert.equal((await errorOf(look())).retryAfterMs, 7_000)
+  assert.equal(errorOf(await look()).retryAfterMs, 7_000)
   reply(refusing(503, 'no_answer_yet', { 'Retry-After': new Date(START + 30_000).toUTCString() }))
-  assert.equal((await errorOf(look())).retryAfterMs, 30_000)
+  assert.equal(errorOf(await look()).retryAfterMs, 30_000)
   reply(refusing(503, 'no_answer_yet', { 'Retry-After': 'soon' }))
-  assert.equal((await errorOf(look())).retryAfterMs, undefined)
+  assert.equal(errorOf(await look()).retryAfterMs, undefined)
 })
 
 for (const [what, body] of Object.entries({
@@ -230,31 +216,26 @@ for (const [what, body] of Object.entries({
   'a member without a node name': JSON.stringify(documentOf({ members: [{ node: 'b', status: 'up' }] })),
 })) {
   test(`${what} fails with bad_answer, and is not an empty response`, async (t) => {
-    const { look } = await setUp(t, (_request, response) => void response.end(body))
-    assert.equal((await errorOf(look())).code, 'bad_answer')
+    const { look } = await setUp(t, responds(body))
+    assert.equal(errorOf(await look()).code, 'bad_answer')
   })
 }
 
 test('a body of more than 8 MiB is refused', async (t) => {
-  const { look } = await setUp(t, (_request, response) => void response.end(' '.repeat(8 * 1024 * 1024 + 1)))
-  assert.match((await errorOf(look())).message, /exceeds 8388608 bytes/)
+  const { look } = await setUp(t, responds(' '.repeat(8 * 1024 * 1024 + 1)))
+  assert.match(errorOf(await look()).message, /exceeds 8388608 bytes/)
 })
 
 test('a response that does not come, or does not end, fails with timeout', async (t) => {
   const { look, reply } = await setUp(t, () => undefined, { timeout: 50 })
-  assert.equal((await errorOf(look())).code, 'timeout')
+  assert.equal(errorOf(await look()).code, 'timeout')
   reply((_request, response) => void response.write('{'))
-  assert.equal((await errorOf(look())).code, 'timeout')
+  assert.equal(errorOf(await look()).code, 'timeout')
 })
 
 test('a port without a server fails with unreachable, and says why', async () => {
-  const context = { source: 's', signal: new AbortController().signal, now: () => START, log: createFakeLog(), fetch }
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  const options = { url: `http://127.0.0.1:${port}`, topology: 'web', timeout: 180_000, register: false }
-  const error = await errorOf(observe(createFunctionSource(), options, context))
+  const options = { url: await nowhere(), topology: 'web', timeout: 180_000, register: false }
+  const error = errorOf(await observe(createFunctionSource(), options, contextOf('function')))
   assert.equal(error.code, 'unreachable')
   assert.match(error.message, /ECONNREFUSED/)
 })
@@ -265,7 +246,7 @@ test('the signal ends a lookup', async (t) => {
   const looked = look()
   await asked
   ended.abort(new Error('enough'))
-  assert.equal((await errorOf(looked)).message, 'enough')
+  assert.equal(errorOf(await looked).message, 'enough')
 })
 
 test('with a real function it lists the same members, and uses the name of its own topology', async (t) => {
@@ -285,21 +266,11 @@ test('with a real function it lists the same members, and uses the name of its o
   const { signal } = new AbortController()
   const first = await opened.look(signal)
   assert.equal(first.outcome, 'complete')
-  assert.deepEqual(
-    first.members?.map(({ node }) => node),
-    [B, 'c@10.0.0.3'],
-  )
+  assert.deepEqual(nodesOf(first), [B, 'c@10.0.0.3'])
   assert.deepEqual(await opened.look(signal), first)
 })
 
-/** A fixture in which the function handles requests in this way. */
-const fixture =
-  (handler: Handler, { nodes, code }: { nodes?: string[]; code?: string } = {}): OpenFixture =>
-  async (t) => {
-    const { url, asked } = await serveLoopback(t, handler)
-    const options = { url, topology: 'web', timeout: '10s' }
-    return { options, asked, ...(nodes !== undefined && { nodes }), ...(code !== undefined && { code }) }
-  }
+const fixture = servedFixtures((url) => ({ url, topology: 'web', timeout: '10s' }))
 // Closes each connection, because a kept-alive connection would look like one that the source left open.
 const respondingMembers = (...members: unknown[]) =>
   responding({ members: members as MembersDocument['members'] }, { Connection: 'close' })
@@ -340,15 +311,8 @@ sourceContract({
         fixture(refusing(status, 'internal'), { code: `http_${status}` }),
       ]),
     ),
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [
-        what,
-        fixture((_request, response) => void response.end(body), { code: 'bad_answer' }),
-      ]),
-    ),
-    'a 304 though nothing is known': fixture((_request, response) => void response.writeHead(304).end(), {
-      code: 'http_304',
-    }),
+    ...badBodies((body) => fixture(responds(body), { code: 'bad_answer' })),
+    'a 304 though nothing is known': fixture(responds('', 304), { code: 'http_304' }),
     'a connection that is cut': fixture((request) => void request.socket.destroy(), { code: 'unreachable' }),
     'a body that is cut': fixture(
       (_request, response) =>
@@ -389,19 +353,14 @@ test('rollcall look reports that the node cannot register, and nothing is regist
 })
 
 test('a new token in tokenFile counts from the next request on, also as Windows saves it', async (t) => {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  const [tokenFile, log] = [`${directory.path}/token`, createFakeLog()]
+  const [tokenFile, log] = [`${await createDirectory(t)}/token`, createFakeLog()]
   const auth = [{ name: 'agents', sha256: createHash('sha256').update('the-new-one').digest('hex') }]
   const raw = { topologies: { web: { sources: [{ static: { nodes: [B] } }] } }, auth }
   const { url, close } = await serve({ config: parseConfig(raw, { file: 'test', env: {} }), log, port: 0 })
   t.after(close)
   const source = { id: 'function', kind: 'function', options: { url, tokenFile, timeout: 60_000 } }
   const { look } = await openSource(source, { topology: 'web', intervalMs: 5_000, log })
-  const result = async () => {
-    const observation = await look(t.signal)
-    return observation.outcome === 'failed' ? observation.error.code : observation.outcome
-  }
+  const result = async () => codeOf(await look(t.signal))
   assert.equal(await result(), 'token_unreadable')
   await writeFile(tokenFile, 'the-old-one\n')
   assert.equal(await result(), 'unauthenticated')

@@ -1,7 +1,7 @@
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { TestContext } from 'node:test'
 import type { Member } from '../../../../core/model/member.ts'
+import { serveLoopback } from '../../../support/loopback.ts'
 
 export interface Request {
   readonly method: string
@@ -40,10 +40,6 @@ export async function startFunction(t: TestContext, members: readonly Member[] =
   const counted: { count: number; resolve: () => void }[] = []
   const held = new Set<ServerResponse>()
   let [listed, revision] = [members, 1]
-
-  const server = createServer((message, response) => {
-    void handle(message, response)
-  })
 
   async function handle(message: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '', headers } = message
@@ -111,12 +107,6 @@ export async function startFunction(t: TestContext, members: readonly Member[] =
     cut: () => answerWaiting((response) => void response.destroy()),
   }
 
-  const { promise: listening, resolve: listens } = Promise.withResolvers<void>()
-  server.listen(0, '127.0.0.1', listens)
-  await listening
-  t.after(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  return Object.assign(made, { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` })
+  const { url } = await serveLoopback(t, (message, response) => void handle(message, response))
+  return Object.assign(made, { url })
 }

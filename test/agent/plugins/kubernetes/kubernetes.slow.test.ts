@@ -1,15 +1,13 @@
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, writeFileSync } from 'node:fs'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, type TestContext, test } from 'node:test'
 import { rootCertificates } from 'node:tls'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { gzipSync } from 'node:zlib'
 import { systemClock } from '../../../../runtime/clock.ts'
 import {
@@ -24,11 +22,10 @@ import { plan } from '../../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../../core/model/policy.ts'
 import { kubernetesOptionsSchema } from '../../../../core/sources/kubernetes.ts'
 import type { State } from '../../../../core/plan/state.ts'
-import { observe, type SourceContext } from '../../../../sources/source.ts'
-import { BAD_BODIES, flooding, nowhere as closedPort } from '../../../support/loopback.ts'
+import { observe } from '../../../../sources/source.ts'
+import { flooding, nowhere as closedPort, responds } from '../../../support/loopback.ts'
 import { setVariable } from '../../../support/environment.ts'
-import { sourceContract } from '../../../contract/source-contract.ts'
-import { missingPrograms } from '../../../support/programs.ts'
+import { badBodies, sourceContract } from '../../../contract/source-contract.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock, type ManualClock } from '../../../support/manual-clock.ts'
 import {
@@ -38,6 +35,10 @@ import {
   refuse,
   startKubernetesServer,
 } from '../../../support/kubernetes-server.ts'
+import { certificateFiles, withoutTls } from '../../../support/tls-servers.ts'
+import { settledHeap } from '../../../support/settled-heap.ts'
+import { contextOf, errorOf, partialReasonOf } from '../../../support/observations.ts'
+import { createDirectory } from '../../../support/directory.ts'
 
 const SELF = 'app@10.0.0.1'
 const INTERVAL_MS = 5_000
@@ -91,15 +92,14 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
   t.after(() => ended.abort())
   const log = createFakeLog()
   const given = kubernetesOptionsSchema.parse({ service: 'app', namespace: 'web', server: server.url, ...options })
-  const context: SourceContext = {
-    source: 'kubernetes',
+  const context = contextOf('kubernetes', {
     self: SELF,
     signal: ended.signal,
     now: clock.now,
     intervalMs: INTERVAL_MS,
     log,
-    fetch,
-  }
+  })
+  const stream = () => source.watch?.(given, context) ?? assert.fail()
   return {
     server,
     clock,
@@ -108,8 +108,18 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
     log,
     context,
     look: () => observe(source, given, context),
-    watch: () => listen(source.watch?.(given, context) ?? assert.fail()),
+    stream,
+    watch: () => listen(stream()),
   }
+}
+
+/** Like {@link setUp}, with a watch that has given its first list and is open. */
+async function setUpWatch(t: TestContext) {
+  const subject = await setUp(t)
+  const watching = subject.watch()
+  const listed = await watching.waitFor('complete 1 2')
+  await subject.server.requests(2)
+  return { ...subject, ...watching, listed }
 }
 
 /** A clock that separates the source's pauses from its deadlines, so that a test can let only a pause end. */
@@ -169,18 +179,6 @@ function listen(stream: AsyncIterable<Observation>) {
   return { observed, done, waitFor, forget: () => void (from = observed.length = 0) }
 }
 
-async function errorOf(looked: Promise<Observation> | Observation) {
-  const observation = await looked
-  assert.equal(observation.outcome, 'failed', JSON.stringify(observation).slice(0, 300))
-  return observation.outcome === 'failed' ? observation.error : assert.fail()
-}
-
-async function directory(t: TestContext): Promise<string> {
-  const path = await mkdtemp(join(tmpdir(), 'rollcall-kubernetes-'))
-  t.after(() => rm(path, { recursive: true }))
-  return path
-}
-
 /** A server that answers no packet: its process stands still, and its queue of connections is full. */
 async function unresponsiveServer(t: TestContext): Promise<string> {
   const program = `require('net').createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, function () { console.log(this.address().port) })`
@@ -198,10 +196,8 @@ async function unresponsiveServer(t: TestContext): Promise<string> {
   return `http://127.0.0.1:${port}`
 }
 
-const responding =
-  (body: string, headers: Record<string, string> = { 'Content-Type': 'application/json' }): Fault =>
-  (_request, response) =>
-    void response.writeHead(200, headers).end(body)
+const JSON_TYPE = { 'Content-Type': 'application/json' }
+const responding = (body: string | Uint8Array, headers = {}) => responds(body, 200, { ...JSON_TYPE, ...headers })
 const refusing =
   (status: number, message = 'no', headers: Record<string, string> = {}): Fault =>
   (_request, response) =>
@@ -283,12 +279,7 @@ sourceContract({
     }),
   },
   failing: {
-    ...Object.fromEntries(
-      Object.entries(BAD_BODIES).map(([what, body]) => [
-        what,
-        fixture({ fault: responding(body), code: 'bad_answer' }),
-      ]),
-    ),
+    ...badBodies((body) => fixture({ fault: responding(body), code: 'bad_answer' })),
     'a 403': fixture({ fault: refusing(403), code: 'http_403' }),
     'a 500': fixture({ fault: refusing(500), code: 'http_500' }),
     'a closed port': async () => ({
@@ -390,15 +381,11 @@ describe('a lookup', limits, () => {
 
   test('fails if a compressed list is cut, or larger than allowed once it is inflated', async (t) => {
     const { look, server } = await setUp(t)
-    const gzip = { 'Content-Type': 'application/json', 'Content-Encoding': 'gzip' }
-    server.fault((_request, response) => {
-      response.writeHead(200, gzip).end(gzipSync(listOf(slice('app-a', [5]))).subarray(0, 60))
-    })
-    assert.match((await errorOf(look())).message, /Z_BUF_ERROR/)
-    server.fault(
-      (_request, response) => void response.writeHead(200, gzip).end(gzipSync(Buffer.alloc(33 * 1024 * 1024))),
-    )
-    assert.equal((await errorOf(look())).code, 'bad_answer')
+    const gzip = { 'Content-Encoding': 'gzip' }
+    server.fault(responding(gzipSync(listOf(slice('app-a', [5]))).subarray(0, 60), gzip))
+    assert.match(errorOf(await look()).message, /Z_BUF_ERROR/)
+    server.fault(responding(gzipSync(Buffer.alloc(33 * 1024 * 1024)), gzip))
+    assert.equal(errorOf(await look()).code, 'bad_answer')
   })
 
   test('gives up a list without a last page', async (t) => {
@@ -406,7 +393,7 @@ describe('a lookup', limits, () => {
     const metadata = { resourceVersion: '1', continue: 'again' }
     const page = JSON.stringify({ kind: 'EndpointSliceList', metadata, items: [] })
     server.fault(...Array.from({ length: 600 }, () => responding(page)))
-    assert.equal((await errorOf(look())).code, 'bad_answer')
+    assert.equal(errorOf(await look()).code, 'bad_answer')
     assert.equal(server.asked.length, 500)
   })
 
@@ -414,16 +401,12 @@ describe('a lookup', limits, () => {
     const { look, server } = await setUp(t)
     server.delete('app-a')
     for (let part = 0; part < 50; part++) {
-      server.put(
-        slice(
-          `app-${part}`,
-          Array.from({ length: 1_000 }, (_, index) => part * 1_000 + index),
-        ),
-      )
+      const hosts = Array.from({ length: 1_000 }, (_, index) => part * 1_000 + index)
+      server.put(slice(`app-${part}`, hosts))
     }
     assert.equal((await look()).members?.length, 50_000)
     server.put(slice('app-50', [50_000]))
-    assert.equal((await errorOf(look())).code, 'too_many')
+    assert.equal(errorOf(await look()).code, 'too_many')
   })
 
   test('lists Endpoints by the name of the service', async (t) => {
@@ -461,13 +444,13 @@ describe('a lookup', limits, () => {
     const looked = look()
     await server.requests(1)
     await clock.advance(15_000)
-    assert.equal((await errorOf(looked)).code, 'timeout')
+    assert.equal(errorOf(await looked).code, 'timeout')
   })
 
   test('fails with unreachable if no server listens', async (t) => {
     const { look, server } = await setUp(t)
     server.fault((request) => void request.socket.destroy())
-    const { code, message } = await errorOf(look())
+    const { code, message } = errorOf(await look())
     assert.equal(code, 'unreachable')
     assert.match(message, /http.+ECONNRESET.*Check server/)
   })
@@ -475,7 +458,7 @@ describe('a lookup', limits, () => {
   test('fails soon if packets get lost on the way, so that the end of an outage is noticed', async (t) => {
     const { look } = await setUp(t, { options: { server: await unresponsiveServer(t) } })
     // The limit for connecting ends the lookup with ETIMEDOUT. The limit of the whole lookup has the code `timeout`.
-    assert.match((await errorOf(look())).message, /ETIMEDOUT/)
+    assert.match(errorOf(await look()).message, /ETIMEDOUT/)
   })
 
   test('ends with its signal, and leaves nothing open', async (t) => {
@@ -484,7 +467,7 @@ describe('a lookup', limits, () => {
     const looked = look()
     await server.requests(1)
     ended.abort(new Error('enough'))
-    assert.equal((await errorOf(looked)).message, 'enough')
+    assert.equal(errorOf(await looked).message, 'enough')
     assert.equal(clock.sleeping(), 0)
   })
 })
@@ -504,7 +487,7 @@ describe('an error response', limits, () => {
     test(`with ${status} is ${code}, and has the message of the server and advice`, async (t) => {
       const { look, server } = await setUp(t)
       server.fault(refusing(status, 'what the server says'))
-      const error = await errorOf(look())
+      const error = errorOf(await look())
       assert.equal(error.code, code)
       assert.match(error.message, new RegExp(`^http.+ ${status} "what the server says"`))
       assert.match(error.message, advice)
@@ -543,10 +526,7 @@ describe('an error response', limits, () => {
 
 describe('a watch', limits, () => {
   test('gives the list, then the changes', async (t) => {
-    const { watch, server } = await setUp(t)
-    const { waitFor } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, waitFor } = await setUpWatch(t)
     server.put(slice('app-b', [3]))
     await waitFor('complete 1 2 3')
     server.put(slice('app-b', [4]))
@@ -558,16 +538,12 @@ describe('a watch', limits, () => {
   })
 
   test('starts where the list ended, and asks for bookmarks and for an end after minutes', async (t) => {
-    const { watch, server } = await setUp(t)
-    const version = String(server.version())
-    const { waitFor } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server } = await setUpWatch(t)
     assert.deepEqual(server.asked[1]?.query, {
       labelSelector: 'kubernetes.io/service-name=app',
       watch: 'true',
       allowWatchBookmarks: 'true',
-      resourceVersion: version,
+      resourceVersion: String(server.version()),
       timeoutSeconds: '300',
     })
   })
@@ -580,10 +556,7 @@ describe('a watch', limits, () => {
   })
 
   test('repeats its list at each bookmark and never without one, and continues from the last', async (t) => {
-    const { watch, server, clock } = await setUp(t)
-    const { waitFor, observed } = watch()
-    const listed = await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, clock, waitFor, observed, listed } = await setUpWatch(t)
     server.touch()
     await clock.advance(59_000)
     assert.deepEqual(observed, [listed])
@@ -616,10 +589,7 @@ describe('a watch', limits, () => {
   })
 
   test('starts with a new list if the API server has forgotten its position, and the 200 before it is not a response', async (t) => {
-    const { watch, server, clock, pass } = await setUp(t)
-    const { waitFor, observed } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, clock, pass, waitFor, observed } = await setUpWatch(t)
     await clock.advance(3_000)
     server.compact()
     server.put(slice('app-b', [3]))
@@ -683,10 +653,7 @@ describe('a watch', limits, () => {
   })
 
   test('starts with a new list if an event says that the position is too old', async (t) => {
-    const { watch, server, pass } = await setUp(t)
-    const { waitFor, observed } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, pass, waitFor, observed } = await setUpWatch(t)
     server.say(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 410, reason: 'Expired' } })}\n`)
     await pass()
     await server.requests(3)
@@ -696,12 +663,9 @@ describe('a watch', limits, () => {
   })
 
   test('fails if an event reports another error', async (t) => {
-    const { watch, server } = await setUp(t)
-    const { waitFor } = watch()
-    await server.requests(2)
-    await waitFor('complete 1 2')
+    const { server, waitFor } = await setUpWatch(t)
     server.say(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 500, message: 'etcd' } })}\n`)
-    assert.match((await errorOf(await waitFor(/^failed/))).message, /500: "etcd"/)
+    assert.match(errorOf(await waitFor(/^failed/)).message, /500: "etcd"/)
   })
 
   test('that becomes silent is noticed and starts with a new list, and the silence is not a response', async (t) => {
@@ -709,10 +673,7 @@ describe('a watch', limits, () => {
     const dead: Fault = (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'application/json' }).flushHeaders()
     }
-    server.fault((request, response) => {
-      server.fault(dead)
-      responding(listOf())(request, response)
-    })
+    server.fault(responding(listOf()), dead)
     const { waitFor, observed } = watch()
     await server.requests(2)
     await waitFor('complete')
@@ -727,10 +688,7 @@ describe('a watch', limits, () => {
 
   test('fails if it does not begin', async (t) => {
     const { watch, server, clock } = await setUp(t)
-    server.fault((request, response) => {
-      server.fault(silence)
-      responding(listOf())(request, response)
-    })
+    server.fault(responding(listOf()), silence)
     const { waitFor } = watch()
     await server.requests(2)
     await clock.advance(15_000)
@@ -738,10 +696,7 @@ describe('a watch', limits, () => {
   })
 
   test('that is cut in the middle of a line continues where it was', async (t) => {
-    const { watch, server, pass } = await setUp(t)
-    const { waitFor, observed } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, pass, waitFor, observed } = await setUpWatch(t)
     server.put(slice('app-b', [3]))
     await waitFor('complete 1 2 3')
     const version = String(server.version())
@@ -770,14 +725,7 @@ describe('a watch', limits, () => {
 
   test('that always ends at once fails, and starts again after waits that grow', async (t) => {
     const { watch, server, pass } = await setUp(t)
-    const atOnce: Fault = (_request, response) =>
-      void response.writeHead(200, { 'Content-Type': 'application/json' }).end()
-    const list = JSON.stringify({
-      kind: 'EndpointSliceList',
-      metadata: { resourceVersion: '1001' },
-      items: [slice('a', [7])],
-    })
-    for (let round = 0; round < 4; round++) server.fault(responding(list), atOnce)
+    for (let round = 0; round < 4; round++) server.fault(responding(listOf(slice('a', [7]))), responding(''))
     const { waitFor } = watch()
     const waits: number[] = []
     for (let round = 0; round < 4; round++) {
@@ -817,27 +765,15 @@ describe('a watch', limits, () => {
   })
 
   test('gives a slow reader only the newest list', async (t) => {
-    const { clock, server, ended, log } = await setUp(t)
-    const source = createKubernetesSource({ clock, inCluster: nowhere })
-    const options = kubernetesOptionsSchema.parse({ service: 'app', namespace: 'web', server: server.url })
-    const context = {
-      source: 'k',
-      self: SELF,
-      signal: ended.signal,
-      now: clock.now,
-      intervalMs: INTERVAL_MS,
-      log,
-      fetch,
-    }
-    const stream = source.watch?.(options, context)[Symbol.asyncIterator]()
-    assert.ok(stream)
+    const subject = await setUp(t)
+    const { look, server, ended } = subject
+    const stream = subject.stream()[Symbol.asyncIterator]()
     await stream.next()
     await server.requests(2)
     for (let count = 0; count < 100; count++) server.put(slice('app-b', [3 + (count % 2)]))
     server.put(slice('app-c', [9]))
     // The response to another request shows that the source has read everything up to here.
-    const other = await observe(source, options, context)
-    assert.equal(outline(other), 'complete 1 2 4 9')
+    assert.equal(outline(await look()), 'complete 1 2 4 9')
     const { value } = await stream.next()
     assert.equal(outline(value as Observation), 'complete 1 2 4 9')
     let isTold = false
@@ -845,7 +781,7 @@ describe('a watch', limits, () => {
       isTold = true
       return done
     })
-    await observe(source, options, context)
+    await look()
     assert.equal(isTold, false)
     ended.abort()
     assert.equal(await next, true)
@@ -859,52 +795,32 @@ describe('a watch', limits, () => {
     assert.equal(reason, 'no endpointslices of service typo in namespace web')
   })
 
-  test('ends with its signal in any state, and leaves nothing open', async (t) => {
-    const waits: [string, (entered: Awaited<ReturnType<typeof setUp>>) => Promise<unknown>][] = [
-      ['in a list', async ({ server }) => (server.fault(silence), await server.requests(1))],
-      [
-        'in the head of a watch',
-        async ({ server }) => {
-          server.fault((request, response) => {
-            server.fault(silence)
-            responding(JSON.stringify({ kind: 'EndpointSliceList', metadata: { resourceVersion: '1' }, items: null }))(
-              request,
-              response,
-            )
-          })
-          await server.requests(2)
-        },
-      ],
-      ['in a watch', async ({ server }) => await server.requests(2)],
-    ]
-    for (const [, wait] of waits) {
-      const entered = await setUp(t)
-      const waited = wait(entered)
-      const { done } = entered.watch()
-      await waited
-      entered.ended.abort(new Error('enough'))
+  for (const [state, faults, requests] of [
+    ['in a list', [silence], 1],
+    ['in the head of a watch', [responding(listOf()), silence], 2],
+    ['in a watch', [], 2],
+  ] as const) {
+    test(`ends with its signal ${state}, and leaves nothing open`, async (t) => {
+      const { watch, server, clock, ended } = await setUp(t)
+      server.fault(...faults)
+      const { done } = watch()
+      await server.requests(requests)
+      ended.abort(new Error('enough'))
       await done
       // The server's own timer ends with the connection.
-      await entered.server.idle()
-      assert.equal(entered.clock.sleeping(), 0)
-    }
-  })
+      await server.idle()
+      assert.equal(clock.sleeping(), 0)
+    })
+  }
 
   test('ends when it is no longer read', async (t) => {
-    const { server, clock } = await setUp(t)
-    const source = createKubernetesSource({ clock, inCluster: nowhere })
-    const options = kubernetesOptionsSchema.parse({ service: 'app', namespace: 'web', server: server.url })
-    const { signal } = new AbortController()
-    const context = { source: 'k', self: SELF, signal, now: clock.now, log: createFakeLog(), fetch }
-    for await (const _observation of source.watch?.(options, context) ?? []) break
+    const { stream, clock } = await setUp(t)
+    for await (const _observation of stream()) break
     assert.equal(clock.sleeping(), 0)
   })
 
   test('uses no more memory after 3,000 events than before', async (t) => {
-    const { watch, server } = await setUp(t)
-    const { waitFor, forget } = watch()
-    await waitFor('complete 1 2')
-    await server.requests(2)
+    const { server, waitFor, forget } = await setUpWatch(t)
     const hosts = Array.from({ length: 20 }, (_, index) => index)
     /** Makes this number of changes, and waits until the last one was reported. */
     async function change(count: number): Promise<void> {
@@ -919,9 +835,9 @@ describe('a watch', limits, () => {
       }
     }
     await change(1_000)
-    const before = heapUsed()
+    const before = await settledHeap()
     await change(3_000)
-    const growth = heapUsed() - before
+    const growth = (await settledHeap()) - before
     // If each event leaked, this would be about 12 MB.
     assert.ok(growth < 4 * 1024 * 1024, `grew by ${Math.round(growth / 1024)} KiB`)
   })
@@ -942,14 +858,14 @@ describe('an invalid response', limits, () => {
     test(`fails with bad_answer: ${what}`, async (t) => {
       const { look, server } = await setUp(t)
       server.fault(responding(body))
-      assert.equal((await errorOf(look())).code, 'bad_answer')
+      assert.equal(errorOf(await look()).code, 'bad_answer')
     })
   }
 
   test('fails with bad_answer: JSON with another content type', async (t) => {
     const { look, server } = await setUp(t)
     server.fault(responding('{}', { 'Content-Type': 'text/html' }))
-    const { code, message } = await errorOf(look())
+    const { code, message } = errorOf(await look())
     assert.equal(code, 'bad_answer')
     assert.match(message, /text\/html instead of JSON/)
   })
@@ -964,11 +880,8 @@ describe('an invalid response', limits, () => {
       const { look, watch, server } = await setUp(t)
       const odd: Fault = (request) => void request.socket.end(head)
       server.fault(odd)
-      assert.match((await errorOf(look())).code, /^(bad_answer|unreachable|http_204)$/)
-      server.fault((request, response) => {
-        server.fault(odd)
-        responding(listOf(slice('app-a', [1])))(request, response)
-      })
+      assert.match(errorOf(await look()).code, /^(bad_answer|unreachable|http_204)$/)
+      server.fault(responding(listOf(slice('app-a', [1]))), odd)
       await watch().waitFor(/^failed (bad_answer|unreachable|http_204)$/)
     })
   }
@@ -976,13 +889,10 @@ describe('an invalid response', limits, () => {
   test('fails a watch, and its connection is closed, if it is an endless page', async (t) => {
     const { watch, server } = await setUp(t)
     const { promise: closed, resolve: close } = Promise.withResolvers<void>()
-    server.fault((request, response) => {
-      server.fault((asked, page) => {
-        asked.socket.once('close', close)
-        page.writeHead(200, { 'Content-Type': 'text/html' })
-        flooding()(asked, page)
-      })
-      responding(listOf(slice('app-a', [1])))(request, response)
+    server.fault(responding(listOf(slice('app-a', [1]))), (request, response) => {
+      request.socket.once('close', close)
+      response.writeHead(200, { 'Content-Type': 'text/html' })
+      flooding()(request, response)
     })
     await watch().waitFor(/^failed bad_answer$/)
     await closed
@@ -997,10 +907,7 @@ describe('an invalid response', limits, () => {
     'a NUL byte': '\0\n',
   })) {
     test(`fails a watch, which starts again: ${what}`, async (t) => {
-      const { watch, server, pass } = await setUp(t)
-      const { waitFor } = watch()
-      await server.requests(2)
-      await waitFor('complete 1 2')
+      const { server, pass, waitFor } = await setUpWatch(t)
       server.say(line)
       await waitFor('failed bad_answer')
       await pass()
@@ -1011,10 +918,7 @@ describe('an invalid response', limits, () => {
   }
 
   test('fails a watch: an event of more than 4 MiB', async (t) => {
-    const { watch, server } = await setUp(t)
-    const { waitFor } = watch()
-    await server.requests(2)
-    await waitFor('complete 1 2')
+    const { server, waitFor } = await setUpWatch(t)
     const { metadata, ...rest } = slice('app-b', [3])
     const annotations = { note: 'x'.repeat(4 * 1024 * 1024) }
     const object = { ...rest, metadata: { ...metadata, resourceVersion: '2000', annotations } }
@@ -1024,10 +928,7 @@ describe('an invalid response', limits, () => {
 
   test('fails a watch: a line without end', async (t) => {
     const { watch, server } = await setUp(t)
-    server.fault((request, response) => {
-      server.fault(endless)
-      responding('{"kind":"EndpointSliceList","metadata":{"resourceVersion":"1"},"items":[]}')(request, response)
-    })
+    server.fault(responding(listOf()), endless)
     await watch().waitFor('failed bad_answer')
   })
 
@@ -1037,20 +938,13 @@ describe('an invalid response', limits, () => {
     server.put({ ...slice('app-c', []), endpoints: 'none' })
     const observation = await look()
     assert.equal(outline(observation), 'partial 1 2 4')
-    assert.match(observation.outcome === 'partial' ? observation.reason : '', /"app-b"(?=.*\bIP\b).*"\\u0000"/)
+    assert.match(partialReasonOf(observation), /"app-b"(?=.*\bIP\b).*"\\u0000"/)
   })
 })
 
 describe('the credentials', limits, () => {
-  /** Creates the directory with the service account of a pod, with this token. */
-  async function serviceAccount(t: TestContext, files: Record<string, string>): Promise<string> {
-    const path = await directory(t)
-    for (const [name, content] of Object.entries(files)) await writeFile(join(path, name), content)
-    return path
-  }
-
   test('are read again for each request, so that a new token is used', async (t) => {
-    const path = await serviceAccount(t, { token: 'old\n' })
+    const path = await createDirectory(t, { token: 'old\n' })
     const { watch, server, pass } = await setUp(t, { options: { tokenFile: join(path, 'token') } })
     server.accept('old')
     const { waitFor } = watch()
@@ -1059,7 +953,7 @@ describe('the credentials', limits, () => {
     server.accept('new')
     server.end()
     await pass()
-    assert.equal((await errorOf(await waitFor('failed http_401'))).code, 'http_401')
+    assert.equal(errorOf(await waitFor('failed http_401')).code, 'http_401')
     await writeFile(join(path, 'token'), 'new')
     server.put(slice('app-b', [3]))
     await pass()
@@ -1071,7 +965,7 @@ describe('the credentials', limits, () => {
   })
 
   test('are sent to no http:// server unless the config says so', async (t) => {
-    const path = await serviceAccount(t, { token: 'secret', namespace: 'web' })
+    const path = await createDirectory(t, { token: 'secret', namespace: 'web' })
     const { look, server } = await setUp(t, { inCluster: { env: {}, serviceAccount: path } })
     await look()
     assert.equal(server.asked[0]?.token, undefined)
@@ -1079,7 +973,7 @@ describe('the credentials', limits, () => {
 
   test('of a pod are found where Kubernetes puts them, with brackets around the IPv6 address of a server', async (t) => {
     const ca = `${rootCertificates[0]}\n`
-    const path = await serviceAccount(t, { token: 'secret\n', 'ca.crt': ca, namespace: 'web\n' })
+    const path = await createDirectory(t, { token: 'secret\n', 'ca.crt': ca, namespace: 'web\n' })
     const options = kubernetesOptionsSchema.parse({ service: 'app' })
     const at = (host: string) => ({
       env: { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: '443' },
@@ -1092,36 +986,19 @@ describe('the credentials', limits, () => {
     assert.equal(await findNamespace(options, at('10.96.0.1')), 'web')
   })
 
+  const [https, ca] = [{ server: 'https://127.0.0.1:1' }, { 'ca.crt': '-----BEGIN CERTIFICATE-----' }]
   const missing: [string, Record<string, string>, Record<string, string>, string, RegExp][] = [
     ['a server', {}, {}, 'not_in_cluster', /Set server.*http:\/\/127\.0\.0\.1:8001.*kubectl proxy/],
-    [
-      'a token',
-      { 'ca.crt': '-----BEGIN CERTIFICATE-----' },
-      { server: 'https://127.0.0.1:1' },
-      'token_unreadable',
-      /set tokenFile/,
-    ],
-    [
-      'a token in its file',
-      { token: ' ', 'ca.crt': '-----BEGIN CERTIFICATE-----' },
-      { server: 'https://127.0.0.1:1' },
-      'token_unreadable',
-      /valid token/,
-    ],
-    ['a CA file', { token: 't' }, { server: 'https://127.0.0.1:1' }, 'ca_unreadable', /ENOENT.*Set caFile/],
-    [
-      'a certificate in the CA file',
-      { token: 't', 'ca.crt': '' },
-      { server: 'https://127.0.0.1:1' },
-      'ca_unreadable',
-      /no certificate/,
-    ],
+    ['a token', ca, https, 'token_unreadable', /set tokenFile/],
+    ['a token in its file', { token: ' ', ...ca }, https, 'token_unreadable', /valid token/],
+    ['a CA file', { token: 't' }, https, 'ca_unreadable', /ENOENT.*Set caFile/],
+    ['a certificate in the CA file', { token: 't', 'ca.crt': '' }, https, 'ca_unreadable', /no certificate/],
   ]
   for (const [what, files, options, code, advice] of missing) {
     test(`fail without ${what}`, async (t) => {
-      const inCluster = { env: {}, serviceAccount: await serviceAccount(t, files) }
+      const inCluster = { env: {}, serviceAccount: await createDirectory(t, files) }
       const { look } = await setUp(t, { inCluster, options: { server: undefined, ...options } })
-      const error = await errorOf(look())
+      const error = errorOf(await look())
       assert.equal(error.code, code)
       assert.match(error.message, advice)
     })
@@ -1129,42 +1006,22 @@ describe('the credentials', limits, () => {
 
   test('fail without a namespace', async (t) => {
     const { look } = await setUp(t, { options: { namespace: undefined } })
-    const error = await errorOf(look())
+    const error = errorOf(await look())
     assert.equal(error.code, 'namespace_unknown')
     assert.match(error.message, /ENOENT.*Set namespace/)
   })
 })
 
-describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, () => {
-  /** A certificate authority, and a certificate for 127.0.0.1 that it signed. */
-  async function certificates(t: TestContext) {
-    const path = await directory(t)
-    const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: path, stdio: 'ignore' })
-    const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
-    openssl('req', '-x509', ...key, '-keyout', 'ca.key', '-out', 'ca.crt', '-days', '2', '-subj', '/CN=test authority')
-    const name = ['-subj', '/CN=kubernetes', '-addext', 'subjectAltName=IP:127.0.0.1']
-    openssl(
-      'req',
-      '-x509',
-      ...key,
-      '-keyout',
-      'key.pem',
-      '-out',
-      'cert.pem',
-      '-days',
-      '2',
-      ...name,
-      '-CA',
-      'ca.crt',
-      '-CAkey',
-      'ca.key',
-    )
-    await writeFile(join(path, 'token'), 'secret')
-    return {
-      path,
-      inCluster: { env: {}, serviceAccount: path },
-      tls: { cert: await readFile(join(path, 'cert.pem'), 'utf8'), key: await readFile(join(path, 'key.pem'), 'utf8') },
-    }
+describe('an https:// server', { ...limits, skip: withoutTls }, () => {
+  /** The certificate of a server at 127.0.0.1, and a pod that trusts its CA or another one. */
+  async function certificates(t: TestContext, trusted: 'ca' | 'otherCa' = 'ca') {
+    const files = certificateFiles()
+    const serviceAccount = await createDirectory(t, {
+      token: 'secret',
+      'ca.crt': await readFile(files[trusted], 'utf8'),
+    })
+    const tls = { cert: await readFile(files.certificates.good, 'utf8'), key: await readFile(files.key, 'utf8') }
+    return { tls, inCluster: { env: {}, serviceAccount } }
   }
 
   test('is listed and watched with the token of the pod and a verified certificate, over one connection', async (t) => {
@@ -1213,9 +1070,9 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
   })
 
   test('with a certificate of another CA gets no request', async (t) => {
-    const [{ tls }, { inCluster }] = [await certificates(t), await certificates(t)]
+    const { tls, inCluster } = await certificates(t, 'otherCa')
     const { look, server } = await setUp(t, { server: { tls }, inCluster })
-    const error = await errorOf(look())
+    const error = errorOf(await look())
     assert.equal(error.code, 'tls_untrusted')
     assert.match(error.message, /Set caFile/)
     assert.deepEqual(server.asked, [])
@@ -1224,19 +1081,19 @@ describe('an https:// server', { ...limits, skip: missingPrograms('openssl') }, 
   test('with a name that is not in its certificate gets no request', async (t) => {
     const { tls, inCluster } = await certificates(t)
     const { look, server } = await setUp(t, { server: { tls }, inCluster, options: { server: undefined } })
-    assert.equal((await errorOf(look())).code, 'not_in_cluster')
+    assert.equal(errorOf(await look()).code, 'not_in_cluster')
     const env = { KUBERNETES_SERVICE_HOST: 'localhost', KUBERNETES_SERVICE_PORT: String(server.port) }
     const other = await setUp(t, { inCluster: { ...inCluster, env }, options: { server: undefined } })
-    assert.equal((await errorOf(other.look())).code, 'tls_wrong_host')
+    assert.equal(errorOf(await other.look()).code, 'tls_wrong_host')
     assert.deepEqual(server.asked, [])
   })
 
   test('with a new certificate is trusted after the CA file has changed', async (t) => {
-    const [old, fresh] = [await certificates(t), await certificates(t)]
-    const { watch, pass } = await setUp(t, { server: { tls: fresh.tls }, inCluster: old.inCluster })
+    const { tls, inCluster } = await certificates(t, 'otherCa')
+    const { watch, pass } = await setUp(t, { server: { tls }, inCluster })
     const { waitFor } = watch()
     await waitFor('failed tls_untrusted')
-    await writeFile(join(old.path, 'ca.crt'), await readFile(join(fresh.path, 'ca.crt')))
+    await copyFile(certificateFiles().ca, join(inCluster.serviceAccount, 'ca.crt'))
     await pass()
     await waitFor('complete 1 2')
   })
@@ -1321,11 +1178,3 @@ test('an agent polls it with watch: false, and watches it otherwise', limits, as
     ended.abort()
   }
 })
-
-/** The used memory after a garbage collection, in bytes. */
-function heapUsed(): number {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  collect()
-  return process.memoryUsage().heapUsed
-}
