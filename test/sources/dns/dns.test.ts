@@ -3,7 +3,7 @@ import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { after, describe, type TestContext, test } from 'node:test'
-import { type Answer, type DecodedPacket, decode, encode, type Packet } from 'dns-packet'
+import { type Answer, type DecodedPacket, decode, encode, type Packet, type Question } from 'dns-packet'
 import { RollcallError } from '../../../core/common/error.ts'
 import { exchange } from '../../../runtime/dns/exchange.ts'
 import { search } from '../../../sources/dns/search.ts'
@@ -20,6 +20,7 @@ const AA = 0x0400
 const TC = 0x0200
 const never = () => Promise.reject(new Error('expected no request'))
 
+/** Looks up `web.test`, unless the options have another query. */
 function look(options: object, context: Partial<SourceContext> = {}, source = dnsSource) {
   const parsed = source.options.parse({ query: 'web.test', basename: 'app', ...options })
   return observe(source, parsed, contextOf('dns', { fetch: never, ...context }))
@@ -54,10 +55,17 @@ function responseTo({ id = 0, questions = [] }: Packet, { flags = AA, ...rest }:
   return encode({ type: 'response', id, questions, flags, ...rest })
 }
 
-type Reply = Packet | 'silent'
+/** A whole response, the data of the records that were asked for, or no response. */
+type Reply = Packet | string[] | 'silent'
+type Replies = Record<string, Reply>
+
+function packetOf(reply: Packet | string[], { type, name }: Question): Packet {
+  if (!Array.isArray(reply)) return reply
+  return { answers: reply.map((data) => (type === 'SRV' ? srv(name, data) : ({ type, name, data } as Answer))) }
+}
 
 /** A server without a network. It has a reply for each `type name`, and answers other queries without data. */
-function zone(replies: Record<string, Reply>, onSilence = () => {}) {
+function zone(replies: Replies, onSilence = () => {}) {
   const asked: string[] = []
   let underWay = 0
   let most = 0
@@ -73,11 +81,11 @@ function zone(replies: Record<string, Reply>, onSilence = () => {}) {
       const reply = replies[`${server} ${key}`] ?? replies[key] ?? {}
       if (reply === 'silent') {
         onSilence()
-        await aborted(signal)
+        return await aborted(signal)
       }
       await Promise.resolve()
       underWay--
-      return responseTo(query, reply as Packet)
+      return responseTo(query, packetOf(reply, question))
     },
   }
 }
@@ -92,48 +100,46 @@ async function aborted(signal: AbortSignal): Promise<never> {
 
 const server = 'udp://10.0.0.53:53'
 const SERVFAIL = { flags: 2 }
+const REFUSED = { flags: 5 }
 const NXDOMAIN = { flags: AA | 3 }
+/** The outline of a lookup that found the usual address. */
+const FOUND = 'complete app@10.0.0.1'
 
 describe('a lookup that finds no node', () => {
   const gone = 'NXDOMAIN for A web.test from udp://10.0.0.53:53'
-  const cases: [string, object, Record<string, Reply>, code: string, reason: string][] = [
-    [
-      'says once that the name does not exist, for that is so for every type',
-      { query: 'web.test' },
+  const cases: Record<string, [object, Replies, code: string, reason: string]> = {
+    'says once that the name does not exist, for that is so for every type': [
+      {},
       { 'A web.test': NXDOMAIN, 'AAAA web.test': NXDOMAIN },
       'dns_nxdomain',
       gone,
     ],
-    [
-      'says for each type that the name has no such records',
-      { query: 'web.test' },
+    'says for each type that the name has no such records': [
+      {},
       {},
       'dns_nodata',
       'NODATA for A web.test from udp://10.0.0.53:53. NODATA for AAAA web.test from udp://10.0.0.53:53',
     ],
-    [
-      'says it of each of several names',
+    'says it of each of several names': [
       { query: ['web.test', 'b.test'], types: ['A'] },
       { 'A web.test': NXDOMAIN, 'A b.test': NXDOMAIN },
       'dns_nxdomain',
       `NXDOMAIN for A b.test from udp://10.0.0.53:53. ${gone}`,
     ],
-    [
-      'names the alias that leads nowhere',
+    'names the alias that leads nowhere': [
       { query: 'b.test', types: ['A'] },
       { 'A b.test': { answers: [cname('b.test', 'web.test')] }, 'A web.test': NXDOMAIN },
       'dns_nxdomain',
       gone,
     ],
-    [
-      'says so also where the names of the hosts were wanted',
-      { query: 'web.test', types: ['A'], host: 'hostname' },
+    'says so also where the names of the hosts were wanted': [
+      { types: ['A'], host: 'hostname' },
       { 'A web.test': NXDOMAIN },
       'dns_nxdomain',
       gone,
     ],
-  ]
-  for (const [behaviour, options, replies, code, reason] of cases) {
+  }
+  for (const [behaviour, [options, replies, code, reason]] of Object.entries(cases)) {
     test(behaviour, async () => {
       const { holdsMs: _ttl, ...details } = await look({ server, ...options }, { exchange: zone(replies).exchange })
       assert.deepEqual(details, { source: 'dns', at: 1_000, outcome: 'complete', members: [], code, reason })
@@ -147,7 +153,7 @@ describe('a lookup that finds no node', () => {
   })
 
   test('gives no reason for a name without records if another name has some', async () => {
-    const { exchange: ask } = zone({ 'A web.test': { answers: [a('web.test', '10.0.0.1')] }, 'A b.test': NXDOMAIN })
+    const { exchange: ask } = zone({ 'A web.test': ['10.0.0.1'], 'A b.test': NXDOMAIN })
     const observation = await look({ server, query: ['web.test', 'b.test'], types: ['A'] }, { exchange: ask })
     assert.deepEqual(Object.keys(observation), ['source', 'at', 'outcome', 'members', 'holdsMs', 'most'])
   })
@@ -166,62 +172,52 @@ describe('the time for which a response holds', () => {
   })
   const [short, long] = [{ answers: addresses(2, 5) }, { answers: addresses(2, 300) }]
   const srvOf = (ttl: number) => lasting(ttl, srv('s.test', 'web.test'))
-  const cases: [string, object, Record<string, Reply>][] = [
-    [
-      'an alias and its addresses',
+  const cases: Record<string, [object, Replies]> = {
+    'an alias and its addresses': [
       { query: 'b.test', types: ['A'] },
       { 'A b.test': { answers: [lasting(5, cname('b.test', 'web.test')), ...addresses(2, 300)] } },
     ],
-    [
-      'an alias and its addresses in another response',
+    'an alias and its addresses in another response': [
       { query: 'b.test', types: ['A'] },
       { 'A b.test': { answers: [lasting(300, cname('b.test', 'web.test'))] }, 'A web.test': short },
     ],
-    [
-      'several queries',
+    'several queries': [
       { query: ['web.test', 'b.test'], types: ['A'] },
       { 'A web.test': long, 'A b.test': { answers: [lasting(5, a('b.test', '10.0.0.9'))] } },
     ],
-    [
-      'both families',
-      { query: 'web.test', types: ['A', 'AAAA'] },
+    'both families': [
+      { types: ['A', 'AAAA'] },
       { 'A web.test': short, 'AAAA web.test': { answers: [lasting(300, aaaa('web.test', 'fd00::1'))] } },
     ],
-    [
-      'SRV records and the addresses beside them',
+    'SRV records and the addresses beside them': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
       { 'SRV s.test': { answers: [srvOf(5)], additionals: addresses(1, 300) } },
     ],
-    [
-      'SRV records and the addresses in another response',
+    'SRV records and the addresses in another response': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
       { 'SRV s.test': { answers: [srvOf(5)] }, 'A web.test': long },
     ],
-    [
-      'addresses and their names',
-      { query: 'web.test', types: ['A'], host: 'hostname' },
+    'addresses and their names': [
+      { types: ['A'], host: 'hostname' },
       {
         'A web.test': { answers: addresses(1, 5) },
         'PTR 1.0.0.10.in-addr.arpa': { answers: [lasting(300, ptr('1.0.0.10.in-addr.arpa', 'n1.test'))] },
       },
     ],
-    [
-      'names, one of which does not exist',
+    'names, one of which does not exist': [
       { query: ['web.test', 'b.test'] },
       { 'A web.test': short, 'A b.test': denial(300) },
     ],
-    [
-      'names of a search list, the first of which does not exist',
+    'names of a search list, the first of which does not exist': [
       { query: 'web', server: undefined },
       { 'A web.a': denial(300), 'A web': { answers: [lasting(5, a('web', '10.0.0.1'))] } },
     ],
-    [
-      'names of a search list that do not exist',
+    'names of a search list that do not exist': [
       { query: 'web', server: undefined },
       { 'A web.a': denial(300), 'A web': denial(5) },
     ],
-  ]
-  for (const [parts, options, replies] of cases) {
+  }
+  for (const [parts, [options, replies]] of Object.entries(cases)) {
     test(`is the longest TTL of ${parts}`, async () => {
       const resolvConf = async () => systemResolver(parseResolvConf('search a'))
       const observation = await look({ server, ...options }, { exchange: zone(replies).exchange, resolvConf })
@@ -230,13 +226,9 @@ describe('the time for which a response holds', () => {
   }
 
   test('comes with the most members that it can have, because eight may not be all', async () => {
-    for (const [count, most] of [
-      [7, 8],
-      [8, 8],
-      [9, 8],
-    ] as const) {
+    for (const count of [7, 8, 9]) {
       const { exchange: ask } = zone({ 'A web.test': { answers: addresses(count, 5) } })
-      assert.equal((await look({ server, query: 'web.test', types: ['A'] }, { exchange: ask })).most, most)
+      assert.equal((await look({ server, types: ['A'] }, { exchange: ask })).most, 8)
     }
   })
 
@@ -251,171 +243,126 @@ describe('the time for which a response holds', () => {
 })
 
 describe('a lookup', () => {
-  const cases: [string, object, Record<string, Reply>, string][] = [
-    [
-      'joins both families, in order, if `types` has both',
-      { query: 'web.test', types: ['A', 'AAAA'] },
-      {
-        'A web.test': { answers: [a('web.test', '10.0.0.2'), a('web.test', '10.0.0.1')] },
-        'AAAA web.test': { answers: [aaaa('web.test', 'fd00:0:0::1')] },
-      },
+  const cases: Record<string, [object, Replies, string]> = {
+    'joins both families, in order, if `types` has both': [
+      { types: ['A', 'AAAA'] },
+      { 'A web.test': ['10.0.0.2', '10.0.0.1'], 'AAAA web.test': ['fd00:0:0::1'] },
       'complete app@10.0.0.1 app@10.0.0.2 app@fd00::1',
     ],
-    [
-      'fails at SERVFAIL',
-      { query: 'web.test' },
-      { 'A web.test': SERVFAIL, 'AAAA web.test': SERVFAIL },
-      'failed dns_servfail',
-    ],
-    [
-      'fails when no server responds in time',
-      { query: 'web.test', timeout: '20ms' },
+    'fails at SERVFAIL': [{}, { 'A web.test': SERVFAIL, 'AAAA web.test': SERVFAIL }, 'failed dns_servfail'],
+    'fails when no server responds in time': [
+      { timeout: '20ms' },
       { 'A web.test': 'silent', 'AAAA web.test': 'silent' },
       'failed dns_timeout',
     ],
-    [
-      'is partial when one of the types fails',
-      { query: 'web.test', types: ['A', 'AAAA'] },
-      { 'A web.test': { answers: [a('web.test', '10.0.0.1')] }, 'AAAA web.test': SERVFAIL },
+    'is partial when one of the types fails': [
+      { types: ['A', 'AAAA'] },
+      { 'A web.test': ['10.0.0.1'], 'AAAA web.test': SERVFAIL },
       'partial app@10.0.0.1',
     ],
-    [
-      'is partial when one family has no data and the other fails',
-      { query: 'web.test' },
-      { 'AAAA web.test': SERVFAIL },
-      'partial',
-    ],
-    [
-      'joins several queries and names each node once',
+    'is partial when one family has no data and the other fails': [{}, { 'AAAA web.test': SERVFAIL }, 'partial'],
+    'joins several queries and names each node once': [
       { query: ['a.test', 'b.test'] },
-      {
-        'A a.test': { answers: [a('a.test', '10.0.0.2')] },
-        'A b.test': { answers: [a('b.test', '10.0.0.2'), a('b.test', '10.0.0.1')] },
-      },
+      { 'A a.test': ['10.0.0.2'], 'A b.test': ['10.0.0.2', '10.0.0.1'] },
       'complete app@10.0.0.1 app@10.0.0.2',
     ],
-    [
-      'is partial when one of several queries fails',
+    'is partial when one of several queries fails': [
       { query: ['a.test', 'b.test'] },
-      { 'A a.test': { answers: [a('a.test', '10.0.0.1')] }, 'A b.test': SERVFAIL, 'AAAA b.test': SERVFAIL },
+      { 'A a.test': ['10.0.0.1'], 'A b.test': SERVFAIL, 'AAAA b.test': SERVFAIL },
       'partial app@10.0.0.1',
     ],
-    [
-      'follows an alias by further questions',
-      { query: 'web.test', types: ['A'] },
+    'follows an alias by further questions': [
+      { types: ['A'] },
       {
         'A web.test': { answers: [cname('web.test', 'b.test')] },
         'A b.test': { answers: [cname('b.test', 'c.test')] },
-        'A c.test': { answers: [a('c.test', '10.0.0.1')] },
+        'A c.test': ['10.0.0.1'],
       },
-      'complete app@10.0.0.1',
+      FOUND,
     ],
-    [
-      'fails at aliases that go round',
-      { query: 'web.test', types: ['A'] },
+    'fails at aliases that go round': [
+      { types: ['A'] },
       {
         'A web.test': { answers: [cname('web.test', 'b.test')] },
         'A b.test': { answers: [cname('b.test', 'web.test')] },
       },
       'failed dns_alias_loop',
     ],
-    [
-      'fails when an alias leads to a failure',
-      { query: 'web.test', types: ['A'] },
+    'fails when an alias leads to a failure': [
+      { types: ['A'] },
       { 'A web.test': { answers: [cname('web.test', 'b.test')] }, 'A b.test': SERVFAIL },
       'failed dns_servfail',
     ],
-    [
-      'names SRV targets',
+    'names SRV targets': [
       { query: '_b._tcp.test', types: ['SRV'] },
-      {
-        'SRV _b._tcp.test': {
-          answers: [srv('_b._tcp.test', 'n2.test'), srv('_b._tcp.test', 'n1.test'), srv('_b._tcp.test', 'n1.test')],
-        },
-      },
+      { 'SRV _b._tcp.test': ['n2.test', 'n1.test', 'n1.test'] },
       'complete app@n1.test app@n2.test',
     ],
-    [
-      'takes the addresses of SRV targets from the additional section, and asks for the rest',
+    'takes the addresses of SRV targets from the additional section, and asks for the rest': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
       {
         'SRV s.test': {
           answers: [srv('s.test', 'n1.test'), srv('s.test', 'n2.test')],
           additionals: [a('n1.test', '10.0.0.1')],
         },
-        'A n2.test': { answers: [a('n2.test', '10.0.0.2')] },
+        'A n2.test': ['10.0.0.2'],
       },
       'complete app@10.0.0.1 app@10.0.0.2',
     ],
-    [
-      'takes one family of an SRV target: IPv4 where there is any',
+    'takes one family of an SRV target: IPv4 where there is any': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
       {
         'SRV s.test': { answers: [srv('s.test', 'n1.test')], additionals: [aaaa('n1.test', 'fd00::1')] },
-        'A n1.test': { answers: [a('n1.test', '10.0.0.1')] },
+        'A n1.test': ['10.0.0.1'],
       },
-      'complete app@10.0.0.1',
+      FOUND,
     ],
-    [
-      'takes IPv6 for an SRV target without IPv4',
+    'takes IPv6 for an SRV target without IPv4': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
-      {
-        'SRV s.test': { answers: [srv('s.test', 'n1.test')] },
-        'AAAA n1.test': { answers: [aaaa('n1.test', 'fd00::1')] },
-      },
+      { 'SRV s.test': ['n1.test'], 'AAAA n1.test': ['fd00::1'] },
       'complete app@fd00::1',
     ],
-    [
-      'is partial when an SRV target does not resolve',
+    'is partial when an SRV target does not resolve': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
-      {
-        'SRV s.test': { answers: [srv('s.test', 'n1.test'), srv('s.test', 'n2.test')] },
-        'A n1.test': { answers: [a('n1.test', '10.0.0.1')] },
-        'A n2.test': NXDOMAIN,
-      },
+      { 'SRV s.test': ['n1.test', 'n2.test'], 'A n1.test': ['10.0.0.1'], 'A n2.test': NXDOMAIN },
       'partial app@10.0.0.1',
     ],
-    [
-      'fails when every SRV target fails',
+    'fails when every SRV target fails': [
       { query: 's.test', types: ['SRV'], host: 'ip' },
-      { 'SRV s.test': { answers: [srv('s.test', 'n1.test')] }, 'A n1.test': SERVFAIL },
+      { 'SRV s.test': ['n1.test'], 'A n1.test': SERVFAIL },
       'failed dns_servfail',
     ],
-    [
-      'names hosts by reverse lookup',
-      { query: 'web.test', host: 'hostname' },
+    'names hosts by reverse lookup': [
+      { host: 'hostname' },
       {
-        'A web.test': { answers: [a('web.test', '10.0.0.1')] },
-        'AAAA web.test': { answers: [aaaa('web.test', '::1')] },
-        'PTR 1.0.0.10.in-addr.arpa': { answers: [ptr('1.0.0.10.in-addr.arpa', 'n1.test')] },
-        [`PTR 1.${'0.'.repeat(31)}ip6.arpa`]: { answers: [ptr(`1.${'0.'.repeat(31)}ip6.arpa`, 'n1.test')] },
+        'A web.test': ['10.0.0.1'],
+        'AAAA web.test': ['::1'],
+        'PTR 1.0.0.10.in-addr.arpa': ['n1.test'],
+        [`PTR 1.${'0.'.repeat(31)}ip6.arpa`]: ['n1.test'],
       },
       'complete app@n1.test',
     ],
-    [
-      'is partial when an address has no name',
-      { query: 'web.test', host: 'hostname' },
+    'is partial when an address has no name': [
+      { host: 'hostname' },
       {
-        'A web.test': { answers: [a('web.test', '10.0.0.1'), a('web.test', '10.0.0.2')] },
-        'PTR 1.0.0.10.in-addr.arpa': { answers: [ptr('1.0.0.10.in-addr.arpa', 'n1.test')] },
+        'A web.test': ['10.0.0.1', '10.0.0.2'],
+        'PTR 1.0.0.10.in-addr.arpa': ['n1.test'],
         'PTR 2.0.0.10.in-addr.arpa': NXDOMAIN,
       },
       'partial app@n1.test',
     ],
-    [
-      'is partial when a name is none for a node, and keeps the rest',
+    'is partial when a name is none for a node, and keeps the rest': [
       { query: 's.test', types: ['SRV'] },
-      { 'SRV s.test': { answers: [srv('s.test', 'n@1.test'), srv('s.test', 'n2.test')] } },
+      { 'SRV s.test': ['n@1.test', 'n2.test'] },
       'partial app@n2.test',
     ],
-    [
-      'is partial when the response stays truncated by TCP',
-      { query: 'web.test', types: ['A'] },
+    'is partial when the response stays truncated by TCP': [
+      { types: ['A'] },
       { 'A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.1')] } },
       'partial app@10.0.0.1',
     ],
-  ]
-  for (const [behaviour, options, replies, expected] of cases) {
+  }
+  for (const [behaviour, [options, replies, expected]] of Object.entries(cases)) {
     test(behaviour, async () => {
       assert.equal(await outline(look({ server, ...options }, zone(replies))), expected)
     })
@@ -426,10 +373,7 @@ describe('a lookup', () => {
       'udp://10.0.0.53:53 A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.9')] },
       'tcp://10.0.0.53:53 A web.test': { answers: [a('web.test', '10.0.0.1')] },
     })
-    assert.equal(
-      await outline(look({ server, query: 'web.test', types: ['A'] }, { exchange })),
-      'complete app@10.0.0.1',
-    )
+    assert.equal(await outline(look({ server, types: ['A'] }, { exchange })), FOUND)
     assert.deepEqual(asked, ['udp://10.0.0.53:53 A web.test', 'tcp://10.0.0.53:53 A web.test'])
   })
 
@@ -447,22 +391,19 @@ describe('a lookup', () => {
 
   test('sends at most 1000 questions, 32 at once, and is partial beyond', async () => {
     const answers = Array.from({ length: 1_100 }, (_, index) => a('web.test', `10.0.${index >> 8}.${index & 255}`))
-    const names: Record<string, Reply> = { 'A web.test': { answers } }
+    const names: Replies = { 'A web.test': { answers } }
     for (let index = 0; index < 1_100; index++) {
       const name = `${index & 255}.${index >> 8}.0.10.in-addr.arpa`
-      names[`PTR ${name}`] = { answers: [ptr(name, `n${index}.test`)] }
+      names[`PTR ${name}`] = [`n${index}.test`]
     }
     const { exchange, asked, most } = zone(names)
-    const observation = await look(
-      { server, query: 'web.test', types: ['A'], host: 'hostname', timeout: '3m' },
-      { exchange },
-    )
+    const observation = await look({ server, types: ['A'], host: 'hostname', timeout: '3m' }, { exchange })
     assert.deepEqual([observation.outcome, observation.members?.length], ['partial', 999])
     assert.deepEqual([asked.length, most()], [1_000, 32])
   })
 
   test('sends no question for an alias with invalid bytes', async () => {
-    const { exchange, asked } = zone({ 'SRV s.test': { answers: [srv('s.test', 'n\u00e4.test')] } })
+    const { exchange, asked } = zone({ 'SRV s.test': ['n\u00e4.test'] })
     assert.equal(
       await outline(look({ server, query: 's.test', types: ['SRV'], host: 'ip' }, { exchange })),
       'failed dns_malformed',
@@ -478,8 +419,7 @@ describe('a lookup', () => {
       queries.push(decode(Buffer.from(packet)))
       return exchange(to, packet, signal)
     }
-    for (let round = 0; round < 8; round++)
-      await look({ server, query: 'web.test', types: ['A'] }, { exchange: watching })
+    for (let round = 0; round < 8; round++) await look({ server, types: ['A'] }, { exchange: watching })
     for (const { id, flag_rd, additionals } of queries) {
       ids.add(id ?? 0)
       const [opt] = additionals ?? []
@@ -490,220 +430,163 @@ describe('a lookup', () => {
   })
 
   test('uses the basename of its own node', async () => {
-    const { exchange } = zone({ 'A web.test': { answers: [a('web.test', '10.0.0.1')] } })
-    const options = { server, query: 'web.test', basename: undefined }
+    const { exchange } = zone({ 'A web.test': ['10.0.0.1'] })
+    const options = { server, basename: undefined }
     assert.equal(await outline(look(options, { exchange, self: 'own@10.0.0.9' })), 'complete own@10.0.0.1')
   })
 
   test('without a basename and a node name says what to set', async () => {
-    const observation = await look({ server, query: 'web.test', basename: undefined }, zone({}))
+    const observation = await look({ server, basename: undefined }, zone({}))
     assert.equal(errorOf(observation).code, 'config')
     assert.match(errorOf(observation).message, /`basename`/)
   })
 
   test('refuses a basename that gives no valid node names', () => {
     for (const basename of ['a@b', 'a b', '', 'x'.repeat(255)]) {
-      assert.equal(dnsSource.options.safeParse({ query: 'web.test', basename }).success, false, basename)
+      assert.equal(dnsSource.options.safeParse({ basename }).success, false, basename)
     }
   })
 })
 
 describe('a dual-stack name', () => {
-  const twins: Record<string, Reply> = {
-    'A web.test': { answers: [a('web.test', '10.0.0.1')] },
-    'AAAA web.test': { answers: [aaaa('web.test', 'fd00::1')] },
-    'SRV web.test': { answers: [srv('web.test', 'n1.test')] },
-    'A n1.test': { answers: [a('n1.test', '10.0.0.1')] },
-    'AAAA n1.test': { answers: [aaaa('n1.test', 'fd00::1')] },
+  const twins: Replies = {
+    'A web.test': ['10.0.0.1'],
+    'AAAA web.test': ['fd00::1'],
+    'SRV web.test': ['n1.test'],
+    'A n1.test': ['10.0.0.1'],
+    'AAAA n1.test': ['fd00::1'],
   }
-  const cases: [string, SourceContext['self'], object, string, number][] = [
-    ['gives IPv4 addresses to a node that is named by one', 'app@10.0.0.9', {}, 'complete app@10.0.0.1', 1],
-    ['gives IPv6 addresses to a node that is named by one', 'app@fd00::9', {}, 'complete app@fd00::1', 1],
-    ['gives IPv4 addresses to a node that is named by its host', 'app@web-1.test', {}, 'complete app@10.0.0.1', 1],
-    ['gives IPv4 addresses to a function, which is not a node', undefined, {}, 'complete app@10.0.0.1', 1],
-    [
-      'gives the types that are wanted',
+  const cases: Record<string, [SourceContext['self'], object, string, number]> = {
+    'gives IPv4 addresses to a node that is named by one': ['app@10.0.0.9', {}, FOUND, 1],
+    'gives IPv6 addresses to a node that is named by one': ['app@fd00::9', {}, 'complete app@fd00::1', 1],
+    'gives IPv4 addresses to a node that is named by its host': ['app@web-1.test', {}, FOUND, 1],
+    'gives IPv4 addresses to a function, which is not a node': [undefined, {}, FOUND, 1],
+    'gives the types that are wanted': [
       'app@10.0.0.9',
       { types: ['A', 'AAAA'] },
       'complete app@10.0.0.1 app@fd00::1',
       2,
     ],
-    [
-      'gives the own family also behind SRV records',
+    'gives the own family also behind SRV records': [
       'app@fd00::9',
       { types: ['SRV'], host: 'ip' },
       'complete app@fd00::1',
       2,
     ],
-  ]
-  for (const [behaviour, self, options, expected, questions] of cases) {
+  }
+  for (const [behaviour, [self, options, expected, questions]] of Object.entries(cases)) {
     test(behaviour, async () => {
       const { exchange, asked } = zone(twins)
       const context = self === undefined ? { exchange } : { exchange, self }
-      assert.equal(await outline(look({ server, query: 'web.test', ...options }, context)), expected)
+      assert.equal(await outline(look({ server, ...options }, context)), expected)
       assert.equal(asked.length, questions)
     })
   }
 
   test('without IPv4 gives IPv6 addresses to a function', async () => {
-    const { exchange } = zone({ 'AAAA web.test': { answers: [aaaa('web.test', 'fd00::1')] } })
-    assert.equal(await outline(look({ server, query: 'web.test' }, { exchange })), 'complete app@fd00::1')
+    const { exchange } = zone({ 'AAAA web.test': ['fd00::1'] })
+    assert.equal(await outline(look({ server }, { exchange })), 'complete app@fd00::1')
   })
 
   test('without IPv4 gives no address to a node that is named by one, which could not connect to them', async () => {
-    const { exchange } = zone({ 'AAAA web.test': { answers: [aaaa('web.test', 'fd00::1')] } })
-    assert.equal(await outline(look({ server, query: 'web.test' }, { exchange, self: 'app@10.0.0.9' })), 'complete')
+    const { exchange } = zone({ 'AAAA web.test': ['fd00::1'] })
+    assert.equal(await outline(look({ server }, { exchange, self: 'app@10.0.0.9' })), 'complete')
   })
 })
 
 describe('without a server', () => {
   const conf = (text: string) => ({ resolvConf: async () => systemResolver(parseResolvConf(text)) })
-  const found = (name: string, data = '10.0.0.1') => ({ answers: [a(name, data)] })
+  const found = ['10.0.0.1']
   const [one, two] = ['udp://10.0.0.1:53', 'udp://10.0.0.2:53']
   const both = 'nameserver 10.0.0.1\nnameserver 10.0.0.2\n'
 
-  const cases: [string, string, Record<string, Reply>, string, string[]][] = [
-    [
-      'the first nameserver is asked',
-      both,
-      { [`${one} A web.test`]: found('web.test') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test`],
+  /** The outcome of a lookup of `web.test` with this resolv.conf, and its questions. */
+  async function resolve(t: TestContext, text: string, replies: Replies) {
+    // Time passes only while a server is silent. Two servers with two attempts get a quarter of it each.
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const { exchange, asked } = zone(replies, () => t.mock.timers.tick(10))
+    return [await outline(look({ types: ['A'], timeout: '40ms' }, { exchange, ...conf(text) })), asked]
+  }
+
+  const failovers: [string, first: Reply, second: Reply, expected: string, asked: string[]][] = [
+    ['the first nameserver is asked', found, {}, FOUND, [one]],
+    ['the next nameserver is asked after SERVFAIL', SERVFAIL, found, FOUND, [one, two]],
+    ['the next nameserver is asked after REFUSED', REFUSED, found, FOUND, [one, two]],
+    ['the next nameserver is asked after silence', 'silent', found, FOUND, [one, two]],
+    ['the next nameserver is not asked after NXDOMAIN', NXDOMAIN, found, 'complete', [one]],
+    ['silence is retried once, and an error is not', SERVFAIL, 'silent', 'failed dns_timeout', [one, two, two]],
+  ]
+  for (const [behaviour, first, second, expected, servers] of failovers) {
+    test(behaviour, async (t) => {
+      const replies = { [`${one} A web.test`]: first, [`${two} A web.test`]: second }
+      assert.deepEqual(await resolve(t, both, replies), [expected, servers.map((each) => `${each} A web.test`)])
+    })
+  }
+
+  for (const [behaviour, text, asked] of [
+    ['an IPv6 nameserver stands in brackets', 'nameserver fd00::53', 'udp://[fd00::53]:53'],
+    ['the local machine is asked when resolv.conf has no nameserver', '', 'udp://127.0.0.1:53'],
+  ] as const) {
+    test(behaviour, async (t) => {
+      assert.deepEqual(await resolve(t, text, { 'A web.test': found }), [FOUND, [`${asked} A web.test`]])
+    })
+  }
+
+  // The replies are listed in the order of the questions, and no other question may be asked.
+  const searches: Record<string, [conf: string, Replies, expected: string]> = {
+    'the search list moves on at NXDOMAIN and at no data': [
+      'search a b c\noptions ndots:5',
+      { 'A web.test.a': NXDOMAIN, 'A web.test.b': {}, 'A web.test.c': found },
+      FOUND,
     ],
-    [
-      'the next nameserver is asked after SERVFAIL',
-      both,
-      { [`${one} A web.test`]: SERVFAIL, [`${two} A web.test`]: found('web.test') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test`, `${two} A web.test`],
+    'the search list goes on after a failure': [
+      'search a b c\noptions ndots:5',
+      { 'A web.test.a': SERVFAIL, 'A web.test.b': REFUSED, 'A web.test.c': found },
+      FOUND,
     ],
-    [
-      'the next nameserver is asked after REFUSED',
-      both,
-      { [`${one} A web.test`]: { flags: 5 }, [`${two} A web.test`]: found('web.test') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test`, `${two} A web.test`],
-    ],
-    [
-      'the next nameserver is asked after silence',
-      both,
-      { [`${one} A web.test`]: 'silent', [`${two} A web.test`]: found('web.test') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test`, `${two} A web.test`],
-    ],
-    [
-      'the next nameserver is not asked after NXDOMAIN',
-      both,
-      { [`${one} A web.test`]: NXDOMAIN, [`${two} A web.test`]: found('web.test') },
-      'complete',
-      [`${one} A web.test`],
-    ],
-    [
-      'a nameserver is asked once more after silence, not after an error',
-      both,
-      { [`${one} A web.test`]: SERVFAIL, [`${two} A web.test`]: 'silent' },
-      'failed dns_timeout',
-      [`${one} A web.test`, `${two} A web.test`, `${two} A web.test`],
-    ],
-    [
-      'an IPv6 nameserver stands in brackets',
-      'nameserver fd00::53',
-      { 'A web.test': found('web.test') },
-      'complete app@10.0.0.1',
-      ['udp://[fd00::53]:53 A web.test'],
-    ],
-    [
-      'the local machine is asked when resolv.conf has no nameserver',
-      '',
-      { 'A web.test': found('web.test') },
-      'complete app@10.0.0.1',
-      ['udp://127.0.0.1:53 A web.test'],
-    ],
-    [
-      'the search list moves on at NXDOMAIN and at no data',
-      'nameserver 10.0.0.1\nsearch a b c\noptions ndots:5',
-      { 'A web.test.a': NXDOMAIN, 'A web.test.c': found('web.test.c') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test.a`, `${one} A web.test.b`, `${one} A web.test.c`],
-    ],
-    [
-      'the search list goes on after a failure',
-      'nameserver 10.0.0.1\nsearch a b c\noptions ndots:5',
-      { 'A web.test.a': SERVFAIL, 'A web.test.b': { flags: 5 }, 'A web.test.c': found('web.test.c') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test.a`, `${one} A web.test.b`, `${one} A web.test.c`],
-    ],
-    [
-      'the lookup fails if no name of the search list gets a response',
-      'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
-      { 'A web.test.a': SERVFAIL, 'A web.test': { flags: 5 } },
+    'the lookup fails if no name of the search list gets a response': [
+      'search a\noptions ndots:5',
+      { 'A web.test.a': SERVFAIL, 'A web.test': REFUSED },
       'failed dns_servfail',
-      [`${one} A web.test.a`, `${one} A web.test`],
     ],
-    [
-      'the lookup fails if one name of the search list fails and no other exists',
-      'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
+    'the lookup fails if one name of the search list fails and no other exists': [
+      'search a\noptions ndots:5',
       { 'A web.test.a': SERVFAIL, 'A web.test': NXDOMAIN },
       'failed dns_servfail',
-      [`${one} A web.test.a`, `${one} A web.test`],
     ],
-    [
-      'the response is partial if one name of the search list fails and another has no addresses',
-      'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
+    'the response is partial if one name of the search list fails and another has no addresses': [
+      'search a\noptions ndots:5',
       { 'A web.test.a': SERVFAIL, 'A web.test': {} },
       'partial',
-      [`${one} A web.test.a`, `${one} A web.test`],
     ],
-    [
-      'a name that ends in a search domain is full, whatever ndots is',
-      'nameserver 10.0.0.1\nsearch a TEST.\noptions ndots:5',
-      { 'A web.test': NXDOMAIN, 'A web.test.a': found('web.test.a') },
-      'complete',
-      [`${one} A web.test`],
-    ],
-    [
-      'the search list is not used if the name exists as it stands, without addresses',
-      'nameserver 10.0.0.1\nsearch a',
-      { 'A web.test.a': found('web.test.a') },
-      'complete',
-      [`${one} A web.test`],
-    ],
-    [
-      'the name itself comes last below ndots',
-      'nameserver 10.0.0.1\nsearch a\noptions ndots:5',
-      { 'A web.test': found('web.test') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test.a`, `${one} A web.test`],
-    ],
-    [
-      'the name itself comes first from ndots on',
-      'nameserver 10.0.0.1\nsearch a',
-      { 'A web.test': NXDOMAIN, 'A web.test.a': found('web.test.a') },
-      'complete app@10.0.0.1',
-      [`${one} A web.test`, `${one} A web.test.a`],
-    ],
-    [
-      'the result is empty when no name of the search list has records',
-      'nameserver 10.0.0.1\nsearch a',
+    'a name that ends in a search domain is full, whatever ndots is': [
+      'search a TEST.\noptions ndots:5',
       { 'A web.test': NXDOMAIN },
       'complete',
-      [`${one} A web.test`, `${one} A web.test.a`],
     ],
-  ]
-  for (const [behaviour, text, replies, expected, questions] of cases) {
+    'the search list is not used if the name exists without addresses': ['search a', { 'A web.test': {} }, 'complete'],
+    'the name itself comes last below ndots': [
+      'search a\noptions ndots:5',
+      { 'A web.test.a': {}, 'A web.test': found },
+      FOUND,
+    ],
+    'the name itself comes first from ndots on': ['search a', { 'A web.test': NXDOMAIN, 'A web.test.a': found }, FOUND],
+    'the result is empty when no name of the search list has records': [
+      'search a',
+      { 'A web.test': NXDOMAIN, 'A web.test.a': {} },
+      'complete',
+    ],
+  }
+  for (const [behaviour, [text, replies, expected]] of Object.entries(searches)) {
     test(behaviour, async (t) => {
-      // Time passes only while a server is silent. Two servers with two attempts get a quarter of it each.
-      t.mock.timers.enable({ apis: ['setTimeout'] })
-      const { exchange, asked } = zone(replies, () => t.mock.timers.tick(10))
-      const options = { query: 'web.test', types: ['A'], timeout: '40ms' }
-      assert.equal(await outline(look(options, { exchange, ...conf(text) })), expected)
-      assert.deepEqual(asked, questions)
+      const questions = Object.keys(replies).map((question) => `${one} ${question}`)
+      assert.deepEqual(await resolve(t, `nameserver 10.0.0.1\n${text}`, replies), [expected, questions])
     })
   }
 
   test('a search name with records of one address family counts for both', async () => {
-    const { exchange } = zone({ 'A web.a': found('web.a'), 'AAAA web.b': { answers: [aaaa('web.b', 'fd00::6')] } })
-    assert.equal(await outline(look({ query: 'web' }, { exchange, ...conf('search a b') })), 'complete app@10.0.0.1')
+    const { exchange } = zone({ 'A web.a': found, 'AAAA web.b': ['fd00::6'] })
+    assert.equal(await outline(look({ query: 'web' }, { exchange, ...conf('search a b') })), FOUND)
   })
 
   test('a silent search domain leaves half of the time to the other names', async () => {
@@ -718,13 +601,13 @@ describe('without a server', () => {
   })
 
   test('a name whose records give no member ends the search', async () => {
-    const found = { members: [], warnings: ['its node is left out'] }
+    const skipped = { members: [], warnings: ['its node is left out'] }
     const find = async (name: string) => {
       assert.equal(name, 'web.a')
-      return found
+      return skipped
     }
     const searched = await search('web', { names: ['web.a', 'web'], timeoutMs: 8_000, find })
-    assert.deepEqual(searched.warnings, found.warnings)
+    assert.deepEqual(searched.warnings, skipped.warnings)
   })
 
   test('a partial response without members says which name failed, and which has no addresses', async () => {
@@ -736,7 +619,7 @@ describe('without a server', () => {
   })
 
   test('a response that the search list found says under which name', async () => {
-    const { exchange } = zone({ 'A web.a': found('web.a') })
+    const { exchange } = zone({ 'A web.a': found })
     const observation = await look({ query: 'web' }, { exchange, ...conf('search a') })
     assert.equal(observation.outcome === 'complete' && observation.reason, 'web was found as web.a')
   })
@@ -751,13 +634,10 @@ describe('without a server', () => {
   test('the nameserver that answered is queried first from then on', async () => {
     const { exchange, asked } = zone({
       [`${one} A web.test.a`]: SERVFAIL,
-      [`${two} A web.test.b`]: found('web.test.b'),
+      [`${two} A web.test.b`]: found,
     })
     const text = `${both}search a b\noptions ndots:5`
-    assert.equal(
-      await outline(look({ query: 'web.test', types: ['A'] }, { exchange, ...conf(text) })),
-      'complete app@10.0.0.1',
-    )
+    assert.equal(await outline(look({ types: ['A'] }, { exchange, ...conf(text) })), FOUND)
     assert.deepEqual(asked, [`${one} A web.test.a`, `${two} A web.test.a`, `${two} A web.test.b`])
   })
 
@@ -765,17 +645,17 @@ describe('without a server', () => {
     const texts = ['nameserver 10.0.0.1', 'nameserver 10.0.0.2']
     const { exchange, asked } = zone({})
     const context = { exchange, resolvConf: async () => systemResolver(parseResolvConf(texts.shift() ?? '')) }
-    for (let round = 0; round < 2; round++) await look({ query: 'web.test', types: ['A'] }, context)
+    for (let round = 0; round < 2; round++) await look({ types: ['A'] }, context)
     assert.deepEqual(asked, [`${one} A web.test`, `${two} A web.test`])
   })
 
   test('a host with sockets but without resolv.conf requires `server`', async () => {
-    assert.equal(await outline(look({ query: 'web.test' }, zone({}))), 'failed config')
+    assert.equal(await outline(look({}, zone({}))), 'failed config')
   })
 
   test('a host without sockets queries Cloudflare over HTTPS', async () => {
-    const { fetch, requests } = https({ 'A web.test': found('web.test') })
-    assert.equal(await outline(look({ query: 'web.test', types: ['A'] }, { fetch })), 'complete app@10.0.0.1')
+    const { fetch, requests } = https({ 'A web.test': found })
+    assert.equal(await outline(look({ types: ['A'] }, { fetch })), FOUND)
     assert.deepEqual(
       requests.map(({ url }) => url),
       ['https://cloudflare-dns.com/dns-query'],
@@ -783,21 +663,21 @@ describe('without a server', () => {
   })
 
   test('the source of edge hosts uses only HTTPS', async () => {
-    const { fetch, requests } = https({ 'A web.test': found('web.test') })
+    const { fetch, requests } = https({ 'A web.test': found })
     const lookAt = (options: object) => look({ types: ['A'], ...options }, { fetch, exchange: never }, edgeDnsSource)
-    assert.equal(await outline(lookAt({})), 'complete app@10.0.0.1')
+    assert.equal(await outline(lookAt({})), FOUND)
     assert.equal(requests.length, 1)
     assert.equal(await outline(lookAt({ server })), 'failed config')
   })
 
   test('a host without sockets refuses a server that needs one', async () => {
-    assert.equal(await outline(look({ query: 'web.test', server })), 'failed config')
+    assert.equal(await outline(look({ server })), 'failed config')
   })
 })
 
 /** A DNS server behind `fetch`. */
 function https(
-  replies: Record<string, Packet>,
+  replies: Record<string, Packet | string[]>,
   init: ResponseInit = {},
   body?: (answer: Buffer) => string | Uint8Array<ArrayBuffer>,
 ) {
@@ -807,7 +687,7 @@ function https(
     requests.push(request.clone())
     const query = decode(Buffer.from(await request.arrayBuffer()))
     const [question] = query.questions ?? []
-    const answer = responseTo(query, replies[`${question?.type} ${question?.name}`] ?? {})
+    const answer = responseTo(query, packetOf(replies[`${question?.type} ${question?.name}`] ?? {}, question))
     const headers = { 'content-type': 'application/dns-message' }
     return new Response(body?.(answer) ?? new Uint8Array(answer), { headers, ...init })
   }
@@ -815,12 +695,12 @@ function https(
 }
 
 describe('by HTTPS', () => {
-  const options = { server: 'https://dns.test/dns-query', query: 'web.test', types: ['A'] }
-  const replies = { 'A web.test': { answers: [a('web.test', '10.0.0.1')] } }
+  const options = { server: 'https://dns.test/dns-query', types: ['A'] }
+  const replies = { 'A web.test': ['10.0.0.1'] }
 
   test('the question is sent as in RFC 8484, with id 0', async () => {
     const { fetch, requests } = https(replies)
-    assert.equal(await outline(look(options, { fetch })), 'complete app@10.0.0.1')
+    assert.equal(await outline(look(options, { fetch })), FOUND)
     const [request] = requests
     assert.ok(request)
     assert.deepEqual(
@@ -830,33 +710,29 @@ describe('by HTTPS', () => {
     assert.equal(decode(Buffer.from(await request.arrayBuffer())).id, 0)
   })
 
-  const cases: [string, ReturnType<typeof https>, string][] = [
-    [
-      'a truncated response is partial',
+  const cases: Record<string, [ReturnType<typeof https>, string]> = {
+    'a truncated response is partial': [
       https({ 'A web.test': { flags: AA | TC, answers: [a('web.test', '10.0.0.1')] } }),
       'partial app@10.0.0.1',
     ],
-    [
-      'a page of HTML is malformed',
+    'a page of HTML is malformed': [
       https(replies, { headers: { 'content-type': 'text/html' } }),
       'failed dns_malformed',
     ],
-    ['garbage is malformed', https(replies, {}, () => 'garbage'), 'failed dns_malformed'],
-    ['an empty body is malformed', https(replies, {}, () => ''), 'failed dns_malformed'],
-    [
-      'a response with another id is malformed',
+    'garbage is malformed': [https(replies, {}, () => 'garbage'), 'failed dns_malformed'],
+    'an empty body is malformed': [https(replies, {}, () => ''), 'failed dns_malformed'],
+    'a response with another id is malformed': [
       https(replies, {}, (answer) => new Uint8Array(answer.fill(7, 0, 2))),
       'failed dns_malformed',
     ],
-    [
-      'a redirect is not followed',
+    'a redirect is not followed': [
       https(replies, { status: 307, headers: { location: 'http://evil.test/' } }),
       'failed dns_http',
     ],
-    ['an error of the server is a failure', https(replies, { status: 500 }), 'failed dns_http'],
-    ['SERVFAIL with status 200 is a failure', https({ 'A web.test': SERVFAIL }), 'failed dns_servfail'],
-  ]
-  for (const [behaviour, { fetch, requests }, expected] of cases) {
+    'an error of the server is a failure': [https(replies, { status: 500 }), 'failed dns_http'],
+    'SERVFAIL with status 200 is a failure': [https({ 'A web.test': SERVFAIL }), 'failed dns_servfail'],
+  }
+  for (const [behaviour, [{ fetch, requests }, expected]] of Object.entries(cases)) {
     test(behaviour, async () => {
       assert.equal(await outline(look(options, { fetch })), expected)
       assert.equal(requests.length, 1)
@@ -898,7 +774,7 @@ describe('on a socket', () => {
   const closers: (() => Promise<unknown>)[] = []
   after(() => Promise.all(closers.map((close) => close())))
 
-  type Heard = (query: DecodedPacket, send: (bytes: Uint8Array) => void) => void
+  type Heard = (query: DecodedPacket, send: (bytes: Uint8Array) => void, fromPort?: number) => void
 
   /** A server with the given handlers for UDP and TCP on one loopback port. TCP replies are sent without changes. */
   async function serve({ udp, tcp }: { udp?: Heard; tcp?: Heard }): Promise<string> {
@@ -908,74 +784,52 @@ describe('on a socket', () => {
     return `udp://127.0.0.1:${port}`
   }
 
-  const options = { query: 'web.test', types: ['A'] }
+  const options = { types: ['A'] }
+  const lookAt = (server: string, rest: object = {}) => outline(look({ ...options, server, ...rest }, { exchange }))
   const answer = { answers: [a('web.test', '10.0.0.1')] }
   const forged = { answers: [a('web.test', '10.6.6.6')] }
 
-  test('a response with another id is ignored', async () => {
-    const server = await serve({
-      udp: (query, send) => {
-        send(responseTo({ ...query, id: ((query.id ?? 0) + 1) % 65_536 }, forged))
-        send(responseTo(query, answer))
-      },
+  const asking = (query: Packet, ...questions: Question[]) => ({ ...query, questions })
+  const withOtherId = (query: Packet) => ({ ...query, id: (query.id ?? 0) ^ 1 })
+  const ignored: Record<string, (query: DecodedPacket) => Uint8Array> = {
+    'a response with another id': (query) => responseTo(withOtherId(query), forged),
+    'a response for another name': (query) => responseTo(asking(query, { type: 'A', name: 'wob.test' }), forged),
+    'a response for another type': (query) => responseTo(asking(query, { type: 'AAAA', name: 'web.test' }), forged),
+    'a response without a question': (query) => responseTo(asking(query), forged),
+    'the query itself': (query) => encode({ ...query, type: 'query' }),
+    garbage: () => Buffer.from('garbage'),
+    'an empty datagram': () => new Uint8Array(0),
+  }
+  for (const [what, datagramFor] of Object.entries(ignored)) {
+    test(`${what} is ignored`, async () => {
+      const server = await serve({
+        udp: (query, send) => {
+          send(datagramFor(query))
+          send(responseTo(query, answer))
+        },
+      })
+      assert.equal(await lookAt(server), FOUND)
     })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
-  })
+  }
 
-  test('a response to another question is ignored', async () => {
-    const server = await serve({
-      udp: (query, send) => {
-        send(responseTo({ ...query, questions: [{ type: 'A', name: 'wob.test' }] }, forged))
-        send(responseTo({ ...query, questions: [{ type: 'AAAA', name: 'web.test' }] }, forged))
-        send(responseTo({ ...query, questions: [] }, forged))
-        send(responseTo(query, answer))
-      },
-    })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
-  })
-
-  test('the query itself, garbage and an empty datagram are ignored', async () => {
-    const server = await serve({
-      udp: (query, send) => {
-        send(encode({ ...query, type: 'query' }))
-        send(Buffer.from('garbage'))
-        send(new Uint8Array(0))
-        send(responseTo(query, answer))
-      },
-    })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
-  })
-
-  test('a datagram from another port is ignored', async () => {
+  test('a datagram from another port is ignored', async (t) => {
     const stranger = createSocket('udp4')
-    closers.push(closing(stranger))
-    const port = await freePort()
-    const socket = createSocket('udp4')
-    closers.push(closing(socket))
-    socket.on('message', (bytes, { port: asker }) => {
-      const query = decode(bytes)
-      stranger.send(responseTo(query, forged), asker, '127.0.0.1', () =>
-        socket.send(responseTo(query, answer), asker, '127.0.0.1'),
-      )
-    })
-    socket.bind(port, '127.0.0.1')
-    await once(socket, 'listening')
-    assert.equal(
-      await outline(look({ ...options, server: `udp://127.0.0.1:${port}` }, { exchange })),
-      'complete app@10.0.0.1',
-    )
+    t.after(() => stranger.close())
+    const udp: Heard = (query, send, port) =>
+      stranger.send(responseTo(query, forged), port, '127.0.0.1', () => send(responseTo(query, answer)))
+    assert.equal(await lookAt(await serve({ udp })), FOUND)
   })
 
   test('a response may have the name in another letter case', async () => {
     const server = await serve({
       udp: (query, send) => send(responseTo({ ...query, questions: [{ type: 'A', name: 'WeB.TesT' }] }, answer)),
     })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.0.0.1')
+    assert.equal(await lookAt(server), FOUND)
   })
 
   test('a response with the right question and half a record is malformed', async () => {
     const server = await serve({ udp: (query, send) => send(responseTo(query, answer).subarray(0, -6)) })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_malformed')
+    assert.equal(await lookAt(server), 'failed dns_malformed')
   })
 
   test('a question over TCP is not sent again, because TCP repeats what is lost', async () => {
@@ -995,22 +849,19 @@ describe('on a socket', () => {
     const server = await serve({
       udp: (query, send) => (heard++ === 0 ? t.mock.timers.tick(200) : send(responseTo(query, answer))),
     })
-    assert.equal(await outline(look({ ...options, server, timeout: '400ms' }, { exchange })), 'complete app@10.0.0.1')
+    assert.equal(await lookAt(server, { timeout: '400ms' }), FOUND)
     assert.equal(heard, 2)
   })
 
   test('every packet is sent from a new port', async () => {
-    const port = await freePort()
-    const ports = new Set<number>()
-    const socket = createSocket('udp4')
-    closers.push(closing(socket))
-    socket.on('message', (bytes, from) => {
-      ports.add(from.port)
-      socket.send(responseTo(decode(bytes), answer), from.port, from.address)
+    const ports = new Set<number | undefined>()
+    const server = await serve({
+      udp: (query, send, port) => {
+        ports.add(port)
+        send(responseTo(query, answer))
+      },
     })
-    socket.bind(port, '127.0.0.1')
-    await once(socket, 'listening')
-    for (let round = 0; round < 4; round++) await look({ ...options, server: `udp://127.0.0.1:${port}` }, { exchange })
+    for (let round = 0; round < 4; round++) await lookAt(server)
     // The probability of four equal random ports is 1 in 10^13.
     assert.ok(ports.size > 1)
   })
@@ -1021,13 +872,8 @@ describe('on a socket', () => {
       udp: (query, send) => send(responseTo(query, { flags: AA | TC })),
       tcp: (query, send) => {
         const bytes = framed(responseTo(query, { answers }))
-        for (const [from, to] of [
-          [0, 1],
-          [1, 3],
-          [3, 2_000],
-          [2_000, undefined],
-        ])
-          send(bytes.subarray(from, to))
+        const ends = [1, 3, 2_000, bytes.length]
+        for (const [index, end] of ends.entries()) send(bytes.subarray(ends[index - 1], end))
       },
     })
     const observation = await look({ ...options, server }, { exchange })
@@ -1060,12 +906,12 @@ describe('on a socket', () => {
       await serve({ udp, tcp: (query, send) => send(framed(responseTo(query, answer))) }),
     ]
     const resolvConf = async () => ({ ...systemResolver(parseResolvConf('')), servers })
-    assert.equal(await outline(look(options, { exchange, resolvConf })), 'complete app@10.0.0.1')
+    assert.equal(await outline(look(options, { exchange, resolvConf })), FOUND)
   })
 
   test('a truncated response without records is a failure if TCP is closed', async () => {
     const server = await serve({ udp: (query, send) => send(responseTo(query, { flags: AA | TC })) })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_truncated')
+    assert.equal(await lookAt(server), 'failed dns_truncated')
   })
 
   const withoutEdns: [string, (query: DecodedPacket) => Uint8Array | undefined][] = [
@@ -1089,7 +935,7 @@ describe('on a socket', () => {
         },
       })
       const both = { ...options, types: ['A', 'AAAA'], server, timeout: '400ms' }
-      assert.equal(await outline(look(both, { exchange })), 'complete app@10.0.0.1')
+      assert.equal(await outline(look(both, { exchange })), FOUND)
       assert.deepEqual(asked, [1, 0, 0])
     })
   }
@@ -1106,40 +952,32 @@ describe('on a socket', () => {
   for (const length of [3, 5, 16]) {
     test(`an address of ${length} bytes in an A record is malformed`, async () => {
       const server = await serve({ udp: withRecord(length) })
-      assert.equal(await outline(look({ ...options, server }, { exchange })), 'failed dns_malformed')
+      assert.equal(await lookAt(server), 'failed dns_malformed')
     })
   }
 
   test('bytes after the last record do not matter', async () => {
     const server = await serve({ udp: withRecord(4, 9) })
-    assert.equal(await outline(look({ ...options, server }, { exchange })), 'complete app@10.10.10.10')
+    assert.equal(await lookAt(server), 'complete app@10.10.10.10')
   })
 
-  test('garbage by TCP is malformed', async () => {
-    const server = await serve({ tcp: (_, send) => send(Buffer.from('\0\u0007garbage')) })
-    const stream = server.replace('udp', 'tcp')
-    assert.equal(await outline(look({ ...options, server: stream }, { exchange })), 'failed dns_malformed')
-  })
-
-  test('the response to another question by TCP is malformed', async () => {
-    const server = await serve({
-      tcp: (query, send) => send(framed(responseTo({ ...query, id: (query.id ?? 0) ^ 1 }, forged))),
+  const overTcp: [string, (query: DecodedPacket) => Uint8Array, code: string][] = [
+    ['garbage', () => Buffer.from('\0\u0007garbage'), 'dns_malformed'],
+    ['a response with another id', (query) => framed(responseTo(withOtherId(query), forged)), 'dns_malformed'],
+    ['a connection that closes early', () => new Uint8Array(0), 'dns_unreachable'],
+  ]
+  for (const [what, bytesFor, code] of overTcp) {
+    test(`${what} over TCP fails with ${code}`, async () => {
+      const server = await serve({ tcp: (query, send) => send(bytesFor(query)) })
+      assert.equal(await lookAt(server.replace('udp', 'tcp')), `failed ${code}`)
     })
-    const stream = server.replace('udp', 'tcp')
-    assert.equal(await outline(look({ ...options, server: stream }, { exchange })), 'failed dns_malformed')
-  })
-
-  test('a connection that closes early is a failure', async () => {
-    const server = await serve({ tcp: (_, send) => send(new Uint8Array(0)) })
-    const stream = server.replace('udp', 'tcp')
-    assert.equal(await outline(look({ ...options, server: stream }, { exchange })), 'failed dns_unreachable')
-  })
+  }
 
   test('a closed port is a failure at once, by UDP and by TCP', async () => {
     const port = await freePort()
     for (const protocol of ['udp', 'tcp']) {
       const server = `${protocol}://127.0.0.1:${port}`
-      assert.equal(await outline(look({ ...options, server, timeout: '1h' }, { exchange })), 'failed dns_unreachable')
+      assert.equal(await lookAt(server, { timeout: '1h' }), 'failed dns_unreachable')
     }
   })
 
@@ -1160,7 +998,9 @@ describe('on a socket', () => {
 
   async function listenUdp(port: number, heard: Heard): Promise<Socket> {
     const socket = createSocket('udp4')
-    socket.on('message', (bytes, from) => heard(decode(bytes), (reply) => socket.send(reply, from.port, from.address)))
+    socket.on('message', (bytes, from) =>
+      heard(decode(bytes), (reply) => socket.send(reply, from.port, from.address), from.port),
+    )
     socket.bind(port, '127.0.0.1')
     await once(socket, 'listening')
     return socket
@@ -1199,9 +1039,7 @@ async function nameserver(t: TestContext, reply: (query: Packet) => Uint8Array |
     const bytes = reply(decode(packet))
     if (bytes !== undefined) socket.send(bytes, port, address)
   })
-  const { promise: bound, resolve: binds } = Promise.withResolvers<void>()
-  socket.bind(0, '127.0.0.1', binds)
-  await bound
+  await once(socket.bind(0, '127.0.0.1'), 'listening')
   t.after(() => socket.close())
   return { server: `udp://127.0.0.1:${socket.address().port}`, asked }
 }
@@ -1254,22 +1092,22 @@ sourceContract({
       const { server } = await nameserver(t, (query) => responseTo(query, { answers }))
       return { options: { query: 'web.test', types: ['SRV'], server, basename: 'app' }, nodes: ['app@b.test'] }
     },
-    'a target that does not resolve': async (t) => {
-      const { server } = await nameserver(t, (query) => {
-        const [question] = query.questions ?? []
-        if (question?.type === 'SRV')
-          return responseTo(query, { answers: [srv('web.test', 'b.test'), srv('web.test', 'c.test')] })
-        return responseTo(
-          query,
-          question?.name === 'b.test' && question.type === 'A' ? { answers: [a('b.test', '10.0.0.2')] } : SERVFAIL,
-        )
+    'a target that does not resolve': () => {
+      const { exchange } = zone({
+        'SRV web.test': ['b.test', 'c.test'],
+        'A b.test': ['10.0.0.2'],
+        'A c.test': SERVFAIL,
       })
-      return { options: { query: 'web.test', types: ['SRV'], host: 'ip', server }, nodes: ['app@10.0.0.2'] }
+      return {
+        options: { query: 'web.test', types: ['SRV'], host: 'ip', server },
+        context: { exchange },
+        nodes: ['app@10.0.0.2'],
+      }
     },
   },
   failing: {
     SERVFAIL: udp(SERVFAIL, { code: 'dns_servfail' }),
-    REFUSED: udp({ flags: 5 }, { code: 'dns_refused' }),
+    REFUSED: udp(REFUSED, { code: 'dns_refused' }),
     'a header alone': udp((query) => responseTo(query, listed('10.0.0.2')).subarray(0, 12), {
       code: 'dns_timeout',
       timeout: '50ms',
