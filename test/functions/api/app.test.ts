@@ -42,7 +42,8 @@ function setUp(options: Partial<AppOptions> & { patience?: number } = {}) {
   })
   const post = (path: string, body: string | Uint8Array<ArrayBuffer>, headers = {}) =>
     app.request(path, { method: 'POST', body, headers })
-  return { app, clock, log, scripted, post }
+  const plan = async (body: object) => planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(body))).json())
+  return { app, clock, log, scripted, post, plan }
 }
 
 async function problemOf(response: Response): Promise<{ status: number; code: string; text: string }> {
@@ -173,12 +174,9 @@ describe('a plan', () => {
   })
 
   it('removes a node that the source has not listed for long enough, with the state that the caller sends', async () => {
-    const { post, clock, scripted } = setUp()
+    const { clock, scripted, plan } = setUp()
     const everybody = ['a@h', 'b@h', 'c@h', 'd@h', 'e@h']
-    const call = async (state?: object) => {
-      const body = JSON.stringify({ self: 'a@h', connected: everybody.slice(1), state })
-      return planDocumentSchema.parse(await (await post(PLAN, body)).json())
-    }
+    const call = (state?: object) => plan({ self: 'a@h', connected: everybody.slice(1), state })
     scripted.say(complete(...everybody))
     let reply = await call()
     scripted.say(complete(...everybody.slice(0, 4)))
@@ -193,41 +191,40 @@ describe('a plan', () => {
   })
 
   it('removes no node because of a source that fails, whatever the state contains', async () => {
-    const { post, clock, scripted } = setUp()
+    const { clock, scripted, plan } = setUp()
     const body = { self: 'a@h', connected: ['b@h'] }
-    let { state } = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(body))).json())
+    let { state } = await plan(body)
     scripted.say(DOWN)
     for (let round = 0; round < 100; round++) {
       clock.pass(5_000)
-      const reply = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify({ ...body, state }))).json())
+      const reply = await plan({ ...body, state })
       assert.deepEqual([reply.disconnect, reply.leave], [[], false])
       state = reply.state
     }
   })
 
   it('changes nothing for other callers, whatever the request says', async () => {
-    const { app, post } = setUp()
+    const { app, post, plan } = setUp()
     const seen = async () => [
       await (await app.request(MEMBERS)).text(),
       await (await post(PLAN, '{"self":"b@h","connected":[]}')).text(),
     ]
     const before = await seen()
     const first = { self: 'a@h', connected: ['b@h', 'evil@h'] }
-    const { state } = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(first))).json())
+    const { state } = await plan(first)
     const said = JSON.stringify({ ...first, state }).replaceAll('b@h', 'evil@h')
     assert.equal((await post(PLAN, said)).status, 200)
     assert.deepEqual(await seen(), before)
   })
 
   it('starts afresh, with an event, if the state is from another node or version', async () => {
-    const { post } = setUp()
-    const own = planDocumentSchema.parse(await (await post(PLAN, '{"self":"a@h","connected":[]}')).json()).state
+    const { plan } = setUp()
+    const own = (await plan({ self: 'a@h', connected: [] })).state
     for (const state of [
       { ...own, self: 'z@h' },
       { ...own, version: 2 },
     ]) {
-      const response = await post(PLAN, JSON.stringify({ self: 'a@h', connected: [], state }))
-      const { events } = planDocumentSchema.parse(await response.json())
+      const { events } = await plan({ self: 'a@h', connected: [], state })
       assert.ok(events.some(({ type }) => type === 'state_discarded'))
     }
   })
@@ -248,9 +245,9 @@ describe('a plan', () => {
   })
 
   it('refuses hostile and wrong bodies, each with its own problem', async () => {
-    const { app, post } = setUp()
+    const { app, post, plan } = setUp()
     const good = { self: 'a@h', connected: [] }
-    const own = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(good))).json()).state
+    const own = (await plan(good)).state
     const deep = `${'['.repeat(100_000)}${']'.repeat(100_000)}`
     const table: [string, string, number, string][] = [
       ['nothing', '', 400, 'bad_body'],
@@ -295,19 +292,15 @@ describe('a plan', () => {
   })
 
   it('skips connections with invalid node names, and takes null for no state', async () => {
-    const { post } = setUp()
+    const { plan } = setUp()
     const connected = ['b@h', 'a@h\r\n', 'b', 'nonode@nohost', 'b@0.0.0.0', '']
-    const response = await post(PLAN, JSON.stringify({ self: 'a@h', connected, state: null }))
-    const { connect, topologies } = planDocumentSchema.parse(await response.json())
+    const { connect, topologies } = await plan({ self: 'a@h', connected, state: null })
     assert.deepEqual([connect, topologies.web?.formed], [[], true])
   })
 
   it('takes the results of dials that ended: a node whose dial failed waits, and is not dialled meanwhile', async () => {
-    const { post, clock } = setUp()
-    const planWith = async (rest: object) => {
-      const body = JSON.stringify({ self: 'a@h', connected: [], ...rest })
-      return planDocumentSchema.parse(await (await post(PLAN, body)).json())
-    }
+    const { clock, plan } = setUp()
+    const planWith = (rest: object) => plan({ self: 'a@h', connected: [], ...rest })
     const { state } = await planWith({})
     const [dialling] = (await planWith({ state })).hold
     assert.deepEqual([dialling?.node, dialling?.reason], ['b@h', 'dialling'])
@@ -349,9 +342,9 @@ describe('a plan', () => {
   })
 
   it('accepts a valid state in which every number is absurd', async () => {
-    const { post } = setUp()
+    const { post, plan } = setUp()
     const good = { self: 'a@h', connected: ['c@h'] }
-    const { state } = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(good))).json())
+    const { state } = await plan(good)
     const postWith = async (number: string) => {
       const text = JSON.stringify(state).replace(/:\d+([,}])/g, (whole, end) =>
         whole === ':1,' ? whole : `:${number}${end}`,
@@ -376,14 +369,12 @@ describe('a plan request with one changed value', () => {
   )
 
   it('is served or refused, whatever the value is', async () => {
-    const { post, clock, scripted } = setUp()
+    const { post, clock, scripted, plan } = setUp()
     const body = { self: 'a@h', connected: ['c@h'] }
-    const first = planDocumentSchema.parse(await (await post(PLAN, JSON.stringify(body))).json())
+    const first = await plan(body)
     scripted.say(complete('a@h', 'b@h', { node: 'd@h', status: 'leaving', id: '1' }))
     clock.pass(5_000)
-    const { state } = planDocumentSchema.parse(
-      await (await post(PLAN, JSON.stringify({ ...body, state: first.state }))).json(),
-    )
+    const { state } = await plan({ ...body, state: first.state })
     const places = placesIn({ ...body, state })
     assert.ok(places.length > 30, 'a state with something in it')
     await fc.assert(
