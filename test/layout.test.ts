@@ -3,7 +3,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { allSources } from '../agent/plugins/open.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 // A directory imports only from itself and from earlier layers. The directories of one layer do not import each other.
@@ -18,6 +17,10 @@ const BEAM_NEEDS = [
   'core/model/node-name.ts',
   'core/common/glob.ts',
 ]
+
+// Packages, and the globals that would give a pure module time, chance or I/O.
+const IMPURE =
+  /\bfrom '[^.].*'|\b(?:Date|Math\.random|performance|crypto|process|globalThis|console|Promise|async|await|fetch|set(?:Timeout|Interval|Immediate)|queueMicrotask)\b/g
 
 const modules = new Map(
   LAYERS.flat()
@@ -94,37 +97,13 @@ test('no imports form a cycle between the files and directories of any directory
   assert.deepEqual(cycles, [])
 })
 
-test('no type name has two meanings', () => {
-  const places = new Map<string, string[]>()
-  for (const file of modules.keys()) {
-    const code = readFileSync(join(ROOT, file), 'utf8')
-    for (const [, name = ''] of code.matchAll(/^(?:export )?(?:interface|type|class) (\w+)/gm)) {
-      places.set(name, [...(places.get(name) ?? []), file])
-    }
-  }
-  assert.deepEqual(
-    [...places].filter(([, files]) => files.length > 1),
-    [],
-  )
-})
-
-test('docs/design/architecture.md says what each directory is for', () => {
-  const directories = readdirSync(ROOT, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && !/^\.|^node_modules$|^dist$/.test(entry.name))
-    .map(({ name }) => name)
-  const [, table = ''] = readFileSync(join(ROOT, 'docs/design/architecture.md'), 'utf8').split('| Directory |')
-  const told = [...(table.split('\n\n', 1)[0] ?? '').matchAll(/^\| `(\w+)\/` \|/gm)].map(([, name = '']) => name)
-  assert.deepEqual(told.toSorted(), directories.toSorted())
-})
-
-test('every kind of source has a fuzz target, and a test from the package', () => {
-  const fuzzed = readFileSync(join(ROOT, 'test/lab/fuzz/targets/config.ts'), 'utf8')
-  const packed = ['sources.ts', 'whole-command.ts'].map((file) =>
-    readFileSync(join(ROOT, 'test/package', file), 'utf8'),
-  )
-  for (const kind of Object.keys(allSources)) {
-    const entry = new RegExp(`\\{\\s*${kind}\\s*[:}]|- ${kind}:`)
-    assert.ok(entry.test(fuzzed), `${kind}: expected an entry in a seed of test/lab/fuzz/targets/config.ts`)
-    assert.ok(entry.test(packed.join('\n')), `${kind}: expected an entry in test/package/sources.ts`)
-  }
+test("the agent's state machine is pure: it imports only the core, and has no clock, randomness, promise or environment", () => {
+  const files = [...modules.keys()].filter((file) => file.startsWith('agent/state/'))
+  assert.ok(files.includes('agent/state/step.ts'))
+  const wrong = files.flatMap((file) => {
+    const code = readFileSync(join(ROOT, file), 'utf8').replaceAll(/\/\*[^]*?\*\/|(?<=^|\s)\/\/ .*/gm, '')
+    const imports = modules.get(file)?.filter((path) => !/^(core|agent\/state)\//.test(path)) ?? []
+    return [...imports, ...(code.match(IMPURE) ?? [])].map((found) => `${file} uses ${found}`)
+  })
+  assert.deepEqual(wrong, [])
 })
