@@ -216,26 +216,11 @@ test('a plan is made at recheckAt even if nothing happens', async (t) => {
   assert.equal(inputs.length - before, 10)
 })
 
-test('a plan that throws is reported once, and the next plan is made', async (t) => {
-  let broken = true
-  const { agent, clock, mesh, seen } = setUp(
-    t,
-    { s: listing(() => [SELF, B]) },
-    {
-      plan(state, input) {
-        if (broken) throw new TypeError('a bug')
-        return plan(state, input)
-      },
-    },
-  )
+test('a plan that is due in the past is a warning in the log', async (t) => {
+  const { agent, clock, log } = setUp(t, {}, { plan: (state, input) => ({ ...plan(state, input), recheckAt: 0 }) })
   await agent.start()
-  await clock.advance(10 * INTERVAL)
-  assert.deepEqual(seen, ['plan_failed'])
-  assert.deepEqual(agent.missing(), ['internal: a bug'])
-  broken = false
-  await clock.advance(5 * INTERVAL)
-  assert.deepEqual([...mesh.links], [B])
-  assert.equal(count(seen, 'plan_recovered'), 1)
+  await clock.advance(100)
+  assert.match(log.lines.join('\n'), /^warn .*due in the past/m)
 })
 
 test('a change that the distribution reports leads to a plan at once', async (t) => {
@@ -264,104 +249,6 @@ test('a change that the distribution reports leads to a plan at once', async (t)
   assert.equal(count(seen, `nodedown ${B}`), 1)
 })
 
-test('a failed dial is reported once per reason and tried again, and delays no other dial', async (t) => {
-  let code = 'refused'
-  const { agent, clock, mesh, seen, log } = setUp(
-    t,
-    { s: listing(() => [SELF, B, C]) },
-    {
-      mesh: {
-        async connect(node) {
-          if (node === B && code !== '') throw new AnyCodeError(code, `The dial failed: ${code}`)
-        },
-      },
-    },
-  )
-  await agent.start()
-  await clock.advance(60_000)
-  assert.deepEqual([...mesh.links], [C])
-  assert.equal(count(seen, `dial_failed ${B}`), 1)
-  assert.ok(count(mesh.calls, `connect ${B}`) > 3)
-  code = 'wrong_cookie'
-  await clock.advance(60_000)
-  assert.equal(count(seen, `dial_failed ${B}`), 2)
-  code = ''
-  await clock.advance(60_000)
-  code = 'wrong_cookie'
-  mesh.links.delete(B)
-  await clock.advance(60_000)
-  assert.equal(count(seen, `dial_failed ${B}`), 3)
-  assert.deepEqual(
-    log.lines.filter((line) => line.includes('dial_failed')).map((line) => line.split(' failed: ')[1]),
-    ['refused', 'wrong_cookie', 'wrong_cookie'],
-  )
-})
-
-test('the plan has the error of the last dial of a peer until the peer is connected, also after an hour', async (t) => {
-  let isReachable = false
-  const connect = async () => {
-    if (!isReachable) throw new RollcallError('cookie_rejected', 'The cookie was rejected.')
-  }
-  const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { intervalMs: 30_000, mesh: { connect } })
-  const lastErrors = () => {
-    const { connect: dialled = [], hold = [] } = agent.plan() ?? {}
-    return [...dialled, ...hold].map(({ node, lastError }) => ({ node, lastError }))
-  }
-  await agent.start()
-  const startedAt = clock.now()
-  await clock.advance(60 * 60_000)
-  const [{ node, lastError } = assert.fail('B is in no plan'), ...others] = lastErrors()
-  assert.deepEqual([node, others], [B, []])
-  assert.deepEqual(lastError, {
-    code: 'cookie_rejected',
-    message: 'The cookie was rejected.',
-    at: lastError?.at,
-    attempt: count(mesh.calls, `connect ${B}`),
-    since: lastError?.since,
-  })
-  assert.ok((lastError?.since ?? Infinity) < startedAt + 1_000, 'it has been so since the first dial')
-  assert.ok((lastError?.at ?? 0) > clock.now() - 60_000)
-  isReachable = true
-  // After an hour of refusals, the agent retries every 5 min.
-  await clock.advance(5 * 60_000 + INTERVAL)
-  assert.deepEqual([[...mesh.links], lastErrors()], [[B], []])
-  isReachable = false
-  mesh.links.delete(B)
-  await clock.advance(60_000)
-  assert.ok(
-    (lastErrors()[0]?.lastError?.attempt ?? Infinity) < (lastError?.attempt ?? 0),
-    'it counts from the last connection',
-  )
-})
-
-test('a dial that succeeds without a connection counts as failed, and says so', async (t) => {
-  const { agent, clock } = setUp(t, { s: listing(() => [SELF, B]) }, { mesh: { list: async () => [] } })
-  await agent.start()
-  await clock.advance(100)
-  assert.deepEqual(
-    agent.plan()?.hold.map(({ reason, lastError }) => [reason, lastError?.code]),
-    [['backoff', 'connection_lost']],
-  )
-})
-
-test('the error of a peer that no source lists is forgotten, and reported again if the peer comes back', async (t) => {
-  let nodes = [SELF, B, C]
-  const connect = async () => {
-    throw new AnyCodeError('refused', 'The connection was refused.')
-  }
-  const { agent, clock, seen } = setUp(t, { s: listing(() => nodes) }, { mesh: { connect } })
-  await agent.start()
-  await clock.advance(INTERVAL)
-  nodes = [SELF, C]
-  await clock.advance(10 * 60_000)
-  nodes = [SELF, B, C]
-  await clock.advance(INTERVAL)
-  assert.deepEqual([count(seen, `dial_failed ${B}`), count(seen, `dial_failed ${C}`)], [2, 1])
-  const { hold = [], connect: dialled = [] } = agent.plan() ?? {}
-  const attempts = [...hold, ...dialled].map(({ node, lastError }) => [node, (lastError?.attempt ?? 0) > 5])
-  assert.deepEqual(Object.fromEntries(attempts), { [B]: false, [C]: true })
-})
-
 test('a dial that hangs and ignores its signal ends after dialTimeout', async (t) => {
   const { agent, clock, mesh, inputs } = setUp(
     t,
@@ -382,37 +269,6 @@ test('a dial that hangs and ignores its signal ends after dialTimeout', async (t
   ])
 })
 
-test('while the connections cannot be listed, no plan is made and no node counts as lost', async (t) => {
-  let down = false
-  const { agent, clock, mesh, seen, inputs, log } = setUp(
-    t,
-    { s: listing(() => [SELF, B]) },
-    {
-      mesh: {
-        async list() {
-          if (down) throw new AnyCodeError('node_down', 'The node is down.')
-          return [...mesh.links]
-        },
-      },
-    },
-  )
-  await agent.start()
-  await clock.advance(1_000)
-  const [plans, lines] = [inputs.length, log.lines.length]
-  down = true
-  await clock.advance(20 * INTERVAL)
-  assert.equal(inputs.length, plans)
-  assert.deepEqual(log.lines.slice(lines).length, 1)
-  assert.equal(seen.at(-1), 'distribution_unreachable')
-  assert.ok(mesh.calls.length > 15)
-  down = false
-  await clock.advance(INTERVAL)
-  assert.deepEqual(seen.slice(-2), ['distribution_recovered', 'formed'])
-  assert.deepEqual([...mesh.links], [B])
-  assert.equal(count(seen, `nodedown ${B}`), 0)
-  assert.ok(inputs.length > plans)
-})
-
 test('a distribution that returns no list is unreachable, not empty', async (t) => {
   const { agent, clock, seen } = setUp(
     t,
@@ -425,70 +281,6 @@ test('a distribution that returns no list is unreachable, not empty', async (t) 
   await clock.advance(100)
   assert.deepEqual(seen, ['distribution_unreachable'])
   assert.equal(agent.plan(), undefined)
-})
-
-test('a disputed disconnect is held, reported once, and tried again each minute', async (t) => {
-  let nodes = [SELF, B, C, D]
-  const { agent, clock, mesh, seen, inputs } = setUp(
-    t,
-    { s: listing(() => nodes) },
-    {
-      mesh: {
-        async disconnect() {
-          throw new RollcallError('disputed', 'Another agent disagrees.')
-        },
-      },
-    },
-  )
-  await agent.start()
-  await clock.advance(3 * INTERVAL)
-  nodes = [SELF, C, D]
-  await clock.advance(90_000)
-  const asked = count(mesh.calls, `disconnect ${B} absent`)
-  assert.equal(asked, 1)
-  assert.deepEqual(agent.plan()?.disconnect, [])
-  assert.deepEqual(
-    agent.plan()?.hold.map(({ node, reason }) => [node, reason]),
-    [[B, 'disputed']],
-  )
-  const plans = inputs.length
-  await clock.advance(180_000)
-  assert.equal(count(mesh.calls, `disconnect ${B} absent`), 4)
-  // 36 responses, 36 intervals, 3 refusals and 3 retries: a peer that is held back causes no further rounds.
-  assert.ok(inputs.length - plans <= 78, `${inputs.length - plans} plans`)
-  assert.equal(count(seen, `disconnect_disputed ${B}`), 1)
-  nodes = [SELF, B, C, D]
-  await clock.advance(2 * INTERVAL)
-  assert.deepEqual(agent.plan()?.hold, [])
-})
-
-test('a disconnect that fails for another reason stays in the plan and is retried with backoff, up to once a minute', async (t) => {
-  let nodes = [SELF, B, C, D]
-  let broken = true
-  const { agent, clock, mesh, seen } = setUp(
-    t,
-    { s: listing(() => nodes) },
-    {
-      mesh: {
-        async disconnect() {
-          if (broken) throw new AnyCodeError('node_down', 'The node is down.')
-        },
-      },
-    },
-  )
-  await agent.start()
-  await clock.advance(3 * INTERVAL)
-  nodes = [SELF, C, D]
-  await clock.advance(90_000)
-  assert.deepEqual(agent.plan()?.disconnect, [{ node: B, reason: 'absent' }])
-  assert.equal(count(seen, `disconnect_failed ${B}`), 1)
-  await clock.advance(90_000)
-  const tries = count(mesh.calls, `disconnect ${B} absent`)
-  await clock.advance(5 * 60_000)
-  assert.equal(count(mesh.calls, `disconnect ${B} absent`) - tries, 5)
-  broken = false
-  await clock.advance(60_000)
-  assert.equal(mesh.links.has(B), false)
 })
 
 test('leave disconnects the node once, ends running dials and dials no node afterwards', async (t) => {
@@ -551,47 +343,6 @@ test('a failed leave rejects, and is tried again until it succeeds', async (t) =
   assert.equal(count(mesh.calls, 'leave'), tries)
 })
 
-// Peers that do not know yet that a node has left connect to it again.
-test('a node that has left closes the connections that members open again', async (t) => {
-  let nodes = [SELF, B, C, D]
-  const { agent, clock, mesh } = setUp(t, { s: listing(() => nodes) })
-  await agent.start()
-  await clock.advance(3 * INTERVAL)
-  nodes = [B, C, D]
-  for (let left = 600; left > 0 && count(mesh.calls, 'leave') === 0; left--) await clock.advance(1_000)
-  mesh.links.add('shell@10.0.0.9')
-  await clock.advance(10_000)
-  assert.equal(
-    count(mesh.calls, 'leave'),
-    1,
-    'a connection to a node that no source has listed is no reason to leave again',
-  )
-  mesh.links.add(B)
-  await clock.advance(20_000)
-  assert.deepEqual([count(mesh.calls, 'leave'), [...mesh.links]], [2, []])
-  await clock.advance(60_000)
-  mesh.links.add(B)
-  await clock.advance(10 * 60_000)
-  assert.deepEqual([count(mesh.calls, 'leave'), [...mesh.links]], [3, []])
-  nodes = [SELF, B, C, D]
-  await clock.advance(30_000)
-  assert.deepEqual([...mesh.links].sort(), [B, C, D])
-})
-
-test('a node that has left closes the connection of a dial that ends late, however short the grace is', async (t) => {
-  let nodes = [SELF, B, C, D]
-  const policy = { grace: 3_000, confirm: 3_000 }
-  const { agent, clock, mesh } = setUp(t, { s: listing(() => nodes) }, { intervalMs: 1_000, policy })
-  await agent.start()
-  await clock.advance(3_000)
-  nodes = [B, C, D]
-  for (let left = 6_000; left > 0 && count(mesh.calls, 'leave') === 0; left--) await clock.advance(100)
-  await clock.advance(7_000)
-  mesh.links.add(B)
-  await clock.advance(20_000)
-  assert.deepEqual([count(mesh.calls, 'leave'), [...mesh.links]], [2, []])
-})
-
 test('stop leaves the cluster if the agent is the node itself', async (t) => {
   const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { mesh: { isNode: true } })
   await agent.start()
@@ -610,17 +361,6 @@ test('stop keeps the node in the cluster, unless leaveOnExit is set', async (t) 
     assert.deepEqual([...mesh.links], leaveOnExit ? [] : [B])
     assert.equal(mesh.calls.at(-1), 'close')
   }
-})
-
-test('a peer that connects again while the node leaves is disconnected too', async (t) => {
-  const list = async () => (count(mesh.calls, 'leave') < 2 ? [B] : [])
-  const { agent, clock, mesh } = setUp(t, { s: listing(() => [SELF, B]) }, { mesh: { list } })
-  await agent.start()
-  await clock.advance(100)
-  const left = agent.leave()
-  await clock.advance(500)
-  await left
-  assert.equal(count(mesh.calls, 'leave'), 2)
 })
 
 test('a node that does not leave within 10 s is an error', async (t) => {

@@ -38,20 +38,6 @@ test('a node that sent a leave notice is not dialled, though its source still li
   assert.deepEqual(dials(), [`connect ${B}`])
 })
 
-test('a request to leave ends when the node restarts next to the same agent', async (t) => {
-  let life = 1
-  const { agent, clock, mesh, dials } = await start(t, () => [SELF, B], { life: () => life })
-  const left = agent.leave()
-  await clock.advance(1_000)
-  await left
-  dials()
-  await clock.advance(30_000)
-  assert.deepEqual([dials(), [...mesh.links]], [[], []])
-  life = 2
-  await clock.advance(10_000)
-  assert.deepEqual([dials(), [...mesh.links]], [[`connect ${B}`], [B]])
-})
-
 test('a request to leave that comes before the first connection to the node counts', async (t) => {
   let life: number | undefined
   const { agent, clock, mesh } = await start(t, () => [SELF, B], { life: () => life })

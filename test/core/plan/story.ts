@@ -1,8 +1,7 @@
 import { parseDuration } from '../../../core/schema/duration.ts'
-import type { Member } from '../../../core/model/member.ts'
 import type { Plan } from '../../../core/plan/types.ts'
-import type { Policy } from '../../../core/model/policy.ts'
 import { type ScriptedResponse, agent, type SimulatedMesh } from '../../support/rounds.ts'
+import { byNumber, clockText, membersOf, namesOf, policyOf, short } from '../../support/stories.ts'
 
 /**
  * Runs a story of the decision. A story is a text with commands, which are the lines that begin with `>`, each followed by its results.
@@ -162,38 +161,4 @@ function responseOf(text: string, elapsedMs: number): ScriptedResponse {
     ...(holdsMs !== undefined && { holdsMs }),
     ...(options.most && { most: Number(options.most) }),
   }
-}
-
-/** `n1..n4`, `n5/leaving`, `n5#second-id` */
-function membersOf(word: string): Member[] {
-  const [, range = word, id, leaving] = /^([^#/]+)(?:#([^/]+))?(\/leaving)?$/.exec(word) ?? []
-  return namesOf(range).map((node) => ({ node, status: leaving ? 'leaving' : 'up', ...(id !== undefined && { id }) }))
-}
-
-function namesOf(word: string): string[] {
-  const [, from, to] = /^n(\d+)\.\.n(\d+)$/.exec(word) ?? []
-  if (from === undefined) return word === '' ? [] : [`${word}@h`]
-  return Array.from({ length: Number(to) - Number(from) + 1 }, (_, index) => `n${Number(from) + index}@h`)
-}
-
-function policyOf(settings: Record<string, string>): Partial<Policy> {
-  return Object.fromEntries(
-    Object.entries(settings).map(([name, value]) => [
-      name,
-      parseDuration(value) ?? (value === 'false' ? false : Number(value)),
-    ]),
-  )
-}
-
-function short(node: string): string {
-  return node.replace('@h', '')
-}
-
-function byNumber(a: string, b: string): number {
-  return a.localeCompare(b, 'en', { numeric: true })
-}
-
-function clockText(ms: number): string {
-  const seconds = Math.round(ms / 1_000)
-  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`
 }
