@@ -25,7 +25,7 @@ describe('the simulator', () => {
   })
 
   for (const driver of ['agent', 'plan'] as const) {
-    test(`finds no violation in a few seeds with ${driver === 'agent' ? 'the real loop' : 'plan alone'}`, async () => {
+    test(`finds no violation in a few seeds with ${driver === 'agent' ? 'the whole agent' : 'its state machine alone'}`, async () => {
       for (let seed = 1; seed <= 2; seed++) {
         const { violations } = await run(randomScenario(seed, SMALL), { seed, driver, invariants })
         assert.deepEqual(violations, [], `seed ${seed}`)
