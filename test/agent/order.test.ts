@@ -26,13 +26,12 @@ test('a dial that ends while the connections are being listed is judged by the n
   const [dial, list] = [Promise.withResolvers(), Promise.withResolvers()]
   const source = listing(() => [SELF, B])
   const { agent, clock, mesh } = await start(t, source, { mesh: { connect: () => dial.promise } })
-  const { list: realList } = mesh
   mesh.list = () => list.promise
   agent.resume()
   await clock.advance(1)
   dial.resolve()
   await clock.advance(1)
-  mesh.list = realList
+  mesh.list = async () => [...mesh.links]
   list.resolve([])
   await clock.advance(1)
   const holds = agent.plan().hold.map(({ reason, lastError }) => [reason, lastError])
