@@ -1,3 +1,4 @@
+// test/peers/kubernetes/controller.world.test.ts applies these manifests to a real API server, which enforces the restricted level of Pod Security.
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { request } from 'node:http'
@@ -12,7 +13,6 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { kubernetesKinds, kubernetesOptionsSchema, type KubernetesResource } from '../../core/sources/kubernetes.ts'
 import { type Asked, startKubernetesServer } from '../support/kubernetes-server.ts'
 import { type Container, type Manifest, readKustomization } from './manifests.ts'
-import { brokenControls, type SecuredPod } from './pod-security.ts'
 
 const ENV = { RELEASE_COOKIE: 'secret', POD_NAME: 'rollcall-0' }
 
@@ -164,10 +164,6 @@ for (const manifests of [sidecars, controller]) {
       )
     })
 
-    test('are accepted by the restricted level of Pod Security', () => {
-      assert.deepEqual(brokenControls(pod), [])
-    })
-
     test('select their own pods', () => {
       assert.deepEqual(workload.selector.matchLabels, workload.template.metadata.labels)
     })
@@ -300,37 +296,4 @@ describe('the controller manifests', () => {
     assert.deepEqual(ingress, [{ ports: [health] }, { from: [{ podSelector: {} }], ports: boot }])
     assert.deepEqual(boot, [{ port: 4369 }, { port: 4370 }])
   })
-})
-
-describe('the Pod Security controls', () => {
-  const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } }
-  const sound: SecuredPod = {
-    securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
-    containers: [{ securityContext }],
-    volumes: [{ name: 'a', emptyDir: {} }],
-  }
-  const within = (given: object): SecuredPod => ({ ...sound, containers: [{ securityContext, ...given }] })
-  const secured = (given: object) => within({ securityContext: { ...securityContext, ...given } })
-  const pods: [string, SecuredPod][] = [
-    ['HostProcess', secured({ windowsOptions: { hostProcess: true } })],
-    ['Host Namespaces', { ...sound, hostPID: true }],
-    ['Privileged Containers', secured({ privileged: true })],
-    ['Host Ports', within({ ports: [{ hostPort: 80 }] })],
-    ['Host Probes / Lifecycle Hooks', within({ livenessProbe: { httpGet: { host: '10.0.0.1' } } })],
-    ['AppArmor', secured({ appArmorProfile: { type: 'Unconfined' } })],
-    ['SELinux', secured({ seLinuxOptions: { user: 'root' } })],
-    ['/proc Mount Type', secured({ procMount: 'Unmasked' })],
-    ['Sysctls', { ...sound, securityContext: { ...sound.securityContext, sysctls: [{ name: 'kernel.msgmax' }] } }],
-    ['Volume Types', { ...sound, volumes: [{ name: 'a', hostPath: { path: '/' } }] }],
-    ['Privilege Escalation', secured({ allowPrivilegeEscalation: undefined })],
-    ['Running as Non-root', secured({ runAsNonRoot: false })],
-    ['Running as Non-root user', secured({ runAsUser: 0 })],
-    ['Seccomp', secured({ seccompProfile: { type: 'Unconfined' } })],
-    ['Capabilities', secured({ capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] } })],
-  ]
-  for (const [control, pod] of pods) {
-    test(`reject a pod that violates ${control}`, () => {
-      assert.deepEqual([brokenControls(sound), brokenControls(pod)], [[], [control]])
-    })
-  }
 })

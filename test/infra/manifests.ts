@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises'
 import { parse, parseAllDocuments } from 'yaml'
-import type { SecuredPod } from './pod-security.ts'
 
 /** The parts of a Kubernetes object that the tests read. */
 export interface Manifest {
@@ -42,7 +41,7 @@ export interface Volume {
   readonly secret?: { readonly secretName: string; readonly items: { readonly key: string; readonly path: string }[] }
 }
 
-export interface PodSpec extends SecuredPod {
+export interface PodSpec {
   readonly serviceAccountName: string
   readonly containers: Container[]
   readonly volumes: Volume[]
