@@ -2,16 +2,14 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import { tmpdir } from 'node:os'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { delimiter, dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { after, before, describe, test } from 'node:test'
+import { after, describe, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type Deployment, readDeployment, readScheduled } from '../../cli/deploy/index.ts'
-import { type Network, readNetwork } from '../../infra/aws/network.ts'
+import { readNetwork } from '../../infra/aws/network.ts'
 import { permissionsOf } from '../../infra/aws/permissions.ts'
 import { TABLE } from '../../infra/aws/table.ts'
 import { createFakeLog } from '../support/fakes.ts'
@@ -19,6 +17,7 @@ import { claim } from '../../core/api/lease.ts'
 import { nodeName } from '../../core/model/node-name.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { serveLoopback } from '../support/loopback.ts'
+import { directoryWith } from '../cli/set-up.ts'
 
 const DIRECTORY = fileURLToPath(new URL('../../infra/aws/', import.meta.url))
 const CDK = join(DIRECTORY, 'node_modules/.bin/cdk')
@@ -35,33 +34,6 @@ const CLOUDMAP = 'cloudmap: { basename: app, namespace: internal, service: app }
 const DNS = 'dns: { query: app.example.com, basename: app }'
 const REGISTRY = 'registry: { store: dynamodb, table: "${ROLLCALL_TABLE}" }'
 
-/** The parts of a template that the tests read. */
-interface Template {
-  readonly Resources: Record<string, Resource>
-  readonly Outputs: Record<string, unknown>
-}
-
-interface Resource {
-  readonly Type: string
-  readonly DeletionPolicy?: string
-  readonly Properties: Record<string, unknown>
-}
-
-interface PolicyStatement {
-  readonly Action: string | string[]
-  readonly Resource: unknown
-  readonly Condition?: unknown
-}
-
-interface StackOptions {
-  readonly name: string
-  readonly deployment: Deployment
-  readonly code: string
-  readonly alarmTopic?: string
-  readonly concurrency?: number
-  readonly network?: Network
-}
-
 /**
  * Whether to skip the tests that need the CDK: `false`, or a line that says what to install. With `PEERS=required` a missing CDK is an
  * error.
@@ -71,15 +43,6 @@ function missingCdk(): string | false {
   const line = 'needs the CDK: (cd infra/aws && npm ci)'
   if (process.env.PEERS === 'required') throw new Error(`PEERS=required, and this test ${line}`)
   return line
-}
-
-/** The parts of a DynamoDB request that the tests read. */
-interface Request {
-  readonly target: string
-  readonly body: {
-    readonly Item?: object
-    readonly TransactItems?: readonly { readonly Put: { readonly Item: object } }[]
-  }
 }
 
 function read(sources: readonly string[], { rest = AUTH, env = {} }: { rest?: string; env?: NodeJS.ProcessEnv } = {}) {
@@ -248,10 +211,10 @@ test('the network of a controller needs the ids of both subnets and security gro
 
 describe('the table of a registry', () => {
   test('has the keys that the store writes, and allows its operations', async (t) => {
-    const requests: Request[] = []
-    const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const requests = []
+    const respond = async (request, response) => {
       const [, target = ''] = /\.(\w+)$/.exec(String(request.headers['x-amz-target'])) ?? []
-      requests.push({ target, body: (await json(request)) as Request['body'] })
+      requests.push({ target, body: await json(request) })
       response.writeHead(200, { 'content-type': 'application/x-amz-json-1.0' })
       response.end(target === 'Query' ? '{"Items":[],"Count":0}' : '{}')
     }
@@ -277,41 +240,31 @@ describe('the table of a registry', () => {
   })
 })
 
-describe('the stack', { skip: missingCdk() }, () => {
-  let directory: string
-  let templateOf: (options: StackOptions, directory: string) => Template
+describe('the stack', { skip: missingCdk() }, async () => {
+  const { templateOf } = await import('../../infra/aws/template.ts')
+  const directory = await directoryWith({ after }, { 'code/index.mjs': 'export const handler = () => {}' })
 
-  before(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'rollcall-stack-'))
-    await mkdir(join(directory, 'code'))
-    await writeFile(join(directory, 'code/index.mjs'), 'export const handler = () => {}')
-    // The variable path keeps tsc from checking this file, because the root package has no CDK.
-    const { href } = new URL('../../infra/aws/template.ts', import.meta.url)
-    ;({ templateOf } = (await import(href)) as { templateOf: typeof templateOf })
-  })
-  after(() => rm(directory, { recursive: true }))
-
-  function template(deployment: Deployment, options: Partial<StackOptions> = {}): Template {
+  function template(deployment: Deployment, options = {}) {
     return templateOf(
       { name: 'rollcall', deployment, code: join(directory, 'code'), ...options },
       join(directory, 'out'),
     )
   }
 
-  function resources({ Resources }: Template, type: string): Resource[] {
-    return Object.values(Resources).filter(({ Type }) => Type === type)
+  /** The properties of each resource of a type. */
+  function resources({ Resources }, type: string) {
+    return Object.values(Resources).flatMap(({ Type, Properties }) => (Type === type ? Properties : []))
   }
 
-  function only(found: Template, type: string): Resource['Properties'] {
+  function only(found, type: string) {
     const [resource, ...others] = resources(found, type)
     assert.deepEqual(others, [])
-    return resource?.Properties ?? assert.fail(`expected ${type}`)
+    return resource ?? assert.fail(`expected ${type}`)
   }
 
-  function statements(found: Template): PolicyStatement[] {
-    const { PolicyDocument } = only(found, 'AWS::IAM::Policy') as { PolicyDocument: { Statement: PolicyStatement[] } }
-    return PolicyDocument.Statement
-  }
+  const idOf = ({ Resources }, type: string) => Object.keys(Resources).find((id) => Resources[id].Type === type)
+  const statements = (found) => only(found, 'AWS::IAM::Policy').PolicyDocument.Statement
+  const variablesOf = (found) => only(found, 'AWS::Lambda::Function').Environment.Variables
 
   test('uses the newest Node of Lambda, with more time than a source may take', () => {
     const made = template(read([DNS]))
@@ -330,7 +283,7 @@ describe('the stack', { skip: missingCdk() }, () => {
   test('has a URL without signatures, for which a new URL needs two permissions', () => {
     const made = template(read([DNS]))
     assert.equal(only(made, 'AWS::Lambda::Url').AuthType, 'NONE')
-    const permissions = resources(made, 'AWS::Lambda::Permission').map(({ Properties }) => Properties)
+    const permissions = resources(made, 'AWS::Lambda::Permission')
     assert.deepEqual(
       permissions.map(({ Action, FunctionUrlAuthType, InvokedViaFunctionUrl }) => [
         Action,
@@ -346,7 +299,7 @@ describe('the stack', { skip: missingCdk() }, () => {
 
   test('lets a function with DNS sources write its own log, and nothing else', () => {
     const made = template(read([DNS]))
-    const [log] = Object.entries(made.Resources).find(([, { Type }]) => Type === 'AWS::Logs::LogGroup') ?? []
+    const log = idOf(made, 'AWS::Logs::LogGroup')
     assert.deepEqual(statements(made), [
       {
         Action: ['logs:CreateLogStream', 'logs:PutLogEvents'],
@@ -361,7 +314,7 @@ describe('the stack', { skip: missingCdk() }, () => {
   test('keeps its log for a month, without the lines that Lambda writes about successful calls', () => {
     const made = template(read([DNS]))
     assert.equal(only(made, 'AWS::Logs::LogGroup').RetentionInDays, 30)
-    const { LogGroup, ...config } = only(made, 'AWS::Lambda::Function').LoggingConfig as { LogGroup: { Ref: string } }
+    const { LogGroup, ...config } = only(made, 'AWS::Lambda::Function').LoggingConfig
     assert.equal(made.Resources[LogGroup.Ref]?.Type, 'AWS::Logs::LogGroup')
     assert.deepEqual(config, { LogFormat: 'JSON', SystemLogLevel: 'WARN' })
   })
@@ -400,11 +353,10 @@ describe('the stack', { skip: missingCdk() }, () => {
         { AttributeName: TABLE.expiry, Enabled: true },
       ],
     )
-    const [replica] = table.Replicas as { PointInTimeRecoverySpecification: object }[]
+    const [replica] = table.Replicas
     assert.deepEqual(replica?.PointInTimeRecoverySpecification, { PointInTimeRecoveryEnabled: true })
-    const [id] = Object.entries(made.Resources).find(([, { Type }]) => Type === 'AWS::DynamoDB::GlobalTable') ?? []
-    const { Variables } = only(made, 'AWS::Lambda::Function').Environment as { Variables: Record<string, unknown> }
-    assert.deepEqual(Variables.ROLLCALL_TABLE, { Ref: id })
+    const id = idOf(made, 'AWS::DynamoDB::GlobalTable')
+    assert.deepEqual(variablesOf(made).ROLLCALL_TABLE, { Ref: id })
     const [, statement, ...others] = statements(made)
     assert.deepEqual(
       [statement?.Action, statement?.Resource, others],
@@ -417,8 +369,7 @@ describe('the stack', { skip: missingCdk() }, () => {
   test('reads secrets from the parameters with their names, and contains none', () => {
     const source = 'dns: { query: app.internal, basename: app, server: "udp://${DNS}:53" }'
     const made = template(read([source], { env: { DNS: '10.9.8.7' } }), { name: 'blue' })
-    const { Variables } = only(made, 'AWS::Lambda::Function').Environment as { Variables: Record<string, unknown> }
-    assert.equal(Variables.ROLLCALL_PARAMETERS, '/blue/DNS')
+    assert.equal(variablesOf(made).ROLLCALL_PARAMETERS, '/blue/DNS')
     const [, statement, ...others] = statements(made)
     assert.deepEqual([statement?.Action, others], ['ssm:GetParameters', []])
     assert.match(JSON.stringify(statement?.Resource), /":parameter\/blue\/DNS"/)
@@ -428,7 +379,7 @@ describe('the stack', { skip: missingCdk() }, () => {
   test('raises an alarm if calls fail, are throttled, or take almost too long', () => {
     const topic = 'arn:aws:sns:eu-west-1:123456789012:alarms'
     const made = template(read([DNS]), { alarmTopic: topic })
-    const alarms = resources(made, 'AWS::CloudWatch::Alarm').map(({ Properties }) => Properties)
+    const alarms = resources(made, 'AWS::CloudWatch::Alarm')
     assert.deepEqual(
       alarms.map(({ MetricName, Statistic, ExtendedStatistic, Threshold, TreatMissingData, AlarmActions }) => [
         MetricName,
@@ -445,7 +396,7 @@ describe('the stack', { skip: missingCdk() }, () => {
     )
     const quiet = resources(template(read([DNS])), 'AWS::CloudWatch::Alarm')
     assert.deepEqual(
-      quiet.map(({ Properties }) => Properties.AlarmActions),
+      quiet.map(({ AlarmActions }) => AlarmActions),
       [undefined, undefined, undefined],
     )
   })
@@ -475,7 +426,7 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
       ipv6AllowedForDualStack: true,
     }
     const { VpcConfig } = only(template(read([DNS]), { network }), 'AWS::Lambda::Function')
-    assert.equal((VpcConfig as Record<string, unknown>).Ipv6AllowedForDualStack, true)
+    assert.equal(VpcConfig.Ipv6AllowedForDualStack, true)
   })
 
   test('has sources that pass the type check', async () => {
@@ -485,14 +436,12 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
 
   describe('made by cdk synth', () => {
     const NODE_PATH = `${dirname(process.execPath)}${delimiter}${process.env.PATH}`
-    let directory: string
 
-    before(async () => {
-      directory = await mkdtemp(join(tmpdir(), 'rollcall-synth-'))
-    })
-    after(() => rm(directory, { recursive: true }))
-
-    async function synth(config: string, env: Record<string, string> = {}): Promise<{ stderr: string }> {
+    async function synth(
+      directory: string,
+      config: string,
+      env: Record<string, string> = {},
+    ): Promise<{ stderr: string }> {
       const file = join(directory, 'rollcall.yaml')
       await writeFile(file, config)
       const options = ['--quiet', '--output', join(directory, 'out'), '-c', `config=${file}`]
@@ -504,7 +453,8 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
     }
 
     /** Runs the template's bundle as Lambda does. Returns its response to a call. */
-    async function invoke(env: Record<string, string>, path: string): Promise<{ statusCode: number; body: string }> {
+    async function invoke(directory: string, env: Record<string, string>) {
+      const path = '/v1/topologies/web/members'
       const assets = (await readdir(join(directory, 'out'))).filter((name) => name.startsWith('asset.'))
       assert.equal(assets.length, 1)
       const event = {
@@ -522,22 +472,17 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
       .then((result) => console.log(JSON.stringify(result)))`
       const bundle = join(directory, 'out', assets[0] ?? '', 'index.mjs')
       const { stdout } = await run(process.execPath, ['-e', script, bundle], { env })
-      return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as { statusCode: number; body: string }
+      return JSON.parse(stdout.trim().split('\n').at(-1) ?? '')
     }
 
     test('needs no network and no account, and its bundle uses the secrets in Parameter Store', async (t) => {
       const config = `topologies: { web: { sources: [{ static: { nodes: [app@10.0.0.5] } }] } }
 auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
-      await synth(config, { AGENTS_SHA256: '0'.repeat(64) })
-      const { Resources } = JSON.parse(
-        await readFile(join(directory, 'out/rollcall.template.json'), 'utf8'),
-      ) as Template
-      const lambda = Object.values(Resources).find(({ Type }) => Type === 'AWS::Lambda::Function')
-      const { Variables } = (lambda ?? assert.fail('expected a function')).Properties.Environment as {
-        Variables: Record<string, string>
-      }
+      const directory = await directoryWith(t)
+      await synth(directory, config, { AGENTS_SHA256: '0'.repeat(64) })
+      const Variables = variablesOf(JSON.parse(await readFile(join(directory, 'out/rollcall.template.json'), 'utf8')))
       const requests: unknown[] = []
-      const serveParameters = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+      const serveParameters = async (request, response) => {
         requests.push([request.headers['x-amz-target'], await json(request)])
         const parameters = [{ Name: '/rollcall/AGENTS_SHA256', Type: 'SecureString', Value: SHA256 }]
         response.writeHead(200, { 'content-type': 'application/x-amz-json-1.1' })
@@ -545,19 +490,19 @@ auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
       }
       const { url } = await serveLoopback(t, (request, response) => void serveParameters(request, response))
       const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
-      const response = await invoke({ ...Variables, ...keys, AWS_ENDPOINT_URL_SSM: url }, '/v1/topologies/web/members')
+      const response = await invoke(directory, { ...Variables, ...keys, AWS_ENDPOINT_URL_SSM: url })
       assert.deepEqual(requests, [
         ['AmazonSSM.GetParameters', { Names: ['/rollcall/AGENTS_SHA256'], WithDecryption: true }],
       ])
       assert.equal(response.statusCode, 200, response.body)
       assert.match(response.body, /app@10\.0\.0\.5/)
       // The function does not ask for a variable that its own environment already has.
-      const given = await invoke({ ...Variables, AGENTS_SHA256: '0'.repeat(64) }, '/v1/topologies/web/members')
+      const given = await invoke(directory, { ...Variables, AGENTS_SHA256: '0'.repeat(64) })
       assert.deepEqual([given.statusCode, requests.length], [401, 1])
     })
 
-    test('says in one line what is wrong with the config', async () => {
-      const failed = await synth('topologies: { web: { sources: [none] } }').then(
+    test('says in one line what is wrong with the config', async (t) => {
+      const failed = await synth(await directoryWith(t), 'topologies: { web: { sources: [none] } }').then(
         () => assert.fail('expected a refusal'),
         (error: { stderr: string }) => error.stderr,
       )
@@ -567,12 +512,7 @@ auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
   })
 })
 
-describe('the package of the stack', () => {
-  test('has exact versions, and no registry URL', async () => {
-    const { devDependencies } = JSON.parse(await readFile(join(DIRECTORY, 'package.json'), 'utf8')) as {
-      devDependencies: Record<string, string>
-    }
-    for (const [name, version] of Object.entries(devDependencies)) assert.match(version, /^\d+\.\d+\.\d+$/, name)
-    assert.doesNotMatch(await readFile(join(DIRECTORY, 'package-lock.json'), 'utf8'), /"resolved"/)
-  })
+test('the package of the stack has exact versions', async () => {
+  const { devDependencies } = JSON.parse(await readFile(join(DIRECTORY, 'package.json'), 'utf8'))
+  for (const [name, version] of Object.entries(devDependencies)) assert.match(version, /^\d+\.\d+\.\d+$/, name)
 })

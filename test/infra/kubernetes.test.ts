@@ -1,7 +1,8 @@
 // test/peers/kubernetes/controller.world.test.ts applies these manifests to a real API server, which enforces the restricted level of Pod Security.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { readdir, readFile } from 'node:fs/promises'
-import { request } from 'node:http'
+import { get } from 'node:http'
 import { dirname, join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
 import { parse } from 'yaml'
@@ -12,18 +13,9 @@ import { isController, parseConfig } from '../../core/config/config.ts'
 import { controlPathOf } from '../../core/config/control-path.ts'
 import { kubernetesKinds, kubernetesOptionsSchema, type KubernetesResource } from '../../core/sources/kubernetes.ts'
 import { type Asked, startKubernetesServer } from '../support/kubernetes-server.ts'
-import { type Container, type Manifest, readKustomization } from './manifests.ts'
+import { readKustomization } from './manifests.ts'
 
 const ENV = { RELEASE_COOKIE: 'secret', POD_NAME: 'rollcall-0' }
-
-interface NetworkPolicySpec {
-  readonly podSelector: object
-  readonly policyTypes: string[]
-  readonly ingress: {
-    readonly from?: object[]
-    readonly ports: { readonly protocol?: string; readonly port: number; readonly endPort?: number }[]
-  }[]
-}
 
 const dockerfile = await readFile(new URL('../../infra/docker/Dockerfile', import.meta.url), 'utf8')
 const sidecars = await openFolder('kubernetes')
@@ -38,7 +30,7 @@ async function openFolder(name: string) {
 
 type Folder = typeof sidecars
 
-function container({ pod }: Folder, name = 'rollcall'): Container {
+function container({ pod }: Folder, name = 'rollcall') {
   return pod.containers.find((each) => each.name === name) ?? assert.fail(`expected a container ${name}`)
 }
 
@@ -60,7 +52,7 @@ function needed(asked: readonly Asked[]): string[] {
   })
 }
 
-function allowed({ rules }: Manifest): string[] {
+function allowed({ rules }): string[] {
   return rules.flatMap(({ apiGroups, resources, verbs }) =>
     apiGroups.flatMap((group) => resources.flatMap((resource) => verbs.map((verb) => `${verb} ${resource}.${group}`))),
   )
@@ -128,16 +120,9 @@ for (const manifests of [sidecars, controller]) {
         await closed
       })
       // The kubelet uses the address of the pod.
-      const status = await new Promise((resolve, reject) => {
-        const target = url.replace('[::]', '127.0.0.1')
-        const headers = { Host: `10.1.2.3:${port}` }
-        const asked = request(`${target}/healthz`, { headers, agent: false }, (response) => {
-          response.resume()
-          resolve(response.statusCode)
-        })
-        asked.on('error', reject).end()
-      })
-      assert.equal(status, 200)
+      const options = { headers: { Host: `10.1.2.3:${port}` }, agent: false }
+      const [response] = await once(get(`${url.replace('[::]', '127.0.0.1')}/healthz`, options), 'response')
+      assert.equal(response.resume().statusCode, 200)
     })
 
     test("run the image's command, with the config in its working directory and the state in /dev/shm", () => {
@@ -184,8 +169,7 @@ describe('the sidecar manifests', () => {
   })
 
   test('list the pods of the deployment through a headless Service, ready or not', () => {
-    const { metadata, spec } = one('Service')
-    const service = spec as { clusterIP: string; publishNotReadyAddresses: boolean; selector: object }
+    const { metadata, spec: service } = one('Service')
     assert.deepEqual([service.clusterIP, service.publishNotReadyAddresses], ['None', true])
     assert.deepEqual(service.selector, template.metadata.labels)
     assert.equal(sourceOptions(sidecars).service, metadata.name)
@@ -203,9 +187,7 @@ describe('the sidecar manifests', () => {
       assert.equal(typeof value('RELEASE_COOKIE')?.valueFrom?.secretKeyRef?.name, 'string')
     }
     assert.equal(sourceOptions(sidecars).host, 'ip')
-    assert.deepEqual(config.distribution, {
-      beam: { ...(config.distribution as { beam: object }).beam, mode: 'sidecar', cookie: 'secret' },
-    })
+    assert.partialDeepStrictEqual(config.distribution, { beam: { mode: 'sidecar', cookie: 'secret' } })
   })
 
   test('make the node leave the cluster before it stops', () => {
@@ -215,7 +197,7 @@ describe('the sidecar manifests', () => {
   })
 
   test("restrict epmd and the distribution ports to the deployment's pods, and leave all other ports open", () => {
-    const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec as NetworkPolicySpec
+    const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec
     const pods = { matchLabels: template.metadata.labels }
     assert.deepEqual([podSelector, policyTypes], [pods, ['Ingress']])
     const [mesh, others, ...more] = ingress
@@ -223,7 +205,7 @@ describe('the sidecar manifests', () => {
     const flags = container(sidecars, 'app').env.find(({ name }) => name === 'ERL_FLAGS')?.value ?? ''
     const [, first, last] = /inet_dist_listen_min (\d+) inet_dist_listen_max (\d+)/.exec(flags) ?? []
     const guarded = [4369, ...numbersFrom(Number(first), Number(last))]
-    const open = (rule: NetworkPolicySpec['ingress'][number] | undefined) =>
+    const open = (rule) =>
       (rule?.ports ?? [])
         .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
         .flatMap(({ port, endPort = port }) => numbersFrom(port, endPort))
@@ -262,7 +244,7 @@ describe('the controller manifests', () => {
     // `rollcall init` writes the name of the Secret into the first volume.
     const { name, secret } = controller.pod.volumes[0] ?? assert.fail()
     const { mountPath, subPath } = volumeMounts.find((mount) => mount.name === name) ?? assert.fail()
-    const { cookieFile } = (config.distribution as { beam: { cookieFile?: string } }).beam
+    const { cookieFile } = config.distribution.beam
     assert.deepEqual(
       secret?.items.map(({ path }) => join(mountPath, path)),
       [cookieFile],
@@ -275,8 +257,8 @@ describe('the controller manifests', () => {
   })
 
   test('start both controllers and publish their names while neither is ready', () => {
-    const { podManagementPolicy } = one('StatefulSet').spec as { podManagementPolicy: string }
-    const { publishNotReadyAddresses } = one('Service').spec as { publishNotReadyAddresses: boolean }
+    const { podManagementPolicy } = one('StatefulSet').spec
+    const { publishNotReadyAddresses } = one('Service').spec
     assert.deepEqual([podManagementPolicy, publishNotReadyAddresses], ['Parallel', true])
   })
 
@@ -289,7 +271,7 @@ describe('the controller manifests', () => {
   })
 
   test("open a controller's health port to everyone, and its boot listener only to its namespace", () => {
-    const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec as NetworkPolicySpec
+    const { podSelector, policyTypes, ingress } = one('NetworkPolicy').spec
     const { ports } = container(controller)
     assert.deepEqual([podSelector, policyTypes], [{ matchLabels: workload.template.metadata.labels }, ['Ingress']])
     const [health, ...boot] = ports.map(({ containerPort }) => ({ port: containerPort }))

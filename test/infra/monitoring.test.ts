@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
@@ -8,29 +8,18 @@ import { parse, stringify } from 'yaml'
 import { describeMetrics } from '../../agent/status/metrics.ts'
 import { functionMetrics } from '../../functions/routes/metrics.ts'
 import { renderMetrics } from '../../runtime/exposition.ts'
-import { temporaryDirectory } from '../support/cli-process.ts'
 import { createFakeView } from '../support/fakes.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { directoryWith } from '../cli/set-up.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../infra/monitoring')
 const run = promisify(execFile)
 const skip = missingPrograms('promtool')
-
-interface Panel {
-  readonly title: string
-  readonly description: string
-  readonly targets: readonly { readonly expr: string }[]
-}
-
-async function panels(): Promise<readonly Panel[]> {
-  return (JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8')) as { panels: Panel[] }).panels
-}
+const read = (file: string) => readFile(join(DIRECTORY, file), 'utf8')
 
 describe('the alert rules and the dashboard', () => {
   test('use only metrics that an agent or a discovery function serves', async () => {
-    const texts = await Promise.all(
-      ['rules.yaml', 'dashboard.json'].map((file) => readFile(join(DIRECTORY, file), 'utf8')),
-    )
+    const texts = await Promise.all(['rules.yaml', 'dashboard.json'].map(read))
     const used = new Set(texts.join('\n').match(/\brollcall_\w+/g))
     const served = describeMetrics(createFakeView()) + renderMetrics(functionMetrics({ requests: {}, topologies: [] }))
     assert.ok(used.size > 10, [...used].join())
@@ -46,10 +35,8 @@ describe('the alert rules and the dashboard', () => {
   })
 
   test('are in the monitoring reference, each with a next step', async () => {
-    const guide = await readFile(join(DIRECTORY, '../../docs/reference/monitoring.md'), 'utf8')
-    const { groups } = parse(await readFile(join(DIRECTORY, 'rules.yaml'), 'utf8')) as {
-      groups: { rules: { alert: string }[] }[]
-    }
+    const guide = await read('../../docs/reference/monitoring.md')
+    const { groups } = parse(await read('rules.yaml'))
     const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert))
     assert.deepEqual(
       [...guide.matchAll(/^\| `(Rollcall\w+)` \|/gm)].map(([, alert = '']) => alert).toSorted(),
@@ -58,7 +45,7 @@ describe('the alert rules and the dashboard', () => {
   })
 
   test('have queries that Prometheus can read, and a line of text for each panel', { skip }, async (t) => {
-    const all = await panels()
+    const { panels: all } = JSON.parse(await read('dashboard.json'))
     for (const { title, description } of all) assert.match(description, /^[A-Z0].*\.$/, title)
     const rules = all
       .flatMap(({ targets }) => targets)
@@ -66,9 +53,7 @@ describe('the alert rules and the dashboard', () => {
         return { record: `panel_${index}`, expr: expr.replaceAll('$__rate_interval', '1m') }
       })
     assert.ok(rules.length >= all.length)
-    const directory = await temporaryDirectory({})
-    t.after(() => directory.remove())
-    await writeFile(join(directory.path, 'panels.yaml'), stringify({ groups: [{ name: 'panels', rules }] }))
-    await run('promtool', ['check', 'rules', join(directory.path, 'panels.yaml')])
+    const cwd = await directoryWith(t, { 'panels.yaml': stringify({ groups: [{ name: 'panels', rules }] }) })
+    await run('promtool', ['check', 'rules', 'panels.yaml'], { cwd })
   })
 })
