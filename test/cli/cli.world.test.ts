@@ -6,12 +6,14 @@ import { once } from 'node:events'
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
-import { after, describe, it, test } from 'node:test'
+import { after, describe, it, test, before } from 'node:test'
 import { parse } from 'yaml'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { runCli, startCli } from '../support/cli-process.ts'
+import { runCli, startCli, type Running } from '../support/cli-process.ts'
 import { freePort } from '../support/free-ports.ts'
+import { sendCommand } from '../../agent/server/control-client.ts'
+import { until } from '../support/until.ts'
 import { directoryWith, serveDnsCode } from './set-up.ts'
 
 // Each line of a file is a connected node.
@@ -205,6 +207,66 @@ describe('rollcall agent', () => {
       assert.ok(isAbsolute(config) && config.endsWith('mesh.yaml'), config)
     })
   }
+})
+
+describe('beside a running agent', () => {
+  const RUNNING = ['--config', 'running.yaml']
+  let agent: Running
+  before(async () => {
+    const listen = `127.0.0.1:${await freePort()}`
+    const base = `node: a@h\n${MESH}\ntopologies: { web: { sources: [{ static: { nodes: [a@h, b@h] } }] } }\n`
+    await writeFile(join(cwd, 'running.yaml'), `${base}agent: { listen: "${listen}", control: control.sock }`)
+    await writeFile(join(cwd, 'other-user.yaml'), `${base}agent: { listen: "${listen}", control: ./none.sock }`)
+    await rm(join(cwd, 'links'), { force: true })
+    agent = startCli(['agent', ...RUNNING], { cwd })
+    await agent.says(/"type":"formed"/)
+  })
+
+  it('status prints the peers, the sources and the recent events of the running agent', async () => {
+    const { code, stdout, stderr } = await run('status', ...RUNNING)
+    assert.deepEqual([code, stderr], [0, ''])
+    assert.match(
+      stdout,
+      /^Node a@h .*: ready, 1 of 1 peer connected\n\nweb {2}formed, .*\n {2}static {2}2 members, complete, \d+ s ago\n/,
+    )
+    assert.match(stdout, /\npeers\n {2}connected {2}b@h\n/)
+    assert.match(stdout, / ago +nodeup {2}b@h: .+\n/)
+  })
+
+  it('status prints the same as JSON, also from agent.listen if there is no control socket', async () => {
+    const [bySocket, byPort] = await Promise.all([
+      run('status', '--json', ...RUNNING),
+      run('status', '--json', '--config', 'other-user.yaml'),
+    ])
+    const [{ peers }, other] = [JSON.parse(bySocket.stdout), JSON.parse(byPort.stdout)]
+    assert.deepEqual(peers, [{ node: 'b@h', state: 'connected' }])
+    assert.deepEqual(other.peers, peers)
+  })
+
+  /** Starts a reader. It gets only the events after it has connected, so keep pausing the agent until it sees one. */
+  async function startReader(pattern: RegExp, ...more: string[]): Promise<Running> {
+    const reader = startCli(['events', ...RUNNING, ...more], { cwd })
+    const seen: unknown[] = []
+    void reader.says(pattern).then((found) => seen.push(found))
+    await until(`the reader to print ${pattern}`, async () => {
+      for (const command of ['pause', 'resume'] as const) await sendCommand(join(cwd, 'control.sock'), command)
+      return seen.length > 0
+    })
+    return reader
+  }
+
+  it('events prints each event until Ctrl-C, which is the exit code 130', async () => {
+    const reader = await startReader(/^\d{4}-\S+Z {2}paused {2}\w/m)
+    reader.child.kill('SIGINT')
+    assert.equal((await reader.ended).code, 130)
+  })
+
+  it('events prints a line of JSON for each, and ends with 0 when the agent stops', async () => {
+    const reader = await startReader(/^\{"at":\d+,"type":"paused",.*\}$/m, '--json')
+    agent.child.kill('SIGTERM')
+    const { code, stderr } = await reader.ended
+    assert.deepEqual([code, stderr], [0, ''])
+  })
 })
 
 describe('rollcall serve', () => {

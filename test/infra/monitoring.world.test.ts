@@ -14,10 +14,6 @@ import { until } from '../support/until.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../infra/monitoring')
 
-interface Dashboard {
-  readonly panels: readonly { readonly title: string; readonly targets: readonly { readonly expr: string }[] }[]
-}
-
 test('each panel shows data from real agents or a discovery function, and Prometheus raises an alert when the only source of the function fails', {
   skip: missingPrograms('erl', 'prometheus'),
   timeout: 300_000,
@@ -69,13 +65,9 @@ test('each panel shows data from real agents or a discovery function, and Promet
     server.kill('SIGKILL')
     await once(server, 'exit')
   })
-  const ask = async (path: string) => {
-    const response = await fetch(`http://${address}/api/v1/${path}`)
-    const { data } = (await response.json()) as { data: { result?: unknown[]; groups?: { rules: Rule[] }[] } }
-    return data
-  }
+  const ask = async (path: string) => (await (await fetch(`http://${address}/api/v1/${path}`)).json()).data
 
-  const { panels } = JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8')) as Dashboard
+  const { panels } = JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8'))
   for (const { title, targets } of panels) {
     for (const { expr } of targets) {
       // A healthy mesh has only zeros in some panels, which `> 0` hides.
@@ -103,7 +95,3 @@ test('each panel shows data from real agents or a discovery function, and Promet
     [],
   )
 })
-
-interface Rule {
-  readonly health: string
-}

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { after, before, it } from 'node:test'
+import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { membersDocumentSchema } from '../../core/api/documents.ts'
 import { bundle } from '../../infra/aws/bundle.ts'
@@ -13,6 +12,7 @@ import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { missingLambda, missingStack, startHandler } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { directoryWith } from '../cli/set-up.ts'
 import { serveNames } from './command.ts'
 import { run } from './installed.ts'
 import { answerAws } from './sources.ts'
@@ -23,12 +23,6 @@ const { createTestHarness } = await import('wrangler')
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TABLE = 'leases'
-
-let directory = ''
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'rollcall-deployed-'))
-})
-after(() => rm(directory, { recursive: true }))
 
 /** A config with one topology per source. Its name is the node that the source lists. */
 function configOf(sources: Readonly<Record<string, object>>): string {
@@ -56,7 +50,7 @@ async function checkTopologies({ fetch }: Host, sources: Readonly<Record<string,
 it('the bundle of the AWS stack reads its parameters, queries each kind of source and keeps leases in DynamoDB', {
   skip: missingStack() || missingLambda() || missingPrograms('moto_server'),
 }, async (t) => {
-  const asset = join(directory, 'asset')
+  const asset = join(await directoryWith(t), 'asset')
   await bundle(asset)
   const upstream = await startUpstream()
   t.after(() => upstream.close())
@@ -90,7 +84,7 @@ it('the bundle of the AWS stack reads its parameters, queries each kind of sourc
 })
 
 it('the Worker that wrangler deploys queries each kind of source and keeps leases in its objects', async (t) => {
-  const output = join(directory, 'worker')
+  const output = join(await directoryWith(t), 'worker')
   const wrangler = join(ROOT, 'test/node_modules/.bin/wrangler')
   await run([wrangler, 'deploy', '--dry-run', '--outdir', output], { cwd: ROOT, bin: dirname(process.execPath) })
   // The same settings, but for the built files.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { rename } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -15,6 +15,9 @@ import { type BrokenSetup, requireFinding } from '../../support/broken-setup.ts'
 import { runCli } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { directoryWith, IDLE, serveDnsCode, serveOwnEpmd } from '../set-up.ts'
+
+/** A fault, with the files that it needs beside the config. */
+type Setup = BrokenSetup & { readonly files?: Record<string, string | object> }
 
 const SELF = 'app@127.0.0.1'
 const COOKIE = 'a-cookie-of-32-random-characters'
@@ -39,11 +42,13 @@ async function serveConfig(t: TestContext, served: object): Promise<string> {
   return url
 }
 
-function stateOf(self: string, at: number): string {
-  return JSON.stringify(emptyState(self, at))
+/** An agent whose state file has this content. */
+function withState(state: string | object, finding: string, facts: readonly string[]): Setup {
+  const config = configOf(undefined, { agent: { state: 'state.json' } })
+  return { files: { 'state.json': state }, config, finding, facts: ['state.json', ...facts] }
 }
 
-const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => BrokenSetup | Promise<BrokenSetup>>> = {
+const SETUPS: Readonly<Record<string, (t: TestContext) => Setup | Promise<Setup>>> = {
   'an option is misspelt': () => ({
     config: { ...configOf(), topologys: {} },
     finding: 'config × config',
@@ -80,58 +85,34 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
     finding: 'agent × state_not_written',
     facts: ['missing/state.json', 'ENOENT', 'agent.state'],
   }),
-  'the state file is a directory': async (_t, directory) => {
-    await mkdir(join(directory, 'state'))
-    return {
-      config: configOf(undefined, { agent: { state: 'state' } }),
-      finding: 'agent × state_unreadable',
-      facts: ['a directory', 'another path'],
-    }
-  },
-  'the state file is damaged': async (_t, directory) => {
-    await writeFile(join(directory, 'state.json'), '{"version":1')
-    return {
-      config: configOf(undefined, { agent: { state: 'state.json' } }),
-      finding: 'agent ! state_discarded',
-      facts: ['state.json', 'not a valid state file'],
-    }
-  },
-  'two nodes share a state file': async (_t, directory) => {
-    await writeFile(join(directory, 'shared.json'), stateOf('other@127.0.0.1', Date.now()))
-    return {
-      config: configOf(undefined, { agent: { state: 'shared.json' } }),
-      finding: 'agent ! state_discarded',
-      facts: ['shared.json', 'other@127.0.0.1', SELF],
-    }
-  },
-  'the clock was set back': async (_t, directory) => {
-    await writeFile(join(directory, 'state.json'), stateOf(SELF, Date.now() + 3 * 3_600_000))
-    return {
-      config: configOf(undefined, { agent: { state: 'state.json' } }),
-      finding: 'agent ! clock_wrong',
-      facts: ['state.json', '3 h', 'NTP'],
-    }
-  },
-  'the agent was killed': async (_t, directory) => {
+  'the state file is a directory': () => ({
+    files: { 'state/file': '' },
+    config: configOf(undefined, { agent: { state: 'state' } }),
+    finding: 'agent × state_unreadable',
+    facts: ['a directory', 'another path'],
+  }),
+  'the state file is damaged': () => withState('{"version":1', 'agent ! state_discarded', ['not a valid state file']),
+  'two nodes share a state file': () =>
+    withState(emptyState('other@127.0.0.1', Date.now()), 'agent ! state_discarded', ['other@127.0.0.1', SELF]),
+  'the clock was set back': () =>
+    withState(emptyState(SELF, Date.now() + 3 * 3_600_000), 'agent ! clock_wrong', ['3 h', 'NTP']),
+  'the agent was killed': async (t) => {
+    const directory = await directoryWith(t)
+    const [first, control] = [join(directory, 'first.sock'), join(directory, 'control.sock')]
     // A moved socket stays when its server closes, and a dead one refuses connections.
-    const server = createServer().listen(join(directory, 'left.sock'))
+    const server = createServer().listen(first)
     await once(server, 'listening')
-    await rename(join(directory, 'left.sock'), join(directory, 'control.sock'))
+    await rename(first, control)
     server.close()
-    return {
-      config: configOf(undefined, { agent: { control: 'control.sock' } }),
-      finding: 'agent ! agent_dead',
-      facts: ['control.sock', 'rollcall agent'],
-    }
+    const config = configOf(undefined, { agent: { control } })
+    return { config, finding: 'agent ! agent_dead', facts: ['control.sock', 'rollcall agent'] }
   },
-  'another file is at the path of the control socket': async (_t, directory) => {
-    await writeFile(join(directory, 'notes.txt'), '')
-    return {
-      config: configOf(undefined, { agent: { control: 'notes.txt' } }),
-      finding: 'agent × control_failed',
-      facts: ['notes.txt', 'agent.control'],
-    }
-  },
+  'another file is at the path of the control socket': () => ({
+    files: { 'notes.txt': '' },
+    config: configOf(undefined, { agent: { control: 'notes.txt' } }),
+    finding: 'agent × control_failed',
+    facts: ['notes.txt', 'agent.control'],
+  }),
   'the DNS name does not exist': (t) => respondWith(t, 3, 'sources ! source_empty', 'NXDOMAIN'),
   'the DNS server fails': (t) => respondWith(t, 2, 'sources × dns_servfail', 'SERVFAIL'),
   'no DNS server listens there': async () => {
@@ -242,8 +223,8 @@ const SETUPS: Readonly<Record<string, (t: TestContext, directory: string) => Bro
 describe('rollcall doctor reports each fault with a code that the manual explains', () => {
   for (const [fault, prepare] of Object.entries(SETUPS)) {
     it(fault, async (t) => {
-      const directory = await directoryWith(t)
-      await requireFinding(fault, directory, await prepare(t, directory))
+      const setup = await prepare(t)
+      await requireFinding(fault, await directoryWith(t, setup.files), setup)
     })
   }
 })
