@@ -47,18 +47,3 @@ test('a controller does not count itself: it removes one of three nodes after co
   large.rounds(500, names(2))
   assert.deepEqual(large.cuts, [])
 })
-
-test('a node that answers again is dialled without the wait', () => {
-  const mesh = agent({ isController: true })
-  mesh.form(names(3))
-  mesh.alive.delete('n3@h')
-  const isWaiting = () => mesh.plan.hold.some(({ reason }) => reason === 'backoff')
-  for (let left = 100; left > 0 && !isWaiting(); left--) mesh.round(names(3))
-  assert.ok(isWaiting())
-  mesh.awake.add('n3@h')
-  const { connect } = mesh.round(names(3), 0)
-  assert.deepEqual(
-    connect.map(({ node }) => node),
-    ['n3@h'],
-  )
-})

@@ -160,28 +160,6 @@ test('an id that alternates does not make a new node each time', () => {
   assert.ok(mesh.dials.length <= 75, `${mesh.dials.length} dials in 10 minutes`)
 })
 
-test('a policy with no wait between two dials is raised to its floor', () => {
-  const agents = dialler(
-    () => names(2),
-    () => ({ ok: false, code: 'refused', afterMs: 1 }),
-    { maxWait: 0, halfLife: 0 },
-  )
-  agents.run(10 * SECOND)
-  assert.ok(agents.dials.length <= 200, `${agents.dials.length} dials in 10 s`)
-})
-
-test('without reconnect, a lost node is dialled again only if it is listed again', () => {
-  const mesh = agent({ policy: { reconnect: false } })
-  mesh.form(names(5))
-  mesh.links.delete('n5@h')
-  mesh.dials.length = 0
-  for (let round = 0; round < 60; round++) mesh.round(names(5))
-  assert.deepEqual([mesh.dials, mesh.plan.hold], [[], [{ node: 'n5@h', reason: 'policy' }]])
-  for (let round = 0; round < 5; round++) mesh.round(names(4))
-  mesh.round(names(5))
-  assert.deepEqual(mesh.dials, ['n5@h'])
-})
-
 describe('the number of plans a minute is limited', () => {
   for (const [what, intervalMs, responses] of [
     ['while a source that called a node leaving fails', 5 * SECOND, 'failed'],

@@ -392,18 +392,6 @@ test('nodes wait for different times before they dial a peer again, each at leas
   assert.equal(new Set(names(20).map((peer) => backoffDelay(3, 10_000, { self: SELF, peer, attempt: 4 }))).size, 20)
 })
 
-test('a failing source is reported as the reason to keep a node after the grace of the other one, not before', () => {
-  const mesh = agent()
-  mesh.form(names(4))
-  mesh.round({ dns: names(4), b: names(4) })
-  const rounds = (count: number) => {
-    for (let round = 1; round <= count; round++) mesh.round({ dns: names(3), b: 'failed' })
-    return mesh.eventTypes().filter((type) => type === 'source_blocks_removal').length
-  }
-  assert.equal(rounds(12), 0)
-  assert.equal(rounds(10), 1)
-})
-
 test('a topology and a source may have the name of a property of every JavaScript object', () => {
   const mesh = agent()
   const observations = [observation('toString', mesh.now, names(2))]

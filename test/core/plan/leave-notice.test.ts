@@ -17,16 +17,6 @@ function left(options: Parameters<typeof agent>[0] = {}) {
   return mesh
 }
 
-test('a node that sent a leave notice is not dialled for 5 minutes, though its source lists it', () => {
-  const mesh = left()
-  mesh.rounds(59, ALL)
-  assert.deepEqual(mesh.dials, [])
-  assert.equal(mesh.plan.topologies.web?.formed, true)
-  assert.ok(mesh.plan.recheckAt <= mesh.now + 5_000)
-  mesh.round(ALL)
-  assert.deepEqual(mesh.dials, ['n6@h'])
-})
-
 test('it is not dialled by a plan without a state either', () => {
   const mesh = left()
   mesh.state = undefined

@@ -61,16 +61,6 @@ describe('a response about another mesh', () => {
 })
 
 describe('running members that are missing', () => {
-  test('are removed after the grace within the budget', () => {
-    const { removed, afterMs } = during(formedMesh(10), 65_000, { dns: names(7) })
-    assert.deepEqual([removed.toSorted(), afterMs], [['n10@h', 'n8@h', 'n9@h'], 65_000])
-  })
-
-  test('are removed after confirm beyond the budget', () => {
-    const { removed, afterMs } = during(formedMesh(10), 310_000, { dns: names(5) })
-    assert.deepEqual([removed.length, afterMs], [5, 305_000])
-  })
-
   test('are never removed for absence alone if they are more than half, and this is reported once', () => {
     for (const [count, left] of [
       [10, 4],

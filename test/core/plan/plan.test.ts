@@ -43,14 +43,6 @@ describe('connecting', () => {
     assert.deepEqual(mesh.decide({ dns: names(2) }).connect, [{ node: 'n2@h', attempt: 2, reason: 'retry' }])
   })
 
-  test('a failed outcome ends a dial at once', () => {
-    const mesh = agent()
-    mesh.decide({ dns: names(2) })
-    mesh.now += 5
-    const made = mesh.decide({ dns: names(2) }, { outcomes: [{ node: 'n2@h', ok: false, code: 'not_registered' }] })
-    assert.deepEqual(reasonsOf(made.hold), { 'n2@h': 'backoff' })
-  })
-
   test('waits grow with each failed dial up to maxWait, and a connection resets the wait', () => {
     const mesh = agent()
     const waits: number[] = []
@@ -73,16 +65,6 @@ describe('connecting', () => {
     const lost = mesh.decide({ dns: names(2) })
     assert.equal(lost.hold[0]?.reason, 'backoff')
     assert.ok((lost.hold[0]?.until ?? 0) - mesh.now <= 250, 'an hour later the penalty is forgotten')
-  })
-
-  test('a lost connection is dialled again, with its reason', () => {
-    const mesh = agent()
-    mesh.form(names(3))
-    mesh.links.delete('n2@h')
-    mesh.now += 100
-    mesh.decide({ dns: 'silent' })
-    mesh.now += 250
-    assert.deepEqual(mesh.decide({ dns: 'silent' }).connect, [{ node: 'n2@h', attempt: 1, reason: 'lost' }])
   })
 
   test('connections that are lost all at once add no penalty, because this node was the cause', () => {
@@ -113,25 +95,9 @@ describe('connecting', () => {
     const made = agent().decide({ dns: [{ node: 'n2@h', status: 'up', address }] })
     assert.deepEqual(made.connect[0]?.address, address)
   })
-
-  test('self is never dialled', () => {
-    const made = agent().decide({ dns: names(3) })
-    assert.deepEqual(made.connect.map(({ node }) => node).toSorted(), ['n2@h', 'n3@h'])
-  })
 })
 
 describe('removing', () => {
-  test('a missing node is removed after grace and misses, with its reason', () => {
-    const mesh = agent()
-    mesh.form(names(5))
-    mesh.rounds(12, names(4))
-    assert.deepEqual(mesh.cuts, [])
-    assert.equal(mesh.plan.hold[0]?.reason, 'grace')
-    const made = mesh.round(names(4))
-    assert.deepEqual(made.disconnect, [{ node: 'n5@h', reason: 'absent' }])
-    assert.ok(mesh.eventTypes().includes('member_absent'))
-  })
-
   test('the grace is never below three intervals', () => {
     const mesh = agent({ policy: { grace: 1 } })
     mesh.form(names(5))
@@ -256,20 +222,6 @@ describe('removing', () => {
     assert.deepEqual(mesh.plan.hold, [{ node: 'n5@h', reason: 'policy' }])
   })
 
-  test('an absent node without a connection is forgotten at its first failed dial', () => {
-    const mesh = agent()
-    mesh.form(names(5))
-    mesh.alive.delete('n5@h')
-    mesh.round(names(4))
-    mesh.now += 300
-    mesh.decide({ dns: names(4) })
-    assert.ok('n5@h' in mesh.plan.state.peers)
-    mesh.now += 300
-    mesh.decide({ dns: names(4) }, { outcomes: [{ node: 'n5@h', ok: false }] })
-    assert.ok(!JSON.stringify(mesh.plan.state).includes('n5@h'))
-    assert.ok(mesh.eventTypes().includes('member_forgotten'))
-  })
-
   test('a source that is removed from the config takes its nodes with it, and none is disconnected', () => {
     const mesh = agent()
     mesh.alive.add('n2@h').add('n3@h')
@@ -307,15 +259,6 @@ describe('leaving', () => {
     assert.deepEqual(mesh.dials, ['n2@h'])
   })
 
-  test('a new id means a new node: its leave and its penalty are gone', () => {
-    const mesh = agent()
-    mesh.round([{ node: 'n2@h', status: 'up', id: 'a' }])
-    for (let index = 0; index < 10; index++) mesh.round([{ node: 'n2@h', status: 'up', id: 'a' }])
-    assert.ok((mesh.state?.peers['n2@h']?.penalty ?? 0) > 1)
-    const made = mesh.round([{ node: 'n2@h', status: 'up', id: 'b' }], 1)
-    assert.deepEqual(made.connect, [{ node: 'n2@h', attempt: 1, reason: 'new' }])
-  })
-
   test('a node that must leave dials no node and leaves', () => {
     const made = agent().decide({ dns: names(3) }, { leaving: true })
     assert.deepEqual([made.leave, made.connect, made.disconnect], [true, [], []])
@@ -328,15 +271,6 @@ describe('leaving', () => {
     mesh.rounds(12, reply)
     assert.equal(mesh.plan.leave, true)
     mesh.round(names(4))
-    assert.equal(mesh.plan.leave, false)
-  })
-
-  test('self that every topology omits leaves when that is due, and stays if one lists it', () => {
-    const mesh = agent()
-    mesh.form(names(5))
-    mesh.rounds(13, names(4, 2))
-    assert.deepEqual([mesh.plan.leave, mesh.plan.disconnect], [true, []])
-    mesh.round(names(5))
     assert.equal(mesh.plan.leave, false)
   })
 

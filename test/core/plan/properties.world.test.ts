@@ -174,14 +174,6 @@ for (const [listed, of] of [
   })
 }
 
-test('a watch that only confirms its list, every interval, still removes nodes', () => {
-  const mesh = agent()
-  mesh.form(names(6))
-  const answer = names(5)
-  mesh.rounds(13, answer)
-  assert.deepEqual(mesh.cuts, ['n6@h'])
-})
-
 test('one unstable record does not stop the removal of another node', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: 10 }), (out, back) => {

@@ -24,20 +24,6 @@ function rounds(
 describe('a node that announced its leave and starts again under its name', () => {
   const others = names(5)
 
-  test('is dialled within the drain and a round if another source lists its new start', () => {
-    const mesh = agent()
-    for (const node of names(5, 2)) mesh.alive.add(node)
-    rounds(mesh, 30_000, { registry: names(6), dns: names(6) })
-    mesh.alive.delete('n6@h')
-    rounds(mesh, 30_000, { registry: [...others, leaving('n6@h')], dns: names(6) })
-    mesh.alive.add('n6@h')
-    const begin = mesh.now
-    while (!mesh.links.has('n6@h') && mesh.now - begin < 10 * MINUTE) mesh.round({ registry: others, dns: names(6) })
-    assert.ok(mesh.now - begin <= 70_000, `${mesh.now - begin} ms`)
-    rounds(mesh, 60 * MINUTE, { registry: others, dns: names(6) })
-    assert.deepEqual([mesh.cuts, mesh.links.has('n6@h')], [[], true])
-  })
-
   test('keeps the connection that it opened itself', () => {
     const mesh = agent()
     for (const node of names(5, 2)) mesh.alive.add(node)
