@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Policy } from '../../../core/model/policy.ts'
-import { type ScriptedResponse, agent, names, random, sample, type SimulatedMesh } from '../../support/rounds.ts'
+import { type ScriptedResponse, names, random, sample, type SimulatedMesh } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const MINUTE = 60_000
 
@@ -34,16 +34,6 @@ function createParts(
     const listed = (first ?? []).filter((name) => others.every((copy) => copy.includes(name)))
     return { names: listed, holdsMs: Math.max(...parts.map(({ until }) => until - now)), most: 8 }
   }
-}
-
-/** A formed mesh, seen by one of its agents, which asks a resolver every 5 s. */
-function formedMesh(
-  count: number,
-  options: { self?: string; intervalMs?: number; policy?: Partial<Policy> } = {},
-): SimulatedMesh {
-  const mesh = agent(options)
-  mesh.form(names(count))
-  return mesh
 }
 
 /** Runs rounds for `forMs`. Returns when the agent removed a node or left, in ms since the start. */
@@ -290,7 +280,7 @@ describe('a cache that repeats a response', () => {
     const mesh = formedMesh(5)
     const fresh = (listed: string[]): ScriptedResponse => ({ names: listed, holdsMs: 60_000 })
     const old = (listed: string[]): ScriptedResponse => ({ names: listed, holdsMs: 1_000 })
-    for (let round = 0; round < 3; round++) mesh.round({ dns: fresh(names(5)) })
+    mesh.rounds(3, { dns: fresh(names(5)) })
     mesh.alive.add('n9@h')
     const made = mesh.round({ dns: old([...names(3), 'n9@h']) })
     assert.deepEqual([mesh.dials.at(-1), made.hold], ['n9@h', []])
@@ -298,7 +288,7 @@ describe('a cache that repeats a response', () => {
 
   test('after a failure, the first response counts, whatever its age', () => {
     const mesh = formedMesh(5)
-    for (let round = 0; round < 3; round++) mesh.round({ dns: { names: names(5), holdsMs: 60_000 } })
+    mesh.rounds(3, { dns: { names: names(5), holdsMs: 60_000 } })
     mesh.round({ dns: 'failed' })
     mesh.round({ dns: { names: names(4), holdsMs: 1_000 } })
     assert.deepEqual(mesh.state?.topologies.web?.sources.dns?.listed, names(4))

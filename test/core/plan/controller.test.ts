@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { agent, names } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const CONTROLLER = 'rollcall@h'
 
@@ -25,8 +26,7 @@ describe('for a controller, a mesh', () => {
 })
 
 test('a controller does not expect its own name in a list, and skips it there', () => {
-  const mesh = agent({ isController: true })
-  mesh.form(names(3))
+  const mesh = formedMesh(3, { isController: true })
   assert.ok(!mesh.eventTypes().includes('self_not_listed'))
   mesh.alive.add(CONTROLLER)
   mesh.rounds(3, [...names(3), CONTROLLER])
@@ -35,15 +35,13 @@ test('a controller does not expect its own name in a list, and skips it there', 
 })
 
 test('a controller does not count itself: it removes one of three nodes after confirm, and never three of five', () => {
-  const small = agent({ isController: true })
-  small.form(names(3))
+  const small = formedMesh(3, { isController: true })
   small.rounds(59, names(2))
   assert.deepEqual(small.cuts, [])
   small.rounds(5, names(2))
   assert.deepEqual(small.cuts, ['n3@h'])
 
-  const large = agent({ isController: true })
-  large.form(names(5))
+  const large = formedMesh(5, { isController: true })
   large.rounds(500, names(2))
   assert.deepEqual(large.cuts, [])
 })

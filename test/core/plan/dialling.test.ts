@@ -5,6 +5,7 @@ import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy, type Policy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { agent, names, observation } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
@@ -166,8 +167,7 @@ describe('the number of plans a minute is limited', () => {
     ['with the guard up and an interval of 5 min', 5 * MINUTE, ['n1@h', 'n2@h']],
   ] as const) {
     test(what, () => {
-      const mesh = agent({ intervalMs })
-      mesh.form(names(4))
+      const mesh = formedMesh(4, { intervalMs })
       mesh.round([...names(3), { node: 'n4@h', status: 'leaving' }])
       let plans = 0
       for (const end = mesh.now + 120 * MINUTE; mesh.now < end; plans++) {
@@ -183,8 +183,8 @@ describe('the number of plans a minute is limited', () => {
 test('a malformed record is reported once, and again if there are more', () => {
   const mesh = agent()
   const told = () => mesh.eventTypes().filter((type) => type === 'members_skipped').length
-  for (let round = 0; round < 100; round++) mesh.round([...names(3), 'no name'])
+  mesh.rounds(100, [...names(3), 'no name'])
   assert.equal(told(), 1)
-  for (let round = 0; round < 100; round++) mesh.round([...names(3), 'no name', 'nor this'])
+  mesh.rounds(100, [...names(3), 'no name', 'nor this'])
   assert.equal(told(), 2)
 })

@@ -7,26 +7,12 @@ import { type Plan, type PlanInput } from '../../../core/plan/types.ts'
 import { defaultPolicy, graceOf, type Policy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { agent, members, names, observation } from '../../support/rounds.ts'
+import { formedMesh, topologiesOf } from './meshes.ts'
 
 // Cases at the limits of a rule, or where two rules meet. Each has found a fault that no other test noticed.
 const SELF = 'n1@h'
 const LEAVING = { node: 'n2@h', status: 'leaving' } as const
 const HOUR_MS = 3_600_000
-
-/** One agent in several topologies, each with a source of the same name. Each plan gets new observations. */
-function topologiesOf(listed: (now: number) => Record<string, Observation | readonly string[]>) {
-  let state: State | undefined
-  return (now: number, extra: Partial<PlanInput> = {}): Plan => {
-    const topologies = Object.entries(listed(now)).map(([name, response]) => {
-      const heard = 'outcome' in response ? response : observation(name, now, response)
-      return [name, { sources: [name], intervalMs: 5_000, policy: defaultPolicy, observations: [heard] }]
-    })
-    const links = names(3, 2)
-    const made = plan(state, { self: SELF, now, links, topologies: Object.fromEntries(topologies), ...extra })
-    state = made.state
-    return made
-  }
-}
 
 test('a response that lists this node alone is suspect, also while no other node is connected', () => {
   let listed = names(3)
@@ -47,8 +33,7 @@ describe('time', () => {
   })
 
   test('setting the clock back does not prolong the drain of a leaving node', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     const response = [SELF, LEAVING, 'n3@h', 'n4@h']
     mesh.rounds(6, response)
     mesh.round(response, -HOUR_MS)
@@ -57,8 +42,7 @@ describe('time', () => {
   })
 
   test('time in which the process stood still does not count for the drain of a leaving node', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     const response = [SELF, LEAVING, 'n3@h', 'n4@h']
     mesh.round(response)
     mesh.round(response, HOUR_MS)
@@ -68,8 +52,7 @@ describe('time', () => {
   })
 
   test('setting the clock back does not undo an absence', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.rounds(6, names(3))
     mesh.round(names(3), -HOUR_MS)
     mesh.rounds(7, names(3))
@@ -77,8 +60,7 @@ describe('time', () => {
   })
 
   test('after the clock was set back, a source that fails is not stale since a time to come', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.round({ dns: 'failed' }, -HOUR_MS)
     mesh.round({ dns: 'failed' })
     const { staleSince = Infinity } = mesh.plan.topologies.web?.sources.dns ?? {}
@@ -86,8 +68,7 @@ describe('time', () => {
   })
 
   test('with interval never, at most a minute of each gap between two responses counts', () => {
-    const mesh = agent({ intervalMs: 0 })
-    mesh.form(names(4))
+    const mesh = formedMesh(4, { intervalMs: 0 })
     const round = () => mesh.round(names(3), HOUR_MS)
     for (let miss = 1; miss <= 3; miss++) round()
     assert.deepEqual(mesh.cuts, [], 'two minutes of grace, which is three there')
@@ -96,16 +77,14 @@ describe('time', () => {
   })
 
   test('the end of a drain is planned on time, and checked after one interval at the latest', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.round([SELF, LEAVING, 'n3@h', 'n4@h'])
     assert.deepEqual(mesh.plan.hold, [{ node: 'n2@h', reason: 'leaving', until: mesh.now + defaultPolicy.drain }])
     assert.equal(mesh.plan.recheckAt, mesh.now + mesh.intervalMs)
   })
 
   test('a condition that only a response can end is checked at the next response, and not by plans without a pause', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     for (let miss = 1; miss <= 13; miss++) mesh.round(names(3), 4_990)
     assert.deepEqual(mesh.plan.hold, [{ node: 'n4@h', reason: 'grace', until: mesh.now + 120 }])
     assert.equal(mesh.plan.recheckAt, mesh.now + mesh.intervalMs)
@@ -122,8 +101,7 @@ describe('time', () => {
 
 describe('self', () => {
   test('a node that leaves removes no other node', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     const response = [SELF, LEAVING, 'n3@h', 'n4@h']
     mesh.rounds(12, response)
     assert.deepEqual(mesh.cuts, [])
@@ -139,8 +117,7 @@ describe('self', () => {
   })
 
   test('has no connection to itself: it is never disconnected or held', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.rounds(5, names(3, 2))
     assert.deepEqual([mesh.plan.disconnect, mesh.plan.hold, mesh.plan.leave], [[], [], false])
   })
@@ -148,8 +125,7 @@ describe('self', () => {
 
 describe('answers', () => {
   test('a stale response does not change which nodes were missing before', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.rounds(10, names(3))
     mesh.now += mesh.intervalMs
     const error = { code: 'stale', message: 'an old answer' }
@@ -187,8 +163,7 @@ describe('suspect responses', () => {
 
   /** A mesh of ten nodes whose source omitted these and then listed them again, one after the other. */
   function listedAgain(nodes: readonly string[]) {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     for (const node of nodes) {
       mesh.round(without(node))
       mesh.round(names(10))
@@ -208,8 +183,7 @@ describe('suspect responses', () => {
   })
 
   test('include one that lists only this node, however often it comes', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.rounds(100, [SELF])
     assert.deepEqual([mesh.cuts, isDoubted(mesh)], [[], true])
   })
@@ -225,8 +199,7 @@ describe('suspect responses', () => {
 
 describe('the budget', () => {
   test('leaving nodes do not count for how many connections may be lost at once with a penalty', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     const leaving = ['n7@h', 'n8@h', 'n9@h', 'n10@h'].map((node) => ({ node, status: 'leaving' }) as const)
     const response = [...names(6), ...leaving]
     mesh.round(response)
@@ -244,8 +217,7 @@ describe('the budget', () => {
   })
 
   test('does not count leaving nodes', () => {
-    const mesh = agent({ policy: { drain: HOUR_MS } })
-    mesh.form(names(10))
+    const mesh = formedMesh(10, { policy: { drain: HOUR_MS } })
     const staying = names(6).map((node) => ({ node, status: 'up' as const }))
     const leaving = names(4, 7).map((node) => ({ node, status: 'leaving' as const }))
     mesh.round([...staying, ...leaving])
@@ -254,8 +226,7 @@ describe('the budget', () => {
   })
 
   test('that is met again by a partial response removes no node for that answer', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(20, names(5))
     mesh.round({ dns: { partial: names(8) } })
     assert.deepEqual(mesh.cuts, [])
@@ -268,16 +239,14 @@ describe('the budget', () => {
 
 describe('absence', () => {
   test('a damaged state with a negative number of dials does not keep its peer from being dialled', () => {
-    const mesh = agent()
-    mesh.form(names(3))
+    const mesh = formedMesh(3)
     mesh.state = { ...structuredClone(mesh.state), peers: { 'n4@h': { attempt: -1 } } } as typeof mesh.state
     mesh.round(names(4))
     assert.ok(mesh.dials.includes('n4@h'))
   })
 
   test('a damaged state in which a node leaves that no source knows removes nobody', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     const answers = { dns: names(4), spare: names(4) }
     mesh.round(answers)
     const damaged = structuredClone(mesh.state)
@@ -290,8 +259,7 @@ describe('absence', () => {
   })
 
   test('in as many responses as misses is enough if they took the grace', () => {
-    const mesh = agent({ policy: { misses: 10, grace: 15_000 } })
-    mesh.form(names(4))
+    const mesh = formedMesh(4, { policy: { misses: 10, grace: 15_000 } })
     mesh.rounds(9, names(3))
     assert.deepEqual([mesh.cuts, mesh.plan.hold], [[], [{ node: 'n4@h', reason: 'misses' }]])
     mesh.round(names(3))
@@ -301,14 +269,13 @@ describe('absence', () => {
   test('is judged only by the sources that once listed the node', () => {
     const mesh = agent()
     for (const node of names(3, 2)) mesh.alive.add(node)
-    for (let round = 1; round <= 3; round++) mesh.round({ a: names(4), b: names(3) })
-    for (let round = 1; round <= 13; round++) mesh.round({ a: names(3), b: names(3) })
+    mesh.rounds(3, { a: names(4), b: names(3) })
+    mesh.rounds(13, { a: names(3), b: names(3) })
     assert.deepEqual(mesh.cuts, ['n4@h'])
   })
 
   test('starts again when a source has listed a removed node again, even if its connection stayed', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     mesh.round({ dns: names(4), b: names(4) })
     const tell = (dns: string[]) => {
       mesh.now += mesh.intervalMs
@@ -323,8 +290,7 @@ describe('absence', () => {
 
 describe('forgetting', () => {
   test('a missing node whose connection was lost at once is kept: its dial did not fail', () => {
-    const mesh = agent()
-    mesh.form(names(3))
+    const mesh = formedMesh(3)
     mesh.round(names(4))
     assert.ok(mesh.dials.includes('n4@h'))
     mesh.now += 5_000
@@ -466,8 +432,7 @@ describe('a policy with values below the allowed minimum', () => {
 
 describe('mass-removal protection', () => {
   test('also keeps nodes whose removal was confirmed by the response that exceeds the limit', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(60, names(6))
     mesh.round(names(4))
     assert.deepEqual(mesh.cuts, [])
@@ -475,8 +440,7 @@ describe('mass-removal protection', () => {
   })
 
   test('delays no other removal if a node comes back within the grace', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(6, names(6))
     mesh.rounds(6, names(7))
     assert.deepEqual(mesh.cuts, [])
@@ -532,8 +496,7 @@ test('a dial that is under way when the clock is set back ends after its usual t
 })
 
 test('in a mesh that is not full, a neighbour whose connection has ended counts as lost', () => {
-  const mesh = agent({ mesh: { degree: 2 } })
-  mesh.form(names(2))
+  const mesh = formedMesh(2, { mesh: { degree: 2 } })
   mesh.links.clear()
   const dials = [mesh.round(names(2)), mesh.round(names(2))].flatMap(({ connect }) => connect)
   assert.deepEqual(dials, [{ node: 'n2@h', attempt: 1, reason: 'lost' }])

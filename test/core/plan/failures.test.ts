@@ -3,13 +3,13 @@ import { describe, test } from 'node:test'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { parseState } from '../../../core/plan/state-schema.ts'
 import { agent, names, observation, random, sample } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 // The numbers are those of test/lab/sim/scenarios/failures.ts, which plays all of these failures in whole meshes.
 describe('how discovery fails', () => {
   test('F1 an error or a timeout removes no node and reports the source once', () => {
-    const mesh = agent()
-    mesh.form(names(5))
-    for (let round = 0; round < 1_000; round++) mesh.round({ dns: 'failed' })
+    const mesh = formedMesh(5)
+    mesh.rounds(1_000, { dns: 'failed' })
     assert.deepEqual([mesh.cuts, mesh.links.size], [[], 4])
     assert.equal(mesh.eventTypes().filter((type) => type === 'source_failed').length, 1)
     assert.deepEqual(mesh.plan.topologies.web?.sources.dns?.error, { code: 'timeout', message: 'no answer' })
@@ -18,8 +18,7 @@ describe('how discovery fails', () => {
   })
 
   test('F2 a successful but empty answer is doubted and removes no node', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.rounds(500, [])
     assert.deepEqual(mesh.cuts, [])
     assert.deepEqual(new Set(mesh.plan.hold.map(({ reason }) => reason)), new Set(['doubted']))
@@ -27,8 +26,7 @@ describe('how discovery fails', () => {
   })
 
   test('F2 the reason for an empty response is in the event, the report and the state until it changes', () => {
-    const mesh = agent()
-    mesh.form(names(3))
+    const mesh = formedMesh(3)
     const said = { reason: 'NXDOMAIN for A web.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
     const empty = { source: 'dns', at: mesh.now + 1, outcome: 'complete' as const, members: [], ...said }
     const asked = { sources: ['dns'], intervalMs: mesh.intervalMs, policy: mesh.policy }
@@ -45,8 +43,7 @@ describe('how discovery fails', () => {
   })
 
   test('F3 after a true empty response the dead nodes are forgotten within confirm', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.alive.clear()
     mesh.rounds(1 + defaultPolicy.confirm / mesh.intervalMs, [])
     assert.deepEqual(mesh.state?.peers, {})
@@ -56,10 +53,9 @@ describe('how discovery fails', () => {
   })
 
   test('F5 a partial response adds nodes and never removes one', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.alive.add('n6@h')
-    for (let round = 0; round < 500; round++) mesh.round({ dns: { partial: ['n1@h', 'n6@h'] } })
+    mesh.rounds(500, { dns: { partial: ['n1@h', 'n6@h'] } })
     assert.deepEqual([mesh.cuts, mesh.links.size], [[], 5])
   })
 
@@ -73,8 +69,7 @@ describe('how discovery fails', () => {
   })
 
   test('F7 a response with too many nodes is cut to maxMembers and counts as partial', () => {
-    const mesh = agent({ policy: { maxMembers: 50 } })
-    mesh.form(names(5))
+    const mesh = formedMesh(5, { policy: { maxMembers: 50 } })
     mesh.rounds(100, [...names(400, 1_000)])
     assert.deepEqual(mesh.cuts, [])
     assert.equal(mesh.plan.topologies.web?.sources.dns?.outcome, 'partial')
@@ -82,8 +77,7 @@ describe('how discovery fails', () => {
   })
 
   test('F13 connections that are lost at once again and again are dialled less and less often', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     let dials = 0
     for (let round = 0; round < 1_400; round++) {
       mesh.links.clear()
@@ -98,8 +92,7 @@ describe('how discovery fails', () => {
   })
 
   test('F14 a response that is older than a counted one changes nothing', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     const before = mesh.state
     const old = observation('dns', mesh.now - 60_000, names(2))
     const made = mesh.decide(
@@ -112,8 +105,7 @@ describe('how discovery fails', () => {
   })
 
   test('F17 after a pause of the process, the time that it did not observe does not count', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.round(names(4))
     mesh.round(names(4), 3_600_000)
     mesh.round(names(4), 3_600_000)
@@ -138,8 +130,7 @@ describe('how discovery fails', () => {
   })
 
   test('F24 active mass-removal protection is always visible: in an event, in the report and in the holds', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(2, names(6))
     const { guard } = mesh.plan.topologies.web ?? {}
     assert.deepEqual([guard?.absent, guard?.members], [4, 10])

@@ -4,15 +4,15 @@ import { checkPlan } from '../../../core/plan/invariants.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
-import { agent, names } from '../../support/rounds.ts'
+import { names } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 /**
  * Runs `checkPlan` on a plan in a mesh of `count` nodes, after `change` has corrupted it. The source's last response listed n1 to n`left`.
  */
 function checkCorrupted(count: number, left: number, change: (plan: Plan, state: State) => void, forRounds = 20): void {
-  const mesh = agent()
-  mesh.form(names(count))
-  for (let round = 0; round < forRounds; round++) mesh.round(names(left))
+  const mesh = formedMesh(count)
+  mesh.rounds(forRounds, names(left))
   for (const node of names(count - 1, 2)) mesh.links.add(node)
   const before = structuredClone(mesh.state ?? assert.fail('expected a state'))
   for (const topology of Object.values(before.topologies)) {
@@ -75,8 +75,7 @@ test('a plan that disconnects self, an unconnected node or an unknown node throw
 
 /** Like {@link checkCorrupted}, with a connection to a node that no source ever listed. */
 function judgeWith(node: string, change: (plan: Plan) => void): void {
-  const mesh = agent()
-  mesh.form(names(5))
+  const mesh = formedMesh(5)
   mesh.links.add(node)
   const made = { ...mesh.plan, disconnect: [...mesh.plan.disconnect] }
   change(made)

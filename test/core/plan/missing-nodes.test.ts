@@ -1,16 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Policy } from '../../../core/model/policy.ts'
 import { type ScriptedResponse, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const MINUTE = 60_000
-
-/** A formed mesh, seen by its first node, which asks every 5 s. */
-function formedMesh(count: number, policy: Partial<Policy> = {}): SimulatedMesh {
-  const mesh = agent({ policy })
-  mesh.form(names(count))
-  return mesh
-}
 
 /**
  * Gives the same responses for this time. Returns the nodes that the agent removed, and the time from the first response to the first removal.
@@ -91,7 +84,7 @@ describe('running members that are missing', () => {
       [3, 2],
       [10, 2],
     ] as const) {
-      const { removed, afterMs } = during(formedMesh(count, { limit: 1 }), 310_000, { dns: names(left) })
+      const { removed, afterMs } = during(formedMesh(count, { policy: { limit: 1 } }), 310_000, { dns: names(left) })
       assert.deepEqual([removed.length, afterMs], [count - left, 305_000], `${left} of ${count}`)
     }
   })
@@ -132,13 +125,13 @@ test('stay for as long as a source that only listens has heard them within confi
   const mesh = agent()
   for (const node of names(9, 2)) mesh.alive.add(node)
   const heard = (nodes: string[]): ScriptedResponse => ({ partial: nodes, listens: true })
-  for (let round = 0; round < 5; round++) mesh.round({ dns: names(10), gossip: heard(names(10)) })
+  mesh.rounds(5, { dns: names(10), gossip: heard(names(10)) })
   // The source hears this node once more, and then no node at all.
   const { removed, afterMs } = during(mesh, 20 * MINUTE, { dns: names(9), gossip: heard([]) })
   assert.deepEqual(removed, ['n10@h'])
   assert.ok(afterMs >= 5 * MINUTE && afterMs <= 5 * MINUTE + 10_000, `${afterMs} ms`)
   const other = agent()
   for (const node of names(9, 2)) other.alive.add(node)
-  for (let round = 0; round < 5; round++) other.round({ dns: names(10), gossip: heard(names(10)) })
+  other.rounds(5, { dns: names(10), gossip: heard(names(10)) })
   assert.deepEqual(during(other, 20 * MINUTE, { dns: names(9), gossip: heard(['n10@h']) }).removed, [])
 })

@@ -57,6 +57,13 @@ describe('mesh: { degree }', () => {
   const all = names(300)
   const neighbours = (self: string, failed = NOBODY, nodes = all) => ringNeighbours(self, { nodes, failed, degree: 8 })
 
+  function connectedToNeighbours() {
+    const mesh = agent({ mesh: { degree: 8 } })
+    for (const node of all) mesh.alive.add(node)
+    mesh.rounds(4, { dns: all })
+    return mesh
+  }
+
   test('gives every node eight neighbours or a few less, which choose it too', () => {
     for (const node of all) {
       const own = neighbours(node)
@@ -75,9 +82,7 @@ describe('mesh: { degree }', () => {
   })
 
   test('connects a node to its neighbours only, and to others when some of them die', () => {
-    const mesh = agent({ mesh: { degree: 8 } })
-    for (const node of all) mesh.alive.add(node)
-    mesh.rounds(4, { dns: all })
+    const mesh = connectedToNeighbours()
     const first = [...mesh.links]
     assert.deepEqual(new Set(first), neighbours('n1@h'))
     assert.equal(mesh.plan.hold.filter(({ reason }) => reason === 'not_chosen').length, 299 - first.length)
@@ -101,9 +106,7 @@ describe('mesh: { degree }', () => {
   })
 
   test('has the next node for a neighbour that leaves', () => {
-    const mesh = agent({ mesh: { degree: 8 } })
-    for (const node of all) mesh.alive.add(node)
-    mesh.rounds(4, { dns: all })
+    const mesh = connectedToNeighbours()
     const [leaving = ''] = mesh.links
     mesh.rounds(4, { dns: all.map((node) => ({ node, status: node === leaving ? 'leaving' : 'up' })) })
     mesh.links.delete(leaving)
@@ -118,9 +121,7 @@ describe('mesh: { degree }', () => {
   })
 
   test('ends connections that neither node has chosen, a quarter of what is too many in each interval', () => {
-    const mesh = agent({ mesh: { degree: 8 } })
-    for (const node of all) mesh.alive.add(node)
-    mesh.rounds(4, { dns: all })
+    const mesh = connectedToNeighbours()
     const chosen = new Set(mesh.links)
     const strangers = all.filter((node) => node !== 'n1@h' && !chosen.has(node)).slice(0, 22 - chosen.size)
     for (const node of strangers) mesh.links.add(node)
@@ -137,9 +138,7 @@ describe('mesh: { degree }', () => {
   })
 
   test('keeps a connection that comes back after it was ended: the other node has chosen it', () => {
-    const mesh = agent({ mesh: { degree: 8 } })
-    for (const node of all) mesh.alive.add(node)
-    mesh.rounds(4, { dns: all })
+    const mesh = connectedToNeighbours()
     const [one = '', ...others] = all.filter((node) => node !== 'n1@h' && !mesh.links.has(node)).slice(0, 12)
     for (const node of others) mesh.links.add(node)
     for (let round = 0; round < 50; round++) {

@@ -4,6 +4,7 @@ import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { parseState } from '../../../core/plan/state-schema.ts'
 import { agent, names, observation } from '../../support/rounds.ts'
+import { formedMesh, topologiesOf } from './meshes.ts'
 
 const reasonsOf = (entries: { node: string; reason: string }[]) =>
   Object.fromEntries(entries.map(({ node, reason }) => [node, reason]))
@@ -68,8 +69,7 @@ describe('connecting', () => {
   })
 
   test('connections that are lost all at once add no penalty, because this node was the cause', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.links.clear()
     mesh.now += 1
     const made = mesh.decide({ dns: 'silent' })
@@ -99,8 +99,7 @@ describe('connecting', () => {
 
 describe('removing', () => {
   test('the grace is never below three intervals', () => {
-    const mesh = agent({ policy: { grace: 1 } })
-    mesh.form(names(5))
+    const mesh = formedMesh(5, { policy: { grace: 1 } })
     mesh.rounds(3, names(4))
     assert.deepEqual(mesh.cuts, [])
     mesh.round(names(4))
@@ -108,8 +107,7 @@ describe('removing', () => {
   })
 
   test('a response that lists the node resets its misses', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     for (let index = 0; index < 20; index++) {
       mesh.rounds(10, names(4))
       mesh.round(names(5))
@@ -118,8 +116,7 @@ describe('removing', () => {
   })
 
   test('removals one after another share the budget of confirm', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     for (let left = 9; left >= 6; left--) mesh.rounds(14, names(left))
     assert.deepEqual(mesh.cuts, ['n10@h', 'n9@h', 'n8@h'], 'three of ten within five minutes, not four')
     assert.equal(mesh.plan.hold[0]?.reason, 'budget')
@@ -128,10 +125,9 @@ describe('removing', () => {
   })
 
   test('a partial response between complete ones does not count as a miss', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.round(names(4))
-    for (let round = 0; round < 100; round++) mesh.round({ dns: { partial: names(4) } })
+    mesh.rounds(100, { dns: { partial: names(4) } })
     mesh.rounds(11, names(4))
     assert.deepEqual(mesh.cuts, [])
     mesh.round(names(4))
@@ -139,8 +135,7 @@ describe('removing', () => {
   })
 
   test('after a suspect response, absence counts from zero', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(10, names(9))
     mesh.round(names(7))
     mesh.round(names(9))
@@ -154,8 +149,7 @@ describe('removing', () => {
   })
 
   test('nodes that come back after their connections were gone, or after a partial response, do not make the source suspect', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.round(names(8))
     mesh.alive.delete('n9@h')
     mesh.alive.delete('n10@h')
@@ -170,16 +164,14 @@ describe('removing', () => {
   })
 
   test('new responses count again after the clock was set back', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.round(names(4), -3_600_000)
     mesh.rounds(13, names(4))
     assert.deepEqual(mesh.cuts, ['n5@h'])
   })
 
   test('a removed node is kept if its source is suspect before its connection is gone', () => {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     mesh.rounds(12, names(9))
     mesh.now += 5_000
     assert.equal(mesh.decide({ dns: names(9) }).disconnect.length, 1)
@@ -190,8 +182,7 @@ describe('removing', () => {
   })
 
   test('an agent does not dial a node that it removed, and leaves it alone if it comes back', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.rounds(20, names(4))
     assert.deepEqual(mesh.cuts, ['n5@h'])
     mesh.links.add('n5@h')
@@ -202,8 +193,7 @@ describe('removing', () => {
   })
 
   test('a failed disconnect is planned again until the connection is gone', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.rounds(12, names(4))
     mesh.now += 5_000
     for (let index = 0; index < 3; index++) {
@@ -215,8 +205,7 @@ describe('removing', () => {
   })
 
   test('with disconnect: never no node is removed, and the hold says why', () => {
-    const mesh = agent({ policy: { disconnect: 'never' } })
-    mesh.form(names(5))
+    const mesh = formedMesh(5, { policy: { disconnect: 'never' } })
     mesh.rounds(100, names(4))
     assert.deepEqual(mesh.cuts, [])
     assert.deepEqual(mesh.plan.hold, [{ node: 'n5@h', reason: 'policy' }])
@@ -225,9 +214,9 @@ describe('removing', () => {
   test('a source that is removed from the config takes its nodes with it, and none is disconnected', () => {
     const mesh = agent()
     mesh.alive.add('n2@h').add('n3@h')
-    for (let index = 0; index < 3; index++) mesh.round({ a: names(2), b: ['n3@h'] })
+    mesh.rounds(3, { a: names(2), b: ['n3@h'] })
     assert.equal(mesh.links.size, 2)
-    for (let index = 0; index < 100; index++) mesh.round({ a: names(2) })
+    mesh.rounds(100, { a: names(2) })
     assert.deepEqual(mesh.cuts, [])
     assert.ok(!JSON.stringify(mesh.state).includes('n3@h'))
   })
@@ -235,8 +224,7 @@ describe('removing', () => {
 
 describe('leaving', () => {
   test('a leaving node is not dialled, keeps its connection for drain, and is then removed outside mass-removal protection', () => {
-    const mesh = agent()
-    mesh.form(names(4))
+    const mesh = formedMesh(4)
     const leaving = names(4).map((node) => ({ node, status: node === 'n1@h' ? ('up' as const) : ('leaving' as const) }))
     mesh.round(leaving)
     assert.deepEqual(reasonsOf(mesh.plan.hold), { 'n2@h': 'leaving', 'n3@h': 'leaving', 'n4@h': 'leaving' })
@@ -275,8 +263,7 @@ describe('leaving', () => {
   })
 
   test('self that was never listed dials as usual, and an event says what is listed', () => {
-    const mesh = agent({ self: 'app@wrong' })
-    mesh.form(names(3))
+    const mesh = formedMesh(3, { self: 'app@wrong' })
     mesh.rounds(50, names(3))
     assert.equal(mesh.links.size, 3)
     assert.equal(mesh.plan.leave, false)
@@ -288,21 +275,19 @@ describe('leaving', () => {
 
 describe('several sources and topologies', () => {
   test('one source that still lists a node keeps it', () => {
-    const mesh = agent()
-    mesh.form(names(5))
-    for (let index = 0; index < 5; index++) mesh.round({ a: names(5), b: names(5) })
-    for (let index = 0; index < 100; index++) mesh.round({ a: names(4), b: names(5) })
+    const mesh = formedMesh(5)
+    mesh.rounds(5, { a: names(5), b: names(5) })
+    mesh.rounds(100, { a: names(4), b: names(5) })
     assert.deepEqual(mesh.cuts, [])
-    for (let index = 0; index < 20; index++) mesh.round({ a: names(4), b: names(4) })
+    mesh.rounds(20, { a: names(4), b: names(4) })
     assert.deepEqual(mesh.cuts, ['n5@h'])
   })
 
   test('a node is due only when the source that omitted it last has done so for long enough', () => {
-    const mesh = agent()
-    mesh.form(names(4))
-    for (let index = 0; index < 3; index++) mesh.round({ a: names(4), b: names(4) })
-    for (let index = 0; index < 30; index++) mesh.round({ a: names(3), b: names(4) })
-    for (let index = 0; index < 12; index++) mesh.round({ a: names(3), b: names(3) })
+    const mesh = formedMesh(4)
+    mesh.rounds(3, { a: names(4), b: names(4) })
+    mesh.rounds(30, { a: names(3), b: names(4) })
+    mesh.rounds(12, { a: names(3), b: names(3) })
     assert.deepEqual(mesh.cuts, [])
     mesh.round({ a: names(3), b: names(3) })
     assert.deepEqual(mesh.cuts, ['n4@h'])
@@ -311,42 +296,22 @@ describe('several sources and topologies', () => {
   test('if one of two sources is dead, the other one removes no node, and one event says so', () => {
     const mesh = agent()
     mesh.alive.add('n2@h').add('n3@h').add('n4@h')
-    for (let index = 0; index < 5; index++) mesh.round({ a: names(4), b: names(4) })
-    for (let index = 0; index < 200; index++) mesh.round({ a: names(3), b: 'failed' })
+    mesh.rounds(5, { a: names(4), b: names(4) })
+    mesh.rounds(200, { a: names(3), b: 'failed' })
     assert.deepEqual(mesh.cuts, [])
     assert.deepEqual(mesh.plan.hold, [{ node: 'n4@h', reason: 'source_failed' }])
     const told = mesh.events.filter(({ type }) => type === 'source_blocks_removal')
     assert.equal(told.length, 1)
     assert.match(told[0]?.message ?? '', /failing source \(b\)/)
-    for (let index = 0; index < 5; index++) mesh.round({ a: names(3) })
+    mesh.rounds(5, { a: names(3) })
     assert.deepEqual(mesh.cuts, ['n4@h'])
   })
 
   test('two topologies that disagree remove no node', () => {
-    const self = 'n1@h'
-    const policy = defaultPolicy
-    let state: ReturnType<typeof plan>['state'] | undefined
-    const links = ['n2@h', 'n3@h', 'n4@h']
-    for (let now = 1_000; now < 4_000_000; now += 5_000) {
-      const topology = (source: string, listed: string[]) => ({
-        sources: [source],
-        intervalMs: 5_000,
-        policy,
-        observations: [observation(source, now, listed)],
-      })
-      const early = now < 20_000
-      const made = plan(state, {
-        self,
-        now,
-        links,
-        topologies: {
-          blue: topology('a', early ? names(4) : names(3)),
-          green: topology('b', early ? names(4) : ['n1@h', 'n2@h', 'n4@h']),
-        },
-      })
-      assert.deepEqual(made.disconnect, [])
-      state = made.state
-    }
+    const planAt = topologiesOf((now) =>
+      now < 20_000 ? { blue: names(4), green: names(4) } : { blue: names(3), green: ['n1@h', 'n2@h', 'n4@h'] },
+    )
+    for (let now = 1_000; now < 4_000_000; now += 5_000) assert.deepEqual(planAt(now).disconnect, [])
   })
 
   for (const node of ['n1@h', 'n5@h']) {
@@ -430,8 +395,7 @@ describe('formed', () => {
 
 describe('state', () => {
   test('of another node or version is discarded with an event, and no node is removed', () => {
-    const mesh = agent()
-    mesh.form(names(3))
+    const mesh = formedMesh(3)
     const other = agent({ self: 'n2@h' })
     other.state = mesh.state
     other.links.add('n1@h').add('n3@h')
@@ -442,8 +406,7 @@ describe('state', () => {
   })
 
   test('survives JSON, and invalid data is no state', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     mesh.round([...names(3), { node: 'n4@h', status: 'leaving', id: 'x', address: { host: '::1', port: 1 } }])
     const copy = JSON.parse(JSON.stringify(mesh.state))
     assert.deepEqual(parseState(copy), mesh.state)
@@ -462,8 +425,7 @@ describe('state', () => {
   })
 
   test('loses only the names that are none any more', () => {
-    const mesh = agent()
-    mesh.form(names(3))
+    const mesh = formedMesh(3)
     mesh.round(names(2))
     const written = JSON.parse(JSON.stringify(mesh.state).replaceAll('n3@h', 'n3@0.0.0.0'))
     const whole = structuredClone(written)
@@ -477,8 +439,7 @@ describe('state', () => {
   })
 
   test('may have its names in any order, as earlier versions wrote them', () => {
-    const mesh = agent()
-    mesh.form(names(12))
+    const mesh = formedMesh(12)
     const source = mesh.state?.topologies['web']?.sources['dns']
     source?.listed.reverse()
     mesh.round(names(11))
@@ -488,8 +449,7 @@ describe('state', () => {
   })
 
   test('an observation counts only once, even if its clock was ahead', () => {
-    const mesh = agent()
-    mesh.form(names(5))
+    const mesh = formedMesh(5)
     const ahead = observation('dns', mesh.now + 3_600_000, names(4))
     for (let index = 0; index < 100; index++) {
       mesh.now += 5_000

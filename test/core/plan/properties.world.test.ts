@@ -5,6 +5,7 @@ import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { type ScriptedResponse, agent, names, observation, random, sample } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const SEED = 20_261_120
 const runs = (numRuns: number) => ({ numRuns, seed: SEED })
@@ -97,8 +98,7 @@ test('no window has more removals than mass-removal protection allows, unless th
   let removed = 0
   fc.assert(
     fc.property(anyRounds(count, 40), (rounds) => {
-      const mesh = agent()
-      mesh.form(names(count))
+      const mesh = formedMesh(count)
       const removals: number[] = []
       let observedMs = 0
       // How long every response has omitted each node. Mass-removal protection never counts more than this.
@@ -135,8 +135,7 @@ for (const kind of ['failed', 'partial', 'doubted'] as const) {
   test(`a ${kind} answer never removes a node, however long`, () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.subarray(names(20)), (count, part) => {
-        const mesh = agent()
-        mesh.form(names(count))
+        const mesh = formedMesh(count)
         const answer = (round: number): ScriptedResponse => {
           if (kind === 'failed') return 'failed'
           if (kind === 'partial') return { partial: part }
@@ -177,8 +176,7 @@ for (const [listed, of] of [
 test('one unstable record does not stop the removal of another node', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: 10 }), (out, back) => {
-      const mesh = agent()
-      mesh.form(names(10))
+      const mesh = formedMesh(10)
       for (let round = 0; round < 60; round++) {
         mesh.round(round % (out + back) < out ? names(8) : names(9))
       }
@@ -191,8 +189,7 @@ test('one unstable record does not stop the removal of another node', () => {
 test('a rolling restart under the same names triggers no protection', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 0, max: 5 }), (down, lag) => {
-      const mesh = agent()
-      mesh.form(names(10))
+      const mesh = formedMesh(10)
       for (const node of names(9, 2)) {
         const others = names(10).filter((other) => other !== node)
         mesh.alive.delete(node)
@@ -212,8 +209,7 @@ test('a rolling restart under the same names triggers no protection', () => {
 
 test('a caller from cron removes a node within the number of calls that rule 8 implies', () => {
   for (const intervalMs of [60_000, 300_000]) {
-    const mesh = agent({ intervalMs })
-    mesh.form(names(5))
+    const mesh = formedMesh(5, { intervalMs })
     // The first omission counts as no time, and each later one as one interval. The grace is at least three intervals.
     mesh.rounds(3, names(4))
     assert.deepEqual(mesh.cuts, [])
@@ -221,8 +217,7 @@ test('a caller from cron removes a node within the number of calls that rule 8 i
     assert.deepEqual(mesh.cuts, ['n5@h'])
   }
   // With a call every minute and an interval of 5 s, each call counts as 5 s. A grace of 1 m then takes 12 calls after the first one.
-  const slow = agent()
-  slow.form(names(5))
+  const slow = formedMesh(5)
   for (let call = 0; call < 12; call++) slow.round(names(4), 60_000)
   assert.deepEqual(slow.cuts, [])
   slow.round(names(4), 60_000)
@@ -233,8 +228,7 @@ test('ten agents with the same view remove the same nodes', () => {
   fc.assert(
     fc.property(fc.subarray(names(10), { minLength: 1 }), (kept) => {
       const removed = names(10).map((self) => {
-        const mesh = agent({ self })
-        mesh.form(names(10))
+        const mesh = formedMesh(10, { self })
         const decided: string[][] = []
         for (let round = 0; round < 80; round++) {
           const made = mesh.round(kept)
@@ -291,8 +285,7 @@ test('no node that was never listed is removed, and self is never dialled, whate
 })
 
 test('an empty response makes no node leave', () => {
-  const mesh = agent()
-  mesh.form(names(5))
+  const mesh = formedMesh(5)
   for (let round = 0; round < 2_000; round++) {
     assert.equal(mesh.round([]).leave, false)
   }
@@ -302,8 +295,7 @@ test('an empty response makes no node leave', () => {
 test('the same plan asked again at once adds no step, and gives the same state', () => {
   fc.assert(
     fc.property(anyRounds(8, 20), (rounds) => {
-      const mesh = agent()
-      mesh.form(names(8))
+      const mesh = formedMesh(8)
       for (const { answer, other, elapsedMs, dead } of rounds) {
         for (const node of dead) mesh.links.delete(node)
         mesh.now += elapsedMs
@@ -323,8 +315,7 @@ test('a clock that jumps in either direction removes no node and causes no wait 
   const jump = fc.integer({ min: -100 * 3_600_000, max: 100 * 3_600_000 })
   fc.assert(
     fc.property(fc.array(jump, { minLength: 1, maxLength: 40 }), (jumps) => {
-      const mesh = agent()
-      mesh.form(names(10))
+      const mesh = formedMesh(10)
       mesh.alive.delete('n10@h')
       for (const elapsedMs of jumps) {
         // After each jump, one response omits a node and two list it, so it is never missing three times in a row.
@@ -344,8 +335,7 @@ test('a clock that jumps in either direction removes no node and causes no wait 
 })
 
 test('the state stays small over 10,000 deploys, each with new names', () => {
-  const mesh = agent()
-  mesh.form(names(10))
+  const mesh = formedMesh(10)
   let largest = 0
   let previous = names(9, 2)
   for (let deploy = 1; deploy <= 10_000; deploy++) {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Member } from '../../../core/model/member.ts'
 import { type ScriptedResponse, agent, names, type SimulatedMesh } from '../../support/rounds.ts'
+import { formedMesh } from './meshes.ts'
 
 const MINUTE = 60_000
 
@@ -24,10 +25,16 @@ function rounds(
 describe('a node that announced its leave and starts again under its name', () => {
   const others = names(5)
 
-  test('keeps the connection that it opened itself', () => {
+  /** A mesh of six nodes that a registry and DNS both list. */
+  function withRegistry(): SimulatedMesh {
     const mesh = agent()
     for (const node of names(5, 2)) mesh.alive.add(node)
     rounds(mesh, 30_000, { registry: names(6), dns: names(6) })
+    return mesh
+  }
+
+  test('keeps the connection that it opened itself', () => {
+    const mesh = withRegistry()
     mesh.links.delete('n6@h')
     rounds(mesh, 20_000, { registry: [...others, leaving('n6@h')], dns: names(6) })
     mesh.links.add('n6@h')
@@ -37,9 +44,7 @@ describe('a node that announced its leave and starts again under its name', () =
 
   test('keeps that connection while the source that knew of its leave gives only suspect or partial responses', () => {
     for (const answer of [[], { partial: [] }] satisfies ScriptedResponse[]) {
-      const mesh = agent()
-      for (const node of names(5, 2)) mesh.alive.add(node)
-      rounds(mesh, 30_000, { registry: names(6), dns: names(6) })
+      const mesh = withRegistry()
       mesh.links.delete('n6@h')
       rounds(mesh, 20_000, { registry: [...others, leaving('n6@h')], dns: 'failed' })
       mesh.links.add('n6@h')
@@ -58,9 +63,7 @@ describe('a node that announced its leave and starts again under its name', () =
   })
 
   test('continues with its own state file: it dials again within the drain and a round', () => {
-    const mesh = agent()
-    for (const node of names(5, 2)) mesh.alive.add(node)
-    rounds(mesh, 30_000, { registry: names(6), dns: names(6) })
+    const mesh = withRegistry()
     rounds(mesh, 10_000, { registry: [leaving('n1@h'), ...names(5, 2)], dns: names(6) })
     mesh.links.clear()
     const begin = mesh.now
@@ -70,8 +73,7 @@ describe('a node that announced its leave and starts again under its name', () =
   })
 
   test('is not dialled while the only source that could list its new start fails', () => {
-    const mesh = agent()
-    mesh.form(names(6))
+    const mesh = formedMesh(6)
     mesh.round({ dns: [...others, leaving('n6@h')] })
     rounds(mesh, 30 * MINUTE, { dns: 'failed' })
     assert.deepEqual([mesh.cuts, mesh.links.has('n6@h')], [[], true])
@@ -95,8 +97,7 @@ describe('this node itself after its removal', () => {
   const without = names(9, 2)
   /** A node that was removed and has closed its connections. */
   function removed(): SimulatedMesh {
-    const mesh = agent()
-    mesh.form(names(10))
+    const mesh = formedMesh(10)
     rounds(mesh, 70_000, { dns: without }, () => {
       if (mesh.plan.leave) mesh.links.clear()
     })
