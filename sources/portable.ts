@@ -1,4 +1,4 @@
-import type { PortableKind } from '../core/config/config.ts'
+import type { PortableKind } from '../core/config/source-kinds.ts'
 import { createCloudmapSource } from './aws/cloudmap.ts'
 import { createEc2Source } from './aws/ec2.ts'
 import type { Source } from './source.ts'

@@ -1,5 +1,5 @@
 import { type Member, up } from '../core/model/member.ts'
-import { type StaticOptions, staticOptionsSchema } from '../core/config/function-config.ts'
+import { type StaticOptions, staticOptionsSchema } from '../core/sources/static.ts'
 import { outcomeOf } from '../core/sources/outcome.ts'
 import type { Source } from './source.ts'
 

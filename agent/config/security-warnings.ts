@@ -1,6 +1,6 @@
 // Finds config choices that are valid but insecure. The agent logs them at startup (event `exposed`), and `rollcall doctor` lists them.
 import type { Config, SourceConfig } from '../../core/config/config.ts'
-import type { StaticOptions } from '../../core/config/function-config.ts'
+import type { StaticOptions } from '../../core/sources/static.ts'
 import type { EpmdSourceOptions } from '../../core/sources/epmd.ts'
 import { type PostgresOptions, serversOf } from '../../core/sources/postgres.ts'
 import { describePasteError } from '../../core/config/text/invisible-characters.ts'

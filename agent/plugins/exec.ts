@@ -1,4 +1,4 @@
-import { type ExecOptions, execOptionsSchema } from '../../core/config/config.ts'
+import { type ExecOptions, execOptionsSchema } from '../../core/sources/exec.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { joinMessages, printable } from '../../core/common/excerpt.ts'
 import { up } from '../../core/model/member.ts'

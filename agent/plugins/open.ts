@@ -3,7 +3,8 @@
 //
 // A new built-in implements `Source` (sources/source.ts) in this directory; rancher.ts is a short example. Register its code in `allSources` below,
 // and its options in `sourceSchemas` of core/config/config.ts.
-import type { SourceConfig, SourceKind } from '../../core/config/config.ts'
+import type { SourceConfig } from '../../core/config/config.ts'
+import type { SourceKind } from '../../core/config/source-kinds.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'

@@ -2,11 +2,9 @@
 // (value-checks.ts), validates against the schema, and then applies the rules that span several sections, such as those for a controller. The
 // part that a discovery function reads is in function-config.ts, so that a Worker does not bundle the rest.
 import * as z from 'zod/mini'
-import { awsSources } from '../sources/aws-sources.ts'
 import { configError, describeGot, ruleError, unknownName, valueAt } from '../schema/errors.ts'
 import { controllerTopology, rejectBasenamePattern, checkControllerSource } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
-import { durationFrom, timeoutSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
 import { nearest } from '../schema/did-you-mean.ts'
@@ -14,30 +12,24 @@ import { quoteName } from '../common/excerpt.ts'
 import type { NameRule } from '../model/allowlist.ts'
 import { isErlangName } from '../model/node-name.ts'
 import { expectedName } from '../model/parse-name.ts'
-import { memberSchema, portNumber } from '../model/member-schema.ts'
+import { portNumber } from '../model/member-schema.ts'
 import {
   hasOneKey,
   type FunctionConfig,
   sharedConfigShape,
-  functionSourceSchemas,
   type SourceConfig,
   topologyConfigs,
   validate,
 } from './function-config.ts'
-import { name, node, text } from '../schema/fields.ts'
-import { baseUrl, caFile, withTls } from '../sources/base-url.ts'
-import { consulOptionsSchema } from '../sources/consul.ts'
-import { gossipOptionsSchema } from '../sources/gossip.ts'
-import { epmdOptionsSchema } from '../sources/epmd.ts'
-import { kubernetesOptionsSchema } from '../sources/kubernetes.ts'
-import { postgresOptionsSchema } from '../sources/postgres.ts'
+import { node, text } from '../schema/fields.ts'
+import { command } from '../sources/exec.ts'
 import { customSourceSchema, isPlugin } from '../sources/custom.ts'
-import { rancherOptionsSchema } from '../sources/rancher.ts'
+import { sourceSchemas } from './source-kinds.ts'
 import { fileAt, positionOf } from './text/positions.ts'
 import { requireUsable, valueWarnings } from './value-checks.ts'
 import { createWarn, durationWarnings, type Warn } from './warnings.ts'
 
-export type { AuthEntry, SourceConfig, StaticOptions, TopologyConfig } from './function-config.ts'
+export type { AuthEntry, SourceConfig, TopologyConfig } from './function-config.ts'
 
 /** The whole config after parsing: durations in ms, defaults filled in, each source with its id. */
 export interface Config extends FunctionConfig {
@@ -64,55 +56,9 @@ export type BeamConfig = Omit<z.infer<typeof beamSchema>, 'cookie'> & {
 export type ExecDistributionConfig = z.infer<typeof execDistributionSchema>
 /** How the agent connects nodes. */
 export type DistributionConfig = { beam: BeamConfig } | { exec: ExecDistributionConfig }
-/** Options of the `function` source after parsing; `timeout` in ms. */
-export type FunctionOptions = z.infer<typeof functionOptionsSchema>
-/** Options of the `exec` source after parsing; `timeout` in ms. */
-export type ExecOptions = z.infer<typeof execOptionsSchema>
 
 const erlangNode = node.check(z.refine(isErlangName, { error: ({ input }) => expectedName(input as string) }))
-const command = z.array(text).check(z.minLength(1, { error: 'expected a program and its arguments' }))
 const mfa = z.array(text).check(z.minLength(2, { error: 'expected [module, function, ...args]' }))
-
-// A function reads at most 4 KB of a registration. The other fields take up to 1 KB.
-const MAX_META_CHARACTERS = 3_000
-const registrationSchema = z.strictObject({
-  ttl: z.optional(durationFrom('1s')),
-  meta: z.optional(
-    z.record(z.string(), z.string(), { error: 'expected a map of strings' }).check(
-      z.refine((meta) => memberSchema.shape.meta.safeParse(meta).success, {
-        error: 'expected keys of at most 255 characters and values of at most 1024',
-      }),
-      z.refine((meta) => JSON.stringify(meta).length <= MAX_META_CHARACTERS, {
-        error: `expected at most ${MAX_META_CHARACTERS} characters in total`,
-      }),
-    ),
-  ),
-})
-
-/** The schema of the `function` source's options. */
-export const functionOptionsSchema = z
-  .strictObject({
-    name,
-    url: baseUrl,
-    caFile,
-    topology: z.optional(text),
-    token: z.optional(text),
-    tokenFile: z.optional(text),
-    register: z._default(
-      z.union([z.boolean(), registrationSchema], { error: 'expected true, false or { ttl, meta }' }),
-      false,
-    ),
-    timeout: z._default(timeoutSchema, 5_000),
-  })
-  .check(
-    withTls('url'),
-    z.refine(
-      ({ token, tokenFile }) => token === undefined || tokenFile === undefined,
-      ruleError('token and tokenFile are both set. Remove one of the two.'),
-    ),
-  )
-/** The schema of the `exec` source's options. */
-export const execOptionsSchema = z.strictObject({ name, command, timeout: z._default(timeoutSchema, 10_000) })
 
 const beamSchema = z
   .strictObject({
@@ -192,23 +138,6 @@ const listen = z.string().check(
   z.refine((address) => Number(/\d+$/.exec(address)) <= 65_535, { error: 'expected a port of at most 65535' }),
 )
 
-/** The options of every built-in source, by kind. agent/plugins/open.ts has the matching table of their code. */
-const sourceSchemas = {
-  ...functionSourceSchemas,
-  ...awsSources,
-  function: functionOptionsSchema,
-  exec: execOptionsSchema,
-  kubernetes: kubernetesOptionsSchema,
-  epmd: epmdOptionsSchema,
-  rancher: rancherOptionsSchema,
-  consul: consulOptionsSchema,
-  gossip: gossipOptionsSchema,
-  postgres: postgresOptionsSchema,
-}
-/** The kinds of source that need only HTTP or DNS, so that a serverless discovery function can query them too. */
-export type PortableKind = Exclude<keyof typeof functionSourceSchemas | keyof typeof awsSources, 'registry' | 'none'>
-/** The kinds of source that an agent can query. */
-export type SourceKind = Exclude<keyof typeof sourceSchemas, 'registry' | 'none'>
 const { $schema, topologies, auth, cors, log } = sharedConfigShape(sourceSchemas, unknownSource, customSourceSchema)
 
 /** The schema of `rollcall.yaml`, printed by `rollcall schema`. Later versions only add keys. */

@@ -14,14 +14,14 @@ import { type Dialable, isHostEntry } from '../model/allowlist.ts'
 import { intervalSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { parseTyped } from './text/coerce.ts'
-import { memberSchema, portNumber } from '../model/member-schema.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
 import { defaultPolicy, type Policy } from '../model/policy.ts'
 import { policySchema } from './policy-schema.ts'
-import { name, node, text } from '../schema/fields.ts'
+import { text } from '../schema/fields.ts'
 import { dnsOptionsSchema } from '../sources/dns.ts'
 import { httpOptionsSchema } from '../sources/http.ts'
 import { registryOptionsSchema } from '../sources/registry.ts'
+import { noneOptionsSchema, staticOptionsSchema } from '../sources/static.ts'
 import { isInCalendar, UNTIL } from './token-expiry.ts'
 import type { ConfigWarning } from './warnings.ts'
 
@@ -68,19 +68,6 @@ export interface SourceConfig {
 
 /** One caller in `auth`: the hash of its token and what it may do. */
 export type AuthEntry = z.infer<typeof authEntrySchema>
-/** Options of the `static` source after parsing. */
-export type StaticOptions = z.infer<typeof staticOptionsSchema>
-
-const member = z.strictObject({
-  ...memberSchema.shape,
-  node,
-  status: z._default(memberSchema.shape.status, 'up'),
-  address: z.optional(z.strictObject({ host: text, port: portNumber })),
-})
-
-/** The schema of the `static` source's options. */
-export const staticOptionsSchema = z.strictObject({ name, nodes: z.array(z.union([node, member])) })
-const noneOptionsSchema = z.nullable(z.strictObject({ name }))
 
 /** The sources that every host can query. */
 export const functionSourceSchemas = {

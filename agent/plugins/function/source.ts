@@ -1,7 +1,7 @@
 // The `function` source, which reads the members from a discovery function by long polling. The function caches its own sources, so a response may
 // repeat an earlier lookup. Each observation is therefore dated by when the function queried its sources, not by when the response arrived, and a
 // repeat does not count as new evidence that a node is missing.
-import { type FunctionOptions, functionOptionsSchema } from '../../../core/config/config.ts'
+import { type FunctionOptions, functionOptionsSchema } from '../../../core/sources/function.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { RequestListener } from 'node:http'
 import { test } from 'node:test'
-import type { SourceKind } from '../../../core/config/config.ts'
+import type { SourceKind } from '../../../core/config/source-kinds.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
 import { createFakeLog } from '../../support/fakes.ts'
