@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import type { BuildOptions, Plugin } from 'esbuild'
+import { RULES } from '../cli/config/schema-rules.ts'
+import { SOURCES } from '../cli/config/sources.ts'
 import { MANIFESTS } from '../cli/init/manifests.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
@@ -29,6 +31,19 @@ export const TEMPLATES = JSON.parse(gunzipSync(Buffer.from('${gzipSync(JSON.stri
   },
 }
 
+/** Inlines the descriptions of the sources and the rules for editors, so that only the commands that print them load them. */
+const descriptions: Plugin = {
+  name: 'descriptions',
+  setup(bundler) {
+    bundler.onLoad({ filter: /[/\\]cli[/\\]config[/\\]sources\.ts$/ }, () => ({
+      contents: `export const SOURCES = ${JSON.stringify(SOURCES)}`,
+    }))
+    bundler.onLoad({ filter: /[/\\]cli[/\\]config[/\\]schema-rules\.ts$/ }, () => ({
+      contents: `export const RULES = ${JSON.stringify(RULES)}`,
+    }))
+  },
+}
+
 /** The esbuild options for the rollcall command. */
 export const COMMAND_BUNDLE = {
   absWorkingDir: root,
@@ -43,7 +58,7 @@ export const COMMAND_BUNDLE = {
   external: ['bowser', './getMachineId-*'],
   // yaml's Node.js build is CommonJS, which esbuild cannot tree-shake. Its browser build is an ES module.
   alias: { yaml: fileURLToPath(new URL('browser/index.js', import.meta.resolve('yaml/package.json'))) },
-  plugins: [nodeModules, manifests],
+  plugins: [nodeModules, manifests, descriptions],
   metafile: true,
   logLevel: 'warning',
 } satisfies BuildOptions

@@ -1,7 +1,9 @@
-// Generates docs/reference/configuration.md and the first table of docs/reference/sources.md from the config's JSON Schema: npm run reference
+// npm run reference
+// Generates docs/reference/configuration.md, and the first table and example of docs/reference/sources.md, from the config's JSON Schema.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { configJsonSchema } from '../cli/config/schema.ts'
-import type { JsonSchema } from '../cli/config/schema-rules.ts'
+import { SOURCES } from '../cli/config/sources.ts'
+import type { JsonSchema } from '../core/schema/editor-rules.ts'
 
 const HEAD = `# Configuration
 
@@ -93,10 +95,9 @@ Within these limits, parsing needs less than 512 MB of heap, and 50,000 nodes wi
 const COMMON = `node distribution auth cors log.level agent.listen agent.token agent.state
   distribution.beam.mode distribution.beam.cookie distribution.beam.port distribution.beam.tls.cert distribution.beam.tls.key distribution.beam.tls.ca
   topologies.interval topologies.sources topologies.hosts topologies.policy.disconnect topologies.policy.grace topologies.policy.minPeers
-  auth.name auth.sha256 auth.topologies auth.verbs auth.nodes auth.until
-  *.basename dns.types dns.host http.query http.headers http.items http.host http.up registry.store registry.ttl registry.url ec2.tags
-  function.token function.register kubernetes.selector kubernetes.service kubernetes.namespace epmd.hosts epmd.match rancher.service
-  consul.url consul.token gossip.secret postgres.channel`.split(/\s+/)
+  auth.name auth.sha256 auth.topologies auth.verbs auth.nodes auth.until *.basename`
+  .split(/\s+/)
+  .concat(Object.entries(SOURCES).flatMap(([kind, { common = [] }]) => common.map((path) => `${kind}.${path}`)))
 
 interface Option {
   /** The option's path. For a source's option it starts with the kind of the source. */
@@ -128,14 +129,20 @@ ${generalTable(general.filter((option) => !isCommon(option) && !holdsCommon(opti
 ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 }
 
-/** The text of docs/reference/sources.md, with its first table regenerated. */
+/** The text of docs/reference/sources.md, with its first table and the built-in sources of its first example regenerated. */
 export function sourcesPage(page: string): string {
   const rows = allOptions().kinds.map(({ path: [kind], schema: { description = '' } }) => {
     const [text = '', replaced = ''] = description.slice(0, -1).split('. Replaces ')
     const [lists = ''] = text.split('. ')
     return `| \`${kind}\` | ${escape(lists)} | ${escape(replaced)} |\n`
   })
-  return page.replace(/(^\|.*\n)+/m, () => `| Source | What it lists | Replaces |\n|---|---|---|\n${rows.join('')}`)
+  // An agent cannot query a registry, and `none` ends the example in its short form.
+  const examples = Object.entries(SOURCES)
+    .filter(([kind]) => kind !== 'registry' && kind !== 'none')
+    .map(([kind, { example }]) => `      - ${kind}: ${example}\n`)
+  return page
+    .replace(/(^\|.*\n)+/m, () => `| Source | What it lists | Replaces |\n|---|---|---|\n${rows.join('')}`)
+    .replace(/(^ {6}- \w+: .*\n)+/m, () => examples.join(''))
 }
 
 function allOptions(): Record<'general' | 'kinds' | 'ofSources', Option[]> {
@@ -155,7 +162,8 @@ function optionsIn(outer: JsonSchema, above: readonly string[]): Option[] {
       if (typeof schema !== 'object') return []
       const path = [...above, key]
       if (schema.description === undefined) {
-        throw new TypeError(`The option ${path.join('.')} has no description. Add one to cli/config/schema-texts.ts.`)
+        const advice = "Add one to cli/config/schema-texts.ts, or to its source's description in core/sources/."
+        throw new TypeError(`The option ${path.join('.')} has no description. ${advice}`)
       }
       return [
         { path, schema, isRequired: required.includes(key) },

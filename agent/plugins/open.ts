@@ -1,8 +1,8 @@
 // Turns an entry of `sources` into something that the agent can query. `openSource` gives every source the same context, deadline,
 // validation and redaction, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
 //
-// A new built-in implements `Source` (sources/source.ts) in this directory; rancher.ts is a short example. Register its code in `allSources` below,
-// and its options in `sourceSchemas` of core/config/config.ts.
+// A built-in is declared in core/sources/ and listed in core/config/source-kinds.ts. Its I/O implements `Source` (sources/source.ts) in this
+// directory, and has a line in `allSources` below; rancher.ts is a short example.
 import type { SourceConfig } from '../../core/config/config.ts'
 import type { SourceKind } from '../../core/config/source-kinds.ts'
 import { RollcallError } from '../../core/common/error.ts'

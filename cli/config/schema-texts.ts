@@ -1,5 +1,7 @@
 // The description of each config option. `rollcall schema`, docs/reference/configuration.md and the table in docs/reference/sources.md are
-// generated from these (npm run reference). They are kept apart from the zod schemas, so that no function or client bundles them.
+// generated from these (npm run reference). They are kept apart from the zod schemas, so that no function or client bundles them. Each source
+// describes its own options, in core/sources/.
+import { SOURCES } from './sources.ts'
 
 /**
  * The descriptions by option path. The path of a source's option starts with the kind of the source, or with `*` for every source that has the
@@ -117,155 +119,20 @@ export const TEXTS: Readonly<Record<string, string>> = {
   '*.region': "The AWS region. Default: AWS_REGION or AWS_DEFAULT_REGION, then this instance's region.",
   '*.endpoint': 'A VPC endpoint or an AWS-compatible service.',
 
-  static: 'A fixed list of nodes. Replaces libcluster Epmd and gen_cluster static.',
-  'static.nodes': 'Node names like app@10.0.0.5, or maps with a node key.',
-  'static.nodes.node': 'The node name.',
-  'static.nodes.status': 'A leaving node is not dialled.',
-  'static.nodes.id': 'An id that changes at each restart.',
-  'static.nodes.address': "Where to dial, if not the name's host.",
-  'static.nodes.address.host': 'The host.',
-  'static.nodes.address.port': 'The port.',
-  'static.nodes.meta': 'Metadata about the node.',
-
-  dns: 'The addresses behind DNS names. Replaces libcluster DNSPoll, Kubernetes.DNS and Kubernetes.DNSSRV, gen_cluster dns, nessie_cluster and dns_cluster.',
-  'dns.query':
-    "One or more DNS names; empty disables the source. Names without a final dot use resolv.conf's search list, unless server is set. The /etc/hosts file is not read.",
-  'dns.types':
-    'Record types. Default: A; AAAA if this node is named by an IPv6 address; A with fallback to AAAA if it is named by a host.',
-  'dns.host':
-    'The host in node names: the address, or the reverse lookup or SRV target. Default: ip; hostname for SRV. SRV ports are ignored.',
-  'dns.server':
-    'The server: udp://host:port, tcp://host:port or https://host/dns-query. Default: resolv.conf; Cloudflare on Workers.',
-
-  http: 'The entries of a list from any JSON API. Paths look like networks.v4[type=private].ip; docs/guides/json-api.md has recipes.',
-  'http.url': "The list's URL, without credentials or query.",
-  'http.query': 'Query parameters.',
-  'http.headers': 'Request headers. Write secrets as "Bearer ${TOKEN}".',
-  'http.token': 'A request for an access token, sent as Authorization.',
-  'http.token.url': 'The token endpoint.',
-  'http.token.query': "The token request's query parameters.",
-  'http.token.headers': "The token request's headers.",
-  'http.token.form': "Form fields to POST, such as OAuth 2's client_id and client_secret.",
-  'http.token.from': "The token's path in the response.",
-  'http.items': "The list's path in the response. Default: the whole response.",
-  'http.host': 'A template for the host in node names: "{private_net.0.ip}".',
-  'http.node': 'A template for full node names, instead of host: "{name}@{ip}".',
-  'http.id': 'A template for an id that changes at each restart.',
-  'http.up': 'Which entries are nodes, as path: value or path: [values], with * wildcards. Default: all.',
-  'http.leaving': 'Which entries are shutting down, in the format of up. Default: none.',
-  'http.next': 'Pagination, or none. Default: the Link header.',
-  'http.next.from': 'The path or header with the next link, or with query the next cursor or page number.',
-  'http.next.last': 'The path of the last page number. Requires query.',
-  'http.next.query': 'The query parameter that selects the page.',
-
-  registry: 'The nodes that register with the discovery function. An agent registers through the function source.',
-  'registry.ttl': 'The lease TTL. Nodes renew every third of it. A duration of at least 1s.',
-  'registry.store':
-    'The lease store. sqlite needs Node.js, and durable-object needs Workers. Default: sqlite in rollcall serve, or memory if its file is not writable.',
-  'registry.file': 'The file for store: sqlite, relative to the config. Default: rollcall.db.',
-  'registry.table':
-    'The table for store: dynamodb, with partition key topology, sort key node (both strings), TTL attribute expires.',
-  'registry.region': 'The region for store: dynamodb. Default: AWS_REGION.',
-  'registry.url':
-    'The database URL for store: postgres, with one or more comma-separated hosts. Write "${DATABASE_URL}". The table rollcall_leases is created if missing.',
-
-  none: 'No nodes, so that the same config works in development.',
-
-  ec2: 'EC2 instances. Replaces libcluster_ec2.',
-  'ec2.tags':
-    "Tags to filter by. Values may have * and ? wildcards; null means this instance's value. Default: all instances in the region.",
-  'ec2.address': "The address in node names. private follows this node's IP family; dns is the private DNS name.",
-
-  cloudmap:
-    'The instances of an AWS Cloud Map service. Replaces ECS service discovery by DNS, which returns at most 8 nodes.',
-  'cloudmap.namespace': 'The namespace name.',
-  'cloudmap.service': 'The service name.',
-  'cloudmap.health': 'Which instances are nodes. The default ignores health checks, which are about traffic.',
-  'cloudmap.attributes': 'Attributes that instances must all have.',
-
-  function: 'A deployed discovery function.',
-  'function.url': "The discovery function's URL, without credentials or query.",
-  'function.topology': "The topology to request. Default: this topology's name.",
-  'function.token': 'The bearer token. Write "${ROLLCALL_TOKEN}".',
-  'function.tokenFile':
-    'A token file, instead of token. It is reread for each request, so a new token needs no restart.',
-  'function.register': "Register this node with the function's registry source.",
-  'function.register.ttl':
-    "The lease TTL, capped at the registry's. Default: the registry's ttl. A duration of at least 1s.",
-  'function.register.meta': 'Metadata about this node.',
-
-  exec: 'A program that prints node names, one per line, or members as JSON.',
-  'exec.command': 'The program and its arguments.',
-
-  kubernetes: 'The pods behind a service, or with a label. Replaces libcluster Kubernetes in all its modes.',
-  'kubernetes.resource':
-    'The objects to list. Endpoints (deprecated since Kubernetes 1.33) hold at most 1,000 addresses and do not mark terminating pods, which are then redialled.',
-  'kubernetes.selector': 'A label selector like app=web,tier in (a,b). Required for pods.',
-  'kubernetes.service': 'The service whose endpoints are the nodes. With pods, only used in host names.',
-  'kubernetes.namespace': "The namespace. Default: the pod's namespace.",
-  'kubernetes.host':
-    "The host in node names: the address (ip), 10-0-0-1.<namespace>.pod.<clusterDomain> (dns), or a StatefulSet's <hostname>.<service>.<namespace>.svc.<clusterDomain> (hostname).",
-  'kubernetes.notReady': 'Whether to list unready pods. Include them if readiness depends on joining the cluster.',
-  'kubernetes.clusterDomain': "The cluster's DNS domain.",
-  'kubernetes.server': 'The API server URL, like http://127.0.0.1:8001 for kubectl proxy. Default: in-cluster.',
-  'kubernetes.tokenFile': "The token file, reread at each use because tokens rotate. Default: the service account's.",
-  'kubernetes.caFile': "The API server's CA certificates. Default: the service account's.",
-  'kubernetes.watch': 'Watch for changes instead of polling.',
-
-  epmd: 'The nodes that are registered with epmd. Replaces libcluster LocalEpmd and ErlangHosts, and gen_cluster epmd_all.',
-  'epmd.hosts':
-    "The hosts to query, as written in node names; localhost means this node's host. Default: localhost, unless hostsFile is set.",
-  'epmd.hostsFile':
-    'A file with more hosts, in .hosts.erlang syntax. That name is searched for in the working directory, $HOME and $ROOTDIR.',
-  'epmd.match': 'Which registered names to include, with * wildcards.',
-  'epmd.port': 'The epmd port. Default: ERL_EPMD_PORT, then 4369.',
-
-  rancher: 'The containers of a Rancher 1.6 service. Replaces libcluster Rancher.',
-  'rancher.url': 'The metadata service, which identifies containers by their source address.',
-  'rancher.stack': "The stack. Default: this container's.",
-  'rancher.service': "The service. Default: this container's.",
-
-  consul: 'The instances of a Consul service. Replaces libcluster_consul.',
-  'consul.url': "The Consul agent's URL.",
-  'consul.service': 'The service name.',
-  'consul.health':
-    'Which instances are nodes. The default ignores health checks, which are about traffic. Maintenance mode always means leaving.',
-  'consul.tags': 'Tags that instances must all have.',
-  'consul.filter': 'A Consul filter expression like Node.Meta.rack == "a".',
-  'consul.register':
-    'Register this node in the service, with tags. It is deregistered when it leaves, or 6 minutes after its agent stops.',
-  'consul.datacenters': "The datacenters to query. Default: the Consul agent's.",
-  'consul.token':
-    'An ACL token with service:read and node:read, plus service:write to register. Write "${CONSUL_TOKEN}".',
-  'consul.watch': 'Use blocking queries instead of polling.',
-
-  gossip: 'The nodes that announce themselves by UDP multicast or broadcast. Replaces libcluster Gossip.',
-  'gossip.port': 'The UDP port of all nodes.',
-  'gossip.group':
-    "The multicast group or broadcast address. Default: 233.252.1.32, or each interface's broadcast address.",
-  'gossip.interface':
-    'An interface like eth0, or its IPv4 address. Default: all; loopback only if no other has an IPv4 address.',
-  'gossip.bind': 'The IPv4 address to bind. On Linux, only 0.0.0.0 receives multicast.',
-  'gossip.ttl': 'The hop limit; 1 stays on the local network.',
-  'gossip.broadcast': 'Broadcast instead of multicast.',
-  'gossip.secret':
-    "A shared secret (see `rollcall token`) that encrypts datagrams, and authenticates all but libcluster's. Without it, anyone on the network can add nodes, and nodes cannot announce a shutdown.",
-  'gossip.cluster': "The cluster name. Other clusters' nodes are ignored.",
-  'gossip.heartbeat':
-    'The heartbeat interval. A new node finds all others within this time. A duration of 100ms to 30s.',
-  'gossip.wire': 'The datagram format.',
-
-  postgres: 'The nodes that announce themselves with NOTIFY in a PostgreSQL database. Replaces libcluster_postgres.',
-  'postgres.url':
-    'The database URL, postgres://user:password@host:5432/database, with one or more comma-separated hosts. Write "${DATABASE_URL}".',
-  'postgres.channel': 'The channel, unique per cluster: 1 to 63 letters, digits and _, not starting with a digit.',
-  'postgres.heartbeat':
-    'The heartbeat interval. A new node finds all others within this time. A duration of 100ms to 30s.',
+  ...Object.fromEntries(
+    Object.entries(SOURCES).flatMap(([kind, { summary, options }]) => [
+      [kind, summary],
+      ...Object.entries(options).map(([path, text]) => [`${kind}.${path}`, text]),
+    ]),
+  ),
 }
 
-/** The string options that are not secret. A new string option must be listed here, or have a name that marks it as a secret (core/schema/redact.ts). */
+/**
+ * The string options that are not secret, except those that a source describes itself. A new string option must be listed here, or have a name
+ * that marks it as a secret (core/schema/redact.ts).
+ */
 export const SHOWN =
-  `$schema allow any basename bind boot ca caFile cert channel cluster clusterDomain confirm connect control cookieFile cors datacenters dialTimeout
-  disconnect drain endpoint file filter from grace group halfLife heartbeat host hosts hostsFile id interface interval items key last list
-  listen match maxWait name namespace node nodes port query region selector server service sha256 sources stack stale state table tags timeout
-  to tokenFile topologies topology ttl until url`.split(/\s+/)
+  `$schema allow any basename boot ca caFile cert confirm connect control cookieFile cors dialTimeout disconnect drain endpoint grace halfLife host
+  hosts interval key list listen maxWait name node nodes port region sha256 sources stale state timeout to topologies until`.split(
+    /\s+/,
+  )

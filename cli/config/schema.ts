@@ -1,8 +1,9 @@
-// `rollcall schema`: exports the zod schema of the config as JSON Schema, and adds the descriptions (schema-strings.ts) and the checks that zod
+// `rollcall schema`: exports the zod schema of the config as JSON Schema, and adds the descriptions (schema-texts.ts) and the checks that zod
 // cannot export (schema-rules.ts). The configuration reference is generated from the result.
 import * as z from 'zod/mini'
 import { configSchema } from '../../core/config/config.ts'
-import { type JsonSchema, RULES } from './schema-rules.ts'
+import type { JsonSchema } from '../../core/schema/editor-rules.ts'
+import { RULES } from './schema-rules.ts'
 import { TEXTS } from './schema-texts.ts'
 import { printJson } from '../shared/print.ts'
 

@@ -4,9 +4,11 @@ import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
+import { AWS_REGION, needsHttps } from '../schema/editor-rules.ts'
 import { text } from '../schema/fields.ts'
 import { awsOptions } from './aws.ts'
 import { withTls } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import { addressFor, type Family } from './family.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
@@ -35,6 +37,25 @@ export const cloudmapOptionsSchema = z
     ),
   })
   .check(withTls('endpoint'))
+
+/** Describes the `cloudmap` source for editors, the reference and the tests. */
+export function describeCloudmap(): SourceDescription {
+  return {
+    summary:
+      'The instances of an AWS Cloud Map service. Replaces ECS service discovery by DNS, which returns at most 8 nodes.',
+    example: '{ namespace: prod, service: web }',
+    options: {
+      namespace: 'The namespace name.',
+      service: 'The service name.',
+      health: 'Which instances are nodes. The default ignores health checks, which are about traffic.',
+      attributes: 'Attributes that instances must all have.',
+    },
+    secrets: [],
+    shown: ['namespace', 'service', 'attributes'],
+    rule: needsHttps('endpoint'),
+    optionRules: { region: AWS_REGION, attributes: { maxProperties: 10 } },
+  }
+}
 
 /** What is needed to build node names from a response. `family` is the IP family of the local node's name. */
 export interface InstanceNaming {

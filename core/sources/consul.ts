@@ -5,9 +5,11 @@ import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName } from '../model/node-name.ts'
+import { needsHttps } from '../schema/editor-rules.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import { registeredIn, textAt } from './consul-registration.ts'
+import type { SourceDescription } from './description.ts'
 import { addressFor, type Family } from './family.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
@@ -48,6 +50,31 @@ export const consulOptionsSchema = z.pipe(
   }),
   optionsSchema,
 )
+
+/** Describes the `consul` source for editors, the reference and the tests. */
+export function describeConsul(): SourceDescription {
+  return {
+    summary: 'The instances of a Consul service. Replaces libcluster_consul.',
+    example: '{ service: web, tags: [prod], register: true }',
+    options: {
+      url: "The Consul agent's URL.",
+      service: 'The service name.',
+      health:
+        'Which instances are nodes. The default ignores health checks, which are about traffic. Maintenance mode always means leaving.',
+      tags: 'Tags that instances must all have.',
+      filter: 'A Consul filter expression like Node.Meta.rack == "a".',
+      register:
+        'Register this node in the service, with tags. It is deregistered when it leaves, or 6 minutes after its agent stops.',
+      datacenters: "The datacenters to query. Default: the Consul agent's.",
+      token: 'An ACL token with service:read and node:read, plus service:write to register. Write "${CONSUL_TOKEN}".',
+      watch: 'Use blocking queries instead of polling.',
+    },
+    common: ['url', 'token'],
+    secrets: ['token'],
+    shown: ['url', 'service', 'tags', 'filter', 'datacenters'],
+    rule: needsHttps('url', true),
+  }
+}
 
 /** A query to one datacenter. With `since` it is a blocking query, which waits for a change after that index. */
 export interface HealthQuery {

@@ -6,8 +6,10 @@ import { RollcallError } from '../common/error.ts'
 import type { DnsRcodeName, ErrorCode } from '../common/error-code.ts'
 import { up } from '../model/member.ts'
 import { isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
+import { serverIs, when } from '../schema/editor-rules.ts'
 import { basename, name } from '../schema/fields.ts'
 import { caFile } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import type { ParsedResponse, EmptyReason } from './outcome.ts'
 
 /** Options of the `dns` source after parsing; `timeout` in ms. */
@@ -50,6 +52,35 @@ const options = z.strictObject({
 export const dnsOptionsSchema = options.check(
   z.refine(({ caFile, server = '' }) => caFile === undefined || server.startsWith('https:'), withoutTls),
 )
+
+/** Describes the `dns` source for editors, the reference and the tests. */
+export function describeDns(): SourceDescription {
+  return {
+    summary:
+      'The addresses behind DNS names. Replaces libcluster DNSPoll, Kubernetes.DNS and Kubernetes.DNSSRV, gen_cluster dns, nessie_cluster and dns_cluster.',
+    example: '{ query: app-headless.default.svc.cluster.local }',
+    options: {
+      query:
+        "One or more DNS names; empty disables the source. Names without a final dot use resolv.conf's search list, unless server is set. The /etc/hosts file is not read.",
+      types:
+        'Record types. Default: A; AAAA if this node is named by an IPv6 address; A with fallback to AAAA if it is named by a host.',
+      host: 'The host in node names: the address, or the reverse lookup or SRV target. Default: ip; hostname for SRV. SRV ports are ignored.',
+      server:
+        'The server: udp://host:port, tcp://host:port or https://host/dns-query. Default: resolv.conf; Cloudflare on Workers.',
+    },
+    common: ['types', 'host'],
+    secrets: [],
+    shown: ['query', 'server'],
+    rule: when({ required: ['caFile'] }, serverIs('^https:')),
+    optionRules: {
+      query: {
+        pattern: '^(?!\\d+\\.\\d+\\.\\d+\\.\\d+$)[\\w-]{1,63}(\\.[\\w-]{1,63})*\\.?$|^$',
+        maxLength: 254,
+        items: { minLength: 1 },
+      },
+    },
+  }
+}
 
 /** One question to a DNS server. */
 export interface DnsQuestion {

@@ -4,8 +4,10 @@ import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
+import { AWS_REGION, needsHttps } from '../schema/editor-rules.ts'
 import { awsOptions } from './aws.ts'
 import { withTls } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import type { Family } from './family.ts'
 import { parseMember } from './outcome.ts'
 
@@ -32,6 +34,23 @@ export const ec2OptionsSchema = z
     address: z._default(z.enum(['private', 'public', 'ipv6', 'dns']), 'private'),
   })
   .check(withTls('endpoint'))
+
+/** Describes the `ec2` source for editors, the reference and the tests. */
+export function describeEc2(): SourceDescription {
+  return {
+    summary: 'EC2 instances. Replaces libcluster_ec2.',
+    example: '{ region: eu-west-1, tags: { cluster: web, stage: null } }',
+    options: {
+      tags: "Tags to filter by. Values may have * and ? wildcards; null means this instance's value. Default: all instances in the region.",
+      address: "The address in node names. private follows this node's IP family; dns is the private DNS name.",
+    },
+    common: ['tags'],
+    secrets: [],
+    shown: ['tags'],
+    rule: needsHttps('endpoint'),
+    optionRules: { region: AWS_REGION, tags: { maxProperties: 50 } },
+  }
+}
 
 /** A filter of DescribeInstances. */
 export interface Ec2Filter {

@@ -8,6 +8,7 @@ import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
 import { singleValue, name, text } from '../schema/fields.ts'
 import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
+import type { SourceDescription } from './description.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `epmd` source after parsing; `timeout` in ms. */
@@ -32,6 +33,27 @@ export const epmdOptionsSchema = z.strictObject({
   port: z.optional(portNumber),
   timeout: z._default(timeoutSchema, 5_000),
 })
+
+/** Describes the `epmd` source for editors, the reference and the tests. */
+export function describeEpmd(): SourceDescription {
+  return {
+    summary:
+      'The nodes that are registered with epmd. Replaces libcluster LocalEpmd and ErlangHosts, and gen_cluster epmd_all.',
+    example: '{ hosts: [box-1.internal, box-2.internal], match: app }',
+    options: {
+      hosts:
+        "The hosts to query, as written in node names; localhost means this node's host. Default: localhost, unless hostsFile is set.",
+      hostsFile:
+        'A file with more hosts, in .hosts.erlang syntax. That name is searched for in the working directory, $HOME and $ROOTDIR.',
+      match: 'Which registered names to include, with * wildcards.',
+      port: 'The epmd port. Default: ERL_EPMD_PORT, then 4369.',
+    },
+    common: ['hosts', 'match'],
+    secrets: [],
+    shown: ['hosts', 'hostsFile', 'match', 'port'],
+    optionRules: { hosts: { pattern: '^(\\w[\\w.-]*|[^,]*::[^,]*|([^:,]+:){6}.+)$', maxLength: 253 } },
+  }
+}
 
 // Each pattern starts where the last one ended. A host in quotes needs no escapes, and an atom without quotes has no dots.
 const BLANK = /(?:\s|%[^\n]*)*/y

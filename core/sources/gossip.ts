@@ -9,9 +9,11 @@ import { durationSchema } from '../schema/duration.ts'
 import { parseJson } from '../common/json.ts'
 import { type Member } from '../model/member.ts'
 import { nodeNameSchema, portNumber } from '../model/member-schema.ts'
-import { type NodeName, parseIpv4 } from '../model/node-name.ts'
+import { IPV4, type NodeName, parseIpv4 } from '../model/node-name.ts'
+import { has, HEARTBEAT, when, without } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
 import { name, text } from '../schema/fields.ts'
+import type { SourceDescription } from './description.ts'
 
 /** Options of the `gossip` source after parsing; `heartbeat` in ms. */
 export type GossipOptions = z.infer<typeof gossipOptionsSchema>
@@ -66,6 +68,40 @@ export const gossipOptionsSchema = z
       ),
     ),
   )
+
+/** Describes the `gossip` source for editors, the reference and the tests. */
+export function describeGossip(): SourceDescription {
+  const multicast = '^2(2[4-9]|3\\d)\\.'
+  return {
+    summary: 'The nodes that announce themselves by UDP multicast or broadcast. Replaces libcluster Gossip.',
+    example: '{ secret: "${GOSSIP_SECRET}", cluster: shop }',
+    options: {
+      port: 'The UDP port of all nodes.',
+      group: "The multicast group or broadcast address. Default: 233.252.1.32, or each interface's broadcast address.",
+      interface:
+        'An interface like eth0, or its IPv4 address. Default: all; loopback only if no other has an IPv4 address.',
+      bind: 'The IPv4 address to bind. On Linux, only 0.0.0.0 receives multicast.',
+      ttl: 'The hop limit; 1 stays on the local network.',
+      broadcast: 'Broadcast instead of multicast.',
+      secret:
+        "A shared secret (see `rollcall token`) that encrypts datagrams, and authenticates all but libcluster's. Without it, anyone on the network can add nodes, and nodes cannot announce a shutdown.",
+      cluster: "The cluster name. Other clusters' nodes are ignored.",
+      heartbeat: 'The heartbeat interval. A new node finds all others within this time. A duration of 100ms to 30s.',
+      wire: 'The datagram format.',
+    },
+    common: ['secret'],
+    secrets: ['secret'],
+    shown: ['port', 'group', 'interface', 'bind', 'cluster', 'heartbeat'],
+    rule: {
+      allOf: [
+        when(has('broadcast', true), { properties: { group: { not: { pattern: multicast } } } }),
+        when(has('broadcast', false, true), { properties: { group: { pattern: `${multicast}|\\$\\{` } } }),
+        when(has('wire', 'libcluster'), without('cluster')),
+      ],
+    },
+    optionRules: { group: { pattern: IPV4.source }, bind: { pattern: IPV4.source }, heartbeat: HEARTBEAT },
+  }
+}
 
 function isMulticast(group: string): boolean {
   const [first = 0] = parseIpv4(group) ?? []

@@ -5,8 +5,10 @@ import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { fill, isLike, pick } from './json-path.ts'
+import { needsHttps } from '../schema/editor-rules.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { caFile, httpUrl, withTls } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import { addressFor, type Family } from './family.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
@@ -57,6 +59,54 @@ export const httpOptionsSchema = z
     withTls('url'),
     z.refine(({ host, node }) => !host !== !node, { error: 'expected host or node' }),
   )
+
+/** Describes the `http` source for editors, the reference and the tests. */
+export function describeHttp(): SourceDescription {
+  return {
+    summary:
+      'The entries of a list from any JSON API. Paths look like networks.v4[type=private].ip; docs/guides/json-api.md has recipes.',
+    example:
+      '{ url: https://inventory.example.com/servers, items: data, host: "{private_ip}", up: { status: running } }',
+    options: {
+      url: "The list's URL, without credentials or query.",
+      query: 'Query parameters.',
+      headers: 'Request headers. Write secrets as "Bearer ${TOKEN}".',
+      token: 'A request for an access token, sent as Authorization.',
+      'token.url': 'The token endpoint.',
+      'token.query': "The token request's query parameters.",
+      'token.headers': "The token request's headers.",
+      'token.form': "Form fields to POST, such as OAuth 2's client_id and client_secret.",
+      'token.from': "The token's path in the response.",
+      items: "The list's path in the response. Default: the whole response.",
+      host: 'A template for the host in node names: "{private_net.0.ip}".',
+      node: 'A template for full node names, instead of host: "{name}@{ip}".',
+      id: 'A template for an id that changes at each restart.',
+      up: 'Which entries are nodes, as path: value or path: [values], with * wildcards. Default: all.',
+      leaving: 'Which entries are shutting down, in the format of up. Default: none.',
+      next: 'Pagination, or none. Default: the Link header.',
+      'next.from': 'The path or header with the next link, or with query the next cursor or page number.',
+      'next.last': 'The path of the last page number. Requires query.',
+      'next.query': 'The query parameter that selects the page.',
+    },
+    common: ['query', 'headers', 'items', 'host', 'up'],
+    secrets: ['query', 'headers', 'token.query', 'token.headers', 'token.form'],
+    shown: [
+      'url',
+      'token.url',
+      'token.from',
+      'items',
+      'host',
+      'node',
+      'id',
+      'up',
+      'leaving',
+      'next.from',
+      'next.last',
+      'next.query',
+    ],
+    rule: { ...needsHttps('url'), oneOf: [{ required: ['host'] }, { required: ['node'] }] },
+  }
+}
 
 /** Creates the error for a response that lacks the value that `option` describes. `expected` is a noun phrase. */
 function invalidResponse(expected: string, got: unknown, option: string): RollcallError {

@@ -4,9 +4,11 @@ import * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { isLoopback } from '../model/node-name.ts'
+import { has, serverIs, when, without } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 
 /** Options of the `kubernetes` source after parsing. */
 export type KubernetesOptions = z.infer<typeof kubernetesOptionsSchema>
@@ -52,6 +54,39 @@ export const kubernetesOptionsSchema = z
     ),
     withTls('server'),
   )
+
+/** Describes the `kubernetes` source for editors, the reference and the tests. */
+export function describeKubernetes(): SourceDescription {
+  return {
+    summary: 'The pods behind a service, or with a label. Replaces libcluster Kubernetes in all its modes.',
+    example: '{ service: app-headless }',
+    options: {
+      resource:
+        'The objects to list. Endpoints (deprecated since Kubernetes 1.33) hold at most 1,000 addresses and do not mark terminating pods, which are then redialled.',
+      selector: 'A label selector like app=web,tier in (a,b). Required for pods.',
+      service: 'The service whose endpoints are the nodes. With pods, only used in host names.',
+      namespace: "The namespace. Default: the pod's namespace.",
+      host: "The host in node names: the address (ip), 10-0-0-1.<namespace>.pod.<clusterDomain> (dns), or a StatefulSet's <hostname>.<service>.<namespace>.svc.<clusterDomain> (hostname).",
+      notReady: 'Whether to list unready pods. Include them if readiness depends on joining the cluster.',
+      clusterDomain: "The cluster's DNS domain.",
+      server: 'The API server URL, like http://127.0.0.1:8001 for kubectl proxy. Default: in-cluster.',
+      tokenFile: "The token file, reread at each use because tokens rotate. Default: the service account's.",
+      caFile: "The API server's CA certificates. Default: the service account's.",
+      watch: 'Watch for changes instead of polling.',
+    },
+    common: ['selector', 'service', 'namespace'],
+    secrets: [],
+    shown: ['selector', 'service', 'namespace', 'clusterDomain', 'server', 'tokenFile', 'caFile'],
+    rule: {
+      anyOf: [{ required: ['selector'] }, { required: ['service'] }],
+      allOf: [
+        when(has('resource', 'pods'), { required: ['selector'] }),
+        when(serverIs('^http://'), without('caFile')),
+        when(serverIs('^http://(?!127\\.|localhost\\b|\\[::1\\])'), without('tokenFile')),
+      ],
+    },
+  }
+}
 
 /** One kind of object in the API: its path, and the `kind` of its lists. */
 export interface KubernetesKind {

@@ -1,7 +1,9 @@
 // The options of the `postgres` source, and the translation of a libpq URL and its `sslmode` into connection attempts for the `pg` client.
 import * as z from 'zod/mini'
+import { HEARTBEAT } from '../schema/editor-rules.ts'
 import { name } from '../schema/fields.ts'
 import { caFile, postgresUrl } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import { heartbeat } from './gossip.ts'
 import { parametersOf, interpretationsOf, urlOf } from './postgres-address.ts'
 
@@ -20,6 +22,23 @@ export const postgresOptionsSchema = z.strictObject({
   channel: z._default(z.string().check(z.regex(/^[A-Za-z_]\w{0,62}$/, wrongChannel)), 'cluster'),
   heartbeat,
 })
+
+/** Describes the `postgres` source for editors, the reference and the tests. */
+export function describePostgres(): SourceDescription {
+  return {
+    summary: 'The nodes that announce themselves with NOTIFY in a PostgreSQL database. Replaces libcluster_postgres.',
+    example: '{ url: "${DATABASE_URL}", channel: shop }',
+    options: {
+      url: 'The database URL, postgres://user:password@host:5432/database, with one or more comma-separated hosts. Write "${DATABASE_URL}".',
+      channel: 'The channel, unique per cluster: 1 to 63 letters, digits and _, not starting with a digit.',
+      heartbeat: 'The heartbeat interval. A new node finds all others within this time. A duration of 100ms to 30s.',
+    },
+    common: ['channel'],
+    secrets: ['url'],
+    shown: ['channel', 'heartbeat'],
+    optionRules: { heartbeat: HEARTBEAT },
+  }
+}
 
 /** Returns an `expected …` phrase if a URL is invalid or ambiguous, or else undefined. */
 export function findUrlProblem(url: string): string | undefined {

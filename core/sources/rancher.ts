@@ -5,9 +5,11 @@ import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
+import { needsHttps, when } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
 import { basename, name, text } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
+import type { SourceDescription } from './description.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
 /** Options of the `rancher` source after parsing; `timeout` in ms. */
@@ -31,6 +33,23 @@ export const rancherOptionsSchema = z
       ruleError('stack is set without service. Add service, or remove stack.'),
     ),
   )
+
+/** Describes the `rancher` source for editors, the reference and the tests. */
+export function describeRancher(): SourceDescription {
+  return {
+    summary: 'The containers of a Rancher 1.6 service. Replaces libcluster Rancher.',
+    example: '{ stack: shop, service: web }',
+    options: {
+      url: 'The metadata service, which identifies containers by their source address.',
+      stack: "The stack. Default: this container's.",
+      service: "The service. Default: this container's.",
+    },
+    common: ['service'],
+    secrets: [],
+    shown: ['url', 'stack', 'service'],
+    rule: { allOf: [needsHttps('url', true), when({ required: ['stack'] }, { required: ['service'] })] },
+  }
+}
 
 // Container states of Rancher 1.6. All states that are in neither set count as up: starting, running, restarting and new ones. health_state
 // does not count: an unhealthy node is still a member.

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { TEXTS as DESCRIPTIONS } from '../../cli/config/schema-texts.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { exampleAt, exampleOf, HTTP_KINDS } from '../support/source-examples.ts'
 import { textOptions } from './text-options.ts'
 
 type PlainMap = Record<string, unknown>
@@ -32,22 +33,14 @@ const TEXTS: readonly (readonly [RegExp, string])[] = [
   [/channel$/, 'shop'],
   [/./, 'web-of-the-shop-2'],
 ]
-// What an option needs beside it, by its path.
+// What an option needs beside it that the example of its source lacks, by its path.
 const BESIDE: readonly (readonly [RegExp, PlainMap])[] = [
-  [/cloudmap/, { namespace: 'prod', service: 'web' }],
-  [/consul/, { service: 'web', url }],
-  [/dns/, { query: 'web.test', server: url }],
-  [/exec/, { command: program }],
-  [/function/, { url }],
-  [/http\.(?!host|node)/, { host: '{ip}' }],
-  [/http/, { url }],
+  [/dns|kubernetes/, { server: url }],
+  [/function\.tokenFile/, { token: undefined }],
+  [/http\.node/, { host: undefined }],
   [/http\.token/, { token: { url } }],
-  [/kubernetes/, { selector: 'app=web', server: url }],
-  [/postgres/, { url: database }],
-  [/rancher/, { url, service: 'web' }],
   [/registry\.(table|region|endpoint)/, { store: 'dynamodb', table: 'leases' }],
   [/registry\.(url|caFile)/, { store: 'postgres', url: database }],
-  [/static/, { nodes: ['a@h', 'a@h'] }],
   [/nodes\.1\./, { nodes: ['a@h', { node: 'b@h' }] }],
   [/nodes\.1\.address/, { nodes: ['a@h', { node: 'b@h', address: { host: 'h', port: 1 } }] }],
 ]
@@ -64,12 +57,18 @@ function put(target: PlainMap, [key = '', ...rest]: Path, value: unknown): void 
   }
 }
 
+/** The options of a source in which the option `name` can be set. `caFile` needs an https:// URL. */
+function optionsBeside(kind: string, name: string): PlainMap {
+  const example = HTTP_KINDS.includes(kind) ? exampleAt(kind, url) : exampleOf(kind)
+  const beside = BESIDE.flatMap(([form, options]) => (form.test(name) ? options : []))
+  return JSON.parse(JSON.stringify(Object.assign(example, ...beside)))
+}
+
 /** Creates a config with a string at a path of {@link textOptions}, and with all that belongs to it. */
 function configWith(path: Path, text: string): PlainMap {
   const name = path.join('.')
-  const [part, , list, , kind] = path
-  const beside = Object.assign({}, ...BESIDE.flatMap(([form, options]) => (form.test(name) ? options : []))) as PlainMap
-  const sources = list === 'sources' ? ['none', { [kind ?? 'none']: structuredClone(beside) }] : []
+  const [part, , list, , kind = 'none'] = path
+  const sources = list === 'sources' ? ['none', { [kind]: optionsBeside(String(kind), name) }] : []
   const config: PlainMap = { topologies: { any: { sources } }, cors: [url] }
   if (name.startsWith('distribution.beam')) {
     const tls = name.includes('tls') && { tls: { ca: 'ca.pem' } }
@@ -127,7 +126,7 @@ describe('a value with a paste error', () => {
       const found = read(configWith(path, text))
       return typeof found === 'string' ? `${name}: ${found}` : []
     })
-    assert.deepEqual(wrong, [], `expected the required options of each source in BESIDE, got ${wrong.join('; ')}`)
+    assert.deepEqual(wrong, [], `Add what these options need to BESIDE: ${wrong.join('; ')}`)
     assert.ok(options.length > 150)
   })
 

@@ -4,6 +4,7 @@ import { parseConfig } from '../../core/config/config.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { freePorts } from '../support/free-ports.ts'
 import type { Database } from '../support/repeating-servers.ts'
+import { exampleAt } from '../support/source-examples.ts'
 import { textOptions } from './text-options.ts'
 
 type PlainMap = Record<string, unknown>
@@ -62,13 +63,15 @@ function requiredFor([, , , , kind = '', ...option]: Path, url: string, gossipPo
   const bases: Readonly<Record<string, PlainMap>> = {
     consul: { url, service: 'web', basename: 'app' },
     exec: { command: ['cat'] },
-    function: { url },
     gossip: { port: gossipPort, interface: '127.0.0.1' },
     http: { url, node: '{name}' },
     postgres: { heartbeat: '100ms' },
     registry: { store: 'postgres' },
   }
-  return { ...bases[kind], ...(option[0] === 'token' && option[1] && { token: { url } }) }
+  return {
+    ...(bases[kind] ?? exampleAt(String(kind), url)),
+    ...(option[0] === 'token' && option[1] && { token: { url } }),
+  }
 }
 
 /** Creates the config of a controller with one secret. Its source asks the server at `url`. */

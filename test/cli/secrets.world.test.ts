@@ -8,15 +8,12 @@ import { resolveConfig } from '../../cli/config/config.ts'
 import { createAgent } from '../../agent/index.ts'
 import { createExecDistribution } from '../../agent/distributions/exec.ts'
 import { createLog } from '../../agent/run/log.ts'
-import { SHOWN } from '../../cli/config/schema-texts.ts'
 import { parseConfig } from '../../core/config/config.ts'
-import { isSecretOption } from '../../core/schema/redact.ts'
 import { serve } from '../../functions/node.ts'
 import { soon } from '../support/until.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
 import { serveDatabase, serveEcho } from '../support/repeating-servers.ts'
 import { fill, programs, requireHidden, secret, secretOptions } from './secret-config.ts'
-import { textOptions } from './text-options.ts'
 
 // A run takes seconds, so a failure is not shrunk.
 const RUNS = { numRuns: 3, seed: 20_261_224, endOnFailure: true }
@@ -128,13 +125,6 @@ test('the programs that connect, disconnect and list show no part of their argum
     }),
     { numRuns: 20, seed: RUNS.seed },
   )
-})
-
-test('every string option is either a secret by its name, or listed in SHOWN', () => {
-  const free = textOptions().filter((path) => !isSecretOption(path))
-  const keys = free.map((path) => String(path.findLast((key) => typeof key === 'string')))
-  const differing = [...keys, ...SHOWN].filter((key) => keys.includes(key) !== SHOWN.includes(key))
-  assert.deepEqual(differing, [], `expected SHOWN of cli/config/schema-texts.ts to agree about ${differing.join()}`)
 })
 
 test('no URL in a config takes credentials or a query, and the error shows none of them', () => {

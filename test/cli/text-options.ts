@@ -1,5 +1,5 @@
 import { configJsonSchema } from '../../cli/config/schema.ts'
-import type { JsonSchema } from '../../cli/config/schema-rules.ts'
+import type { JsonSchema } from '../../core/schema/editor-rules.ts'
 
 // The name of an entry that a user names. Each is one that many APIs give their secret there.
 const NAMES: Readonly<Record<string, string>> = { form: 'client_secret', headers: 'X-Key', query: 'key' }

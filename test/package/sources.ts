@@ -1,12 +1,17 @@
+import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { TestContext } from 'node:test'
+import { allSources } from '../../agent/plugins/open.ts'
+import { startCli } from '../support/cli-process.ts'
 import { startConsulAgent } from '../support/consul-agent.ts'
 import { startKubernetesServer } from '../support/kubernetes-server.ts'
 import { metadataService } from '../support/rancher-metadata.ts'
 import { serveLoopback } from '../support/loopback.ts'
+import { exampleAt, HTTP_KINDS } from '../support/source-examples.ts'
 import { startUpstream } from '../support/upstream.ts'
 import { type Call, ec2Page, type Reply, serveAws } from '../support/aws-server.ts'
-import { type Shell, serveNames } from './command.ts'
+import { type Command, type Shell, serveNames } from './command.ts'
 import type { Surroundings } from './surroundings.ts'
 
 const OWN = `import { basename } from 'node:path'
@@ -80,7 +85,24 @@ export async function openEverySource(
     [{ [`./${plugin}`]: {} }, 'app@10.0.0.11'],
     [{ epmd: { hosts: ['127.0.0.1'], port: epmd.port, match: 'alone' } }, alone.node],
   ]
+  // `queryHttpSources` covers a source of an HTTP API that has no server here, and whole-command.ts has a test for gossip.
+  const covered = [...sources.flatMap(([source]) => Object.keys(source)), ...HTTP_KINDS, 'gossip']
+  const missing = Object.keys(allSources).filter((kind) => !covered.includes(kind))
+  assert.deepEqual(missing, [], `Add a server for ${missing.join(', ')} to test/package/sources.ts.`)
   return { sources: ['none', ...sources.map(([source]) => source)], nodes: sources.map(([, node]) => node) }
+}
+
+/** Queries the example of each source of an HTTP API at a server that refuses it. Its status shows that the command has loaded and run the source. */
+export async function queryHttpSources(t: TestContext, shell: Shell, command: Command): Promise<void> {
+  const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(418).end())
+  const sources = HTTP_KINDS.map((kind) => ({ [kind]: exampleAt(kind, url) }))
+  const config = await shell.write('refused.yaml', { node: 'app@10.0.0.1', topologies: { web: { sources } } })
+  const options = { cwd: dirname(config), program: command.program(), env: command.env?.() ?? {} }
+  const { stdout } = await startCli(['look', '--json', '--config', config], options).ended
+  assert.deepEqual(
+    JSON.parse(stdout).observations.map(({ source, error }) => [source, error?.code]),
+    HTTP_KINDS.map((kind) => [kind, 'http_418']),
+  )
 }
 
 const CLOUDMAP = JSON.stringify({

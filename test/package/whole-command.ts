@@ -8,7 +8,7 @@ import { until } from '../support/until.ts'
 import { ALONE, checkFirstSteps, type Command, lookAt, openShell, planAt, statusUrl } from './command.ts'
 import { connectThreeNodes } from './first-cluster.ts'
 import { runPackedPlugin } from './plugins.ts'
-import { openEverySource } from './sources.ts'
+import { openEverySource, queryHttpSources } from './sources.ts'
 import { COOKIE, type Surroundings, TABLE } from './surroundings.ts'
 
 /** Tests every command, and every part that the command only loads if a config needs it. */
@@ -40,6 +40,8 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings(), plugin })
     assert.deepEqual(Object.values(await lookAt(shell, sources)).flat(), nodes)
   })
+
+  it('reports the status of a server that refuses a source', (t) => queryHttpSources(t, shell, command))
 
   it('finds nodes with a plugin that npm installed from a tarball', (t) => runPackedPlugin(t, command))
 

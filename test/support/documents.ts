@@ -2,6 +2,7 @@ import { globSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseYaml } from '../../agent/config/yaml.ts'
+import { SOURCES } from '../../cli/config/sources.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PATTERNS = ['*.md', 'docs/**/*.md', 'infra/*.md', 'infra/monitoring/*.md', 'clients/*/*.md']
@@ -10,7 +11,12 @@ const PATTERNS = ['*.md', 'docs/**/*.md', 'infra/*.md', 'infra/monitoring/*.md',
 export const PLACEHOLDER = '<printed by rollcall token>'
 
 /** The environment variables of the examples. */
-export const exampleEnv = {
+export const exampleEnv: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    Object.values(SOURCES).flatMap(({ example }) =>
+      Array.from(example.matchAll(/\$\{(\w+)\}/g), ([, name]) => [name, 'any']),
+    ),
+  ),
   RELEASE_COOKIE: 'a',
   COOKIE: 'b',
   ROLLCALL_TOKEN: 'c',

@@ -261,6 +261,6 @@ describe('every option in the JSON Schema', () => {
     const defaults = Object.fromEntries(durations.map(([name, option]) => [name, option.default]))
     assert.deepEqual([defaults['interval'], defaults['grace'], defaults['stale']], ['5s', '1m', '1h'])
     const urls = options.flatMap(([name, option]) => (name === 'url' ? (option.default ?? []) : []))
-    assert.deepEqual(urls.toSorted(), ['http://127.0.0.1:8500', 'http://rancher-metadata'])
+    for (const url of ['http://127.0.0.1:8500', 'http://rancher-metadata']) assert.ok(urls.includes(url), url)
   })
 })

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { stringify } from 'yaml'
 import { parseYaml } from '../../../../agent/config/yaml.ts'
+import { SOURCES } from '../../../../cli/config/sources.ts'
 import { type Config, parseConfig } from '../../../../core/config/config.ts'
 import { RollcallError } from '../../../../core/common/error.ts'
 import { decodeText } from '../../../../runtime/decode.ts'
+import { exampleOf } from '../../../support/source-examples.ts'
 import type { Target } from '../target.ts'
 
 const file = 'rollcall.yaml'
@@ -44,25 +46,19 @@ const json = JSON.stringify({
     web: {
       interval: 'never',
       sources: [
-        { function: { url: 'https://a.example', token: '${COOKIE}' } },
-        { kubernetes: { selector: 'app=web', resource: 'pods' } },
-        { gossip: { secret: 'x', cluster: 'shop' } },
-        { postgres: { url: 'postgres://app:secret@a,b:5432/app', channel: 'shop' } },
-        { epmd: { hosts: ['box'], match: ['a*'] } },
-        { consul: { service: 'web' } },
+        ...Object.keys(SOURCES).map((kind) => ({ [kind]: exampleOf(kind) })),
+        { function: { name: 'token', url: 'https://a.example', token: '${COOKIE}' } },
         {
           http: {
+            name: 'header',
             url: 'https://a.example',
             headers: { Authorization: 'Bearer ${COOKIE}' },
             host: '{ip}',
             up: { on: true },
           },
         },
-        { rancher: { stack: 'a', service: 'b' } },
-        { ec2: { region: 'eu-west-1', tags: { role: 'web' } } },
-        { cloudmap: { region: 'eu-west-1', namespace: 'prod', service: 'web' } },
-        { exec: { command: ['ls'] } },
-        { registry: { ttl: '30s' } },
+        { kubernetes: { name: 'pods', selector: 'app=web', resource: 'pods' } },
+        { postgres: { name: 'hosts', url: 'postgres://app:secret@a,b:5432/app' } },
         { './own.ts': { url: 'x' } },
       ],
     },
