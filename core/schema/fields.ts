@@ -3,11 +3,14 @@ import * as z from 'zod/mini'
 import { nodeNameSchema } from '../model/member-schema.ts'
 import { isNodeName } from '../model/node-name.ts'
 import { readName } from '../model/parse-name.ts'
+import { timeoutSchema } from './duration.ts'
 
 /** The schema of a non-empty string. */
 export const text = z.string().check(z.minLength(1))
 /** The name of a source in logs and plans. @default the kind of the source */
 export const name = z.optional(text)
+/** How long a lookup may take, in ms after parsing. @default 5s */
+export const timeout = z._default(timeoutSchema, 5_000)
 /** The part before the `@` in the node names that a source builds. A controller also accepts `*` wildcards. */
 export const basename = z.optional(
   z.string().check(

@@ -1,6 +1,5 @@
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../schema/duration.ts'
-import { basename, name } from '../schema/fields.ts'
+import { basename, name, timeout } from '../schema/fields.ts'
 import { baseUrl, caFile } from './base-url.ts'
 
 /** Options that all AWS sources share; `timeout` in ms. */
@@ -25,5 +24,5 @@ export const awsOptions = {
   endpoint: z.optional(baseUrl),
   caFile,
   basename,
-  timeout: z._default(timeoutSchema, 5_000),
+  timeout,
 }

@@ -1,12 +1,11 @@
 // The options of the `consul` source, and the request path and response parser for Consul's health endpoint.
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName } from '../model/node-name.ts'
 import { needsHttps } from '../schema/editor-rules.ts'
-import { basename, name, text } from '../schema/fields.ts'
+import { basename, name, text, timeout } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import { registeredIn, textAt } from './consul-registration.ts'
 import type { SourceDescription } from './description.ts'
@@ -35,7 +34,7 @@ const optionsSchema = z
       token: z.optional(text.check(z.regex(/^[!-~]+$/, { error: 'expected printable ASCII' }))),
       basename,
       watch: z._default(z.boolean(), true),
-      timeout: z._default(timeoutSchema, 5_000),
+      timeout,
     },
     { error: (issue) => (issue.code === 'unrecognized_keys' && issue.keys[0] === 'passing' ? noPassing : undefined) },
   )

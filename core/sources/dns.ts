@@ -1,13 +1,12 @@
 // The options of the `dns` source, and the interpretation of DNS responses. The transports (UDP, TCP and HTTPS) are in sources/dns/. A response
 // counts as an empty list only if the server says so (NXDOMAIN or NODATA); a referral or an unrelated record is an error.
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import type { DnsRcodeName, ErrorCode } from '../common/error-code.ts'
 import { up } from '../model/member.ts'
 import { isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { serverIs, when } from '../schema/editor-rules.ts'
-import { basename, name } from '../schema/fields.ts'
+import { basename, name, timeout } from '../schema/fields.ts'
 import { caFile } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
 import type { ParsedResponse, EmptyReason } from './outcome.ts'
@@ -45,7 +44,7 @@ const options = z.strictObject({
     z.string().check(z.regex(SERVER, { error: 'expected udp://host:port, tcp://host:port or https://host/dns-query' })),
   ),
   caFile,
-  timeout: z._default(timeoutSchema, 5_000),
+  timeout,
 })
 
 /** The schema of the `dns` source's options. */

@@ -1,12 +1,11 @@
 // The options of the `epmd` source, the parser for `.hosts.erlang` files, and the filter for the names that an epmd lists.
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { portNumber } from '../model/member-schema.ts'
 import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
-import { singleValue, name, text } from '../schema/fields.ts'
+import { singleValue, name, text, timeout } from '../schema/fields.ts'
 import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
 import type { SourceDescription } from './description.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
@@ -31,7 +30,7 @@ export const epmdOptionsSchema = z.strictObject({
   hostsFile: z.optional(text),
   match: z._default(z.union([text.check(singleValue), z.array(text).check(z.minLength(1))]), '*'),
   port: z.optional(portNumber),
-  timeout: z._default(timeoutSchema, 5_000),
+  timeout,
 })
 
 /** Describes the `epmd` source for editors, the reference and the tests. */

@@ -1,10 +1,10 @@
 // The options of the `function` source, which queries a deployed discovery function. core/api/documents.ts has the schemas of its responses.
 import * as z from 'zod/mini'
 import { memberSchema } from '../model/member-schema.ts'
-import { durationFrom, timeoutSchema } from '../schema/duration.ts'
+import { durationFrom } from '../schema/duration.ts'
 import { FROM_1S, needsHttps } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
-import { name, text } from '../schema/fields.ts'
+import { name, text, timeout } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
 
@@ -40,7 +40,7 @@ export const functionOptionsSchema = z
       z.union([z.boolean(), registrationSchema], { error: 'expected true, false or { ttl, meta }' }),
       false,
     ),
-    timeout: z._default(timeoutSchema, 5_000),
+    timeout,
   })
   .check(
     withTls('url'),

@@ -1,13 +1,12 @@
 // The options of the `rancher` source, and the parser for the metadata service of Rancher 1.6.
 import * as z from 'zod/mini'
-import { timeoutSchema } from '../schema/duration.ts'
 import { RollcallError } from '../common/error.ts'
 import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { needsHttps, when } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
-import { basename, name, text } from '../schema/fields.ts'
+import { basename, name, text, timeout } from '../schema/fields.ts'
 import { baseUrl, caFile, withTls } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
@@ -24,7 +23,7 @@ export const rancherOptionsSchema = z
     stack: z.optional(text),
     service: z.optional(text),
     basename,
-    timeout: z._default(timeoutSchema, 5_000),
+    timeout,
   })
   .check(
     withTls('url'),
