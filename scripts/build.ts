@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
-import { COMMAND_BUNDLE, assertRunnableBundle } from './bundling.ts'
+import { type BuildOptions, build, type Metafile } from 'esbuild'
+import { COMMAND_BUNDLE, assertRunnableBundle, shareChunk } from './bundling.ts'
 
 const root = join(import.meta.dirname, '..')
 const [given] = process.argv.slice(2)
@@ -27,24 +27,6 @@ function lazyModulesOf({ inputs, outputs }: Metafile): Set<string> {
   const lazy = Object.values(outputs).flatMap(({ entryPoint = ENTRY }) => entryPoint)
   const own = lazy.filter((path) => path !== ENTRY && !path.startsWith('node_modules/'))
   return new Set(own.filter((path) => !first.has(path) && !started.has(path)).map((path) => join(root, path)))
-}
-
-/**
- * Adds an unused import of the agent to each of these modules. esbuild otherwise makes a chunk for each set of lazy modules that share
- * code: dozens of chunks with a few lines, which each start loads one by one. That cost a fifth of the startup time and 8 MB of memory, because
- * Node's loader ran so often that V8 compiled it.
- */
-function shareAgentChunk(parts: ReadonlySet<string>): Plugin {
-  return {
-    name: 'share-agent-chunk',
-    setup(bundler) {
-      bundler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-        if (!parts.has(path)) return undefined
-        const contents = `${await readFile(path, 'utf8')}\nimport ${JSON.stringify(join(root, AGENT))}\n`
-        return { contents, loader: 'ts' }
-      })
-    },
-  }
 }
 
 // The directory of the package that a file belongs to. A stub for a built-in module has a colon in its path and does not match.
@@ -113,7 +95,9 @@ const options = {
   logOverride: { 'ignored-bare-import': 'silent' },
 } satisfies BuildOptions
 const parts = lazyModulesOf((await build({ ...options, write: false })).metafile)
-const { metafile } = await build({ ...options, plugins: [...options.plugins, shareAgentChunk(parts)] })
+// Without one chunk for the agent, dozens of chunks with a few lines cost a fifth of the startup time and 8 MB of memory, because Node's loader
+// ran so often that V8 compiled it.
+const { metafile } = await build({ ...options, plugins: [...options.plugins, shareChunk(join(root, AGENT), parts)] })
 assertRunnableBundle(metafile)
 await writeFile(join(dist, 'agent/THIRD-PARTY-NOTICES'), noticesOf(await bundledPackages(metafile)))
 

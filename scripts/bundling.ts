@@ -9,7 +9,7 @@ import { MANIFESTS } from '../cli/init/manifests.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
 
-export { assertRunnableBundle } from '../infra/aws/node-modules.ts'
+export { assertRunnableBundle, shareChunk } from '../infra/aws/node-modules.ts'
 
 const root = join(import.meta.dirname, '..')
 

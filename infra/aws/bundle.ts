@@ -1,7 +1,7 @@
 // Bundles a Lambda handler with esbuild, so that a cold start loads only the code that the config needs.
-import { basename, join } from 'node:path'
-import { build, type Plugin } from 'esbuild'
-import { nodeModules, assertRunnableBundle } from './node-modules.ts'
+import { basename, join, resolve } from 'node:path'
+import { type BuildOptions, build, type Plugin } from 'esbuild'
+import { nodeModules, assertRunnableBundle, shareChunk } from './node-modules.ts'
 
 /** The entry point of the scheduled controller. */
 export const SCHEDULED_ENTRY = join(import.meta.dirname, 'scheduled-handler.ts')
@@ -28,7 +28,8 @@ const usedParts: Plugin = {
  * for a single call.
  */
 export async function bundle(directory: string, entry = join(import.meta.dirname, 'handler.ts')): Promise<void> {
-  const { metafile } = await build({
+  const options = {
+    absWorkingDir: process.cwd(),
     entryPoints: { index: entry },
     outdir: directory,
     outExtension: { '.js': '.mjs' },
@@ -44,6 +45,18 @@ export async function bundle(directory: string, entry = join(import.meta.dirname
     plugins: [nodeModules, usedParts],
     metafile: true,
     logLevel: 'warning',
-  })
+    logOverride: { 'ignored-bare-import': 'silent' },
+  } satisfies BuildOptions
+  const { metafile } = await build({ ...options, plugins: [...options.plugins, ...(await shareHostChunk(options))] })
   assertRunnableBundle(metafile)
+}
+
+/** Makes one chunk of the code that every cold start of the discovery function loads. As ten chunks it took a tenth more CPU time. */
+async function shareHostChunk(options: BuildOptions): Promise<Plugin[]> {
+  const { inputs } = (await build({ ...options, metafile: true, write: false })).metafile
+  // The stub of a built-in module has a colon in its path, and then the path of its importer.
+  const host = Object.keys(inputs).find((path) => /^[^:]*functions\/lambda-host\.[jt]s$/.test(path))
+  if (host === undefined) return []
+  const lazy = Object.values(inputs).flatMap(({ imports }) => imports.filter(({ kind }) => kind === 'dynamic-import'))
+  return [shareChunk(resolve(host), new Set(lazy.map(({ path }) => resolve(path))))]
 }

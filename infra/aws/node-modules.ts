@@ -1,4 +1,5 @@
 // esbuild helpers for bundles that start fast on Node.js. The Lambda handlers and the rollcall command both use them.
+import { readFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import type { Metafile, Plugin } from 'esbuild'
 
@@ -38,6 +39,24 @@ function exportsOf(path: string, builtin: string): string {
     (name) => `const own_${name} = /* @__PURE__ */ (() => whole.${name})()\nexport { own_${name} as ${name} }`,
   )
   return [`const whole = /* @__PURE__ */ ${builtin}`, 'export default whole', ...lines].join('\n')
+}
+
+/**
+ * Adds an unused import of the module `shared` to each of `lazyModules`, so that it and all its imports become one chunk. esbuild otherwise makes
+ * a chunk for each set of lazy modules that share code, and each start loads these one by one. All paths are absolute. `shared` must have no
+ * top-level `await`: a lazy module that it waits for would wait for it in turn.
+ */
+export function shareChunk(shared: string, lazyModules: ReadonlySet<string>): Plugin {
+  return {
+    name: 'share-chunk',
+    setup(bundler) {
+      bundler.onLoad({ filter: /\.[jt]s$/ }, async ({ path }) => {
+        if (!lazyModules.has(path)) return undefined
+        const contents = `${await readFile(path, 'utf8')}\nimport ${JSON.stringify(shared)}\n`
+        return { contents, loader: path.endsWith('.ts') ? 'ts' : 'js' }
+      })
+    },
+  }
 }
 
 /** Throws for imports that esbuild accepts but that would fail at run time, and only in the command that uses them. */
