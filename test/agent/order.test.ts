@@ -78,6 +78,9 @@ test('a clock that is set back delays neither a requested round nor the next lis
   await clock.advance(1_000)
   wall.offsetMs -= HOUR
   assert.equal(await listsIn(60_000), 1)
+  // Here the clock stays ahead of the last round.
+  wall.offsetMs -= 30_000
+  assert.equal(await listsIn(60_000), 1)
 })
 
 test('a leave that is waiting for its next check ends when the agent stops', async (t) => {

@@ -9,6 +9,7 @@
 //   > drop n2, > link n2, > notice n2       A connection ends or begins from outside. The peers that have a leave notice, or none.
 //   > pause, > resume, > leave              The commands of an operator.
 //   > restart                               The node starts again next to the same agent.
+//   > apart n2                              The peers for which the protocol for unreachable pairs keeps this node out, or none.
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
 import { roleOf } from '../../../agent/state/role.ts'
@@ -32,6 +33,7 @@ interface Happening {
 const BEGIN = 1_700_000_000_000
 // A line that repeats shows its first times, and how often it came.
 const MAX_TIMES = 9
+const PAIR_APART = { code: 'pair_apart', message: 'Two nodes cannot connect to each other.' }
 
 /** Returns the story with its current results. */
 export function runStory(story: string): string {
@@ -149,6 +151,8 @@ function startAgent(words: readonly string[]) {
     else if (command === 'link') for (const node of nodes) links.add(node)
     else if (command === 'notice') leaveNotices = Object.fromEntries(nodes.map((node) => [node, 0]))
     else if (command === 'restart') incarnation++
+    else if (command === 'apart')
+      post({ type: 'pair', isOut: nodes.length > 0, causes: new Map(nodes.map((node) => [node, PAIR_APART])) })
     else if (['pause', 'resume', 'leave'].includes(command)) post({ type: command, incarnation })
     else throw new Error(`Unknown command in a story: ${command}`)
     if (['drop', 'link', 'notice', 'restart'].includes(command)) post({ type: 'changed' })
