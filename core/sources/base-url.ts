@@ -16,15 +16,16 @@ export const baseUrl = z.pipe(
   z.transform((value) => value.replace(/\/+$/, '')),
 )
 
+/** The error for a string that is not a PostgreSQL URL. */
+export const EXPECTED_POSTGRES_URL = 'expected a URL like postgres://user:password@host:5432/database'
+
 /**
  * The schema of a PostgreSQL URL. It may have several hosts: `postgres://user:password@a:5432,b:5432/database`. Phoenix writes
  * `ecto://` and Rails `postgis://`. It has a password, so it is never shown.
  */
-export const postgresUrl = z.string().check(
-  z.regex(/^(postgres(ql)?|ecto|postgis):\/\/./, {
-    error: 'expected a URL like postgres://user:password@host:5432/database',
-  }),
-)
+export const postgresUrl = z
+  .string()
+  .check(z.regex(/^(postgres(ql)?|ecto|postgis):\/\/./, { error: EXPECTED_POSTGRES_URL }))
 
 /** The schema of a PEM file with the CA certificates that are trusted for the server. @default the public CAs */
 export const caFile = z.optional(text)
@@ -33,6 +34,11 @@ export const caFile = z.optional(text)
 export function withTls<Key extends string>(key: Key) {
   return z.refine<Readonly<Partial<Record<Key, unknown>>> & { readonly caFile?: unknown }>(
     ({ caFile, [key]: url }) => caFile === undefined || !String(url).startsWith('http:'),
-    { path: [key], error: 'expected an https:// URL because caFile is set' },
+    withoutTls(key),
   )
+}
+
+/** The error for a URL in the option `key` that has no certificate to verify, although `caFile` is set. */
+export function withoutTls(key: string) {
+  return { path: [key], error: 'expected an https:// URL because caFile is set' }
 }

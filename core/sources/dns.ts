@@ -7,7 +7,7 @@ import { up } from '../model/member.ts'
 import { isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { serverIs, when } from '../schema/editor-rules.ts'
 import { basename, name, timeout } from '../schema/fields.ts'
-import { caFile } from './base-url.ts'
+import { caFile, withoutTls } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
 import type { ParsedResponse, EmptyReason } from './outcome.ts'
 
@@ -29,8 +29,6 @@ const wrongQuery = {
   error: 'expected a DNS name like web.internal (no URL, port or IP address), or a list of names',
 }
 
-const withoutTls = { path: ['server'], error: 'expected an https:// URL because caFile is set' }
-
 const options = z.strictObject({
   name,
   query: z.union([
@@ -49,7 +47,7 @@ const options = z.strictObject({
 
 /** The schema of the `dns` source's options. */
 export const dnsOptionsSchema = options.check(
-  z.refine(({ caFile, server = '' }) => caFile === undefined || server.startsWith('https:'), withoutTls),
+  z.refine(({ caFile, server = '' }) => caFile === undefined || server.startsWith('https:'), withoutTls('server')),
 )
 
 /** Describes the `dns` source for editors, the reference and the tests. */

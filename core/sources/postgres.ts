@@ -2,7 +2,7 @@
 import * as z from 'zod/mini'
 import { HEARTBEAT } from '../schema/editor-rules.ts'
 import { name } from '../schema/fields.ts'
-import { caFile, postgresUrl } from './base-url.ts'
+import { caFile, EXPECTED_POSTGRES_URL, postgresUrl } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
 import { heartbeat } from './gossip.ts'
 import { parametersOf, interpretationsOf, urlOf } from './postgres-address.ts'
@@ -45,7 +45,7 @@ export function findUrlProblem(url: string): string | undefined {
   const { length } = interpretationsOf(url)
   if (length === 1) return undefined
   return length === 0
-    ? 'expected a URL like postgres://user:password@host:5432/database'
+    ? EXPECTED_POSTGRES_URL
     : 'expected a URL with an unambiguous password (write @, /, ? and # as %40, %2F, %3F and %23)'
 }
 
