@@ -42,6 +42,16 @@ test('every limit is the one in the code, and its test exists', () => {
   }
 })
 
+// They are not links, because the package has no tests.
+test('the test files that SECURITY.md names exist', () => {
+  const files = Array.from(read('SECURITY.md').matchAll(/`(test\/[^`]+\.ts)`/g), ([, file]) => file)
+  assert.ok(files.length > 10, files.join())
+  assert.deepEqual(
+    files.filter((file) => !existsSync(new URL(file, ROOT))),
+    [],
+  )
+})
+
 test('the response size limit of every source is listed', () => {
   const listed = ALL_LIMITS.map(({ name, file }) => `${name} in ${file}`)
   const found = globSync('{sources,clients,agent/plugins}/**/*.ts', { cwd: ROOT }).flatMap((file) =>
