@@ -9,7 +9,8 @@ import type { PeerReport } from '../state/peers.ts'
 /** Why a plan connects, disconnects or holds a node. */
 export type StepReason = Plan['connect' | 'disconnect' | 'hold'][number]['reason']
 
-const SENTENCES: Readonly<Record<StepReason, string>> = {
+/** Every reason for a step, in words. */
+export const REASON_SENTENCES: Readonly<Record<StepReason, string>> = {
   new: 'listed, and not connected yet',
   lost: 'its connection was lost',
   retry: 'the last dial failed',
@@ -32,7 +33,7 @@ const SENTENCES: Readonly<Record<StepReason, string>> = {
 /** Describes the reason for a step of a plan. `until` and `now` are in ms since the Unix epoch. */
 export function describeReason({ reason, until }: { reason: StepReason; until?: number }, now: number): string {
   // The running agent may have another version than the command.
-  const sentence = SENTENCES[reason] ?? reason
+  const sentence = REASON_SENTENCES[reason] ?? reason
   if (until === undefined || until <= now) return sentence
   return `${sentence}, for another ${Math.ceil((until - now) / 1_000)} s`
 }

@@ -10,6 +10,7 @@ import { parse } from 'yaml'
 import { binary, textOf } from '../../beam/etf/term.ts'
 import { startMember } from '../../beam/member.ts'
 import { configJsonSchema } from '../../cli/config/schema.ts'
+import { REASON_SENTENCES } from '../../agent/status/sentences.ts'
 import { createEvents } from '../../agent/run/events.ts'
 import { metricsOf } from '../../agent/status/metrics.ts'
 import { allSources } from '../../agent/plugins/open.ts'
@@ -203,13 +204,10 @@ describe('the documents', () => {
     assert.deepEqual(await once(child, 'exit'), [0, null])
   })
 
-  test('every reason to hold a node stands in docs/reference/monitoring.md', async () => {
+  test('every reason for a step of a plan stands in docs/reference/monitoring.md', async () => {
     const page = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
-    const held = metricsOf(createFakeView()).find(({ name }) => name.endsWith('held'))
-    const reasons = held?.samples.map(([{ reason }]) => reason) ?? []
-    assert.ok(reasons.length > 10, reasons.join())
     assert.deepEqual(
-      reasons.filter((reason) => !page.includes(`\`${reason}\``)),
+      Object.keys(REASON_SENTENCES).filter((reason) => !page.includes(`\`${reason}\``)),
       [],
     )
   })
