@@ -1,8 +1,8 @@
-// When the loop wakes. No other file sets a timer: each time is derived here from the state, after every step.
+// When the loop wakes. It has one timer, whose time is derived here from the state after every step.
 //
-// A round starts, but at least 20 ms after the previous one has ended:
+// The first round starts with the agent. Each further one starts at least 20 ms after the previous one has ended:
 // - when something has changed: an observation, a connection, the end of a dial or disconnect, a command, or the verdict on an unreachable pair;
-// - when a deadline comes (`nextDeadline`): the plan's own, a retry, or the event `not_formed`;
+// - when a deadline comes (`nextDeadline`): the plan's own, a retry, or the event `not_formed`. If a round leaves one in the past, after 1 s;
 // - at the latest after the shortest polling interval, because a distribution need not report its changes.
 //
 // Apart from rounds, a node that is leaving disconnects again 250 ms after it has found a member still connected.

@@ -1,4 +1,8 @@
-// Everything that a controller knows about one node. node-table.ts is the only writer, and node-facts.ts draws the conclusions.
+// What a controller knows about one node: what it has observed (`NodeRecord`), and what it is doing with the node (`NodeProgress`). node-table.ts keeps
+// the records. Whether a node is silent, in which group it is and whether it has joined are not stored: node-facts.ts concludes them.
+//
+// Three things are kept apart, because they do not live as long as a record. Whether a source lists the node comes from the last plan. A leave notice
+// outlasts the record (erlang/leave-notices.ts). And the scan of an address (names/host-scan.ts) is a source's result, from before any record exists.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
@@ -79,7 +83,7 @@ export interface NodeProgress {
   /** Whether the node may not know yet that this controller has ended its last connection. */
   readonly isGivenUp?: boolean
   readonly join?: PendingJoin | undefined
-  /** The probes of the current attempt to join it, by peer. */
+  /** The probes of the current attempt to join it, by peer. Unlike the other fields, joins.ts changes it in place. */
   readonly probes?: Map<NodeName, ProbeState> | undefined
   /** Whether it can dial others but cannot be dialled, for example behind a firewall. */
   readonly isOutboundOnly?: boolean
@@ -95,7 +99,10 @@ export interface NodeRecord extends NodeProgress {
   readonly node: NodeName
   /** Aborts when the record is deleted. */
   readonly forgotten: AbortSignal
-  /** The hidden connection, and what the node has reported over it. */
+  /**
+   * The hidden connection, and what the node has reported over it: its current connections, whether it runs with `-hidden`, whether its `global`
+   * prevents overlapping partitions, whether it had `rollcall_joined`, and whether this controller or another one owns it. These end with the connection.
+   */
   readonly watched?: WatchedNode | undefined
   /** Kept when the connection ends. A new creation resets what was known about the earlier incarnation. */
   readonly handshake?: Seen<NodeHandshake> | undefined
