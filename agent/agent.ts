@@ -33,7 +33,7 @@ import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
 import type { AgentEventType } from './state/event-types.ts'
 import { isLeaving } from './state/leave.ts'
 import { hasRun } from './state/round.ts'
-import { describeCause } from './state/snapshot.ts'
+import { describeCause } from './state/ready.ts'
 import { type ExportOptions, publicViewOf } from './status/public-view.ts'
 import type { StatusView } from './status/view.ts'
 

@@ -1,11 +1,12 @@
 // The history of `formed`. A snapshot says whether a topology is formed right now. This file remembers whether it ever was, so that readiness can
-// latch, and emits `formed` and `not_formed`.
+// latch (ready.ts), and emits `formed` and `not_formed`.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { describeConnected } from './formation.ts'
 import { NOT_FORMED_AFTER_MS } from './jobs.ts'
 import { rosterOf } from './peers.ts'
-import { type Condition, type Snapshot, snapshotOf } from './snapshot.ts'
+import { type Snapshot, snapshotOf } from './snapshot.ts'
+import type { Condition } from './ready.ts'
 import { type AgentState, emit, factsOf, type Formation, type Turn } from './state.ts'
 
 /** Forgets which topologies were formed. A node that does not respond may have restarted, and must connect again. */

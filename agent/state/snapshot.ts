@@ -7,27 +7,23 @@
 // | member        | It is or was listed, and the plan has not forgotten it (members.ts)                                             |
 // | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
 // | connected     | It is in the last list of connections. At a controller: in its group's mesh, and not silent                     |
-// | formed        | The sources have responded and `minPeers` members are connected, in each group if there are groups              |
-// | ready         | Every topology is formed, or was and is latched, and the node has not left                                      |
+// | formed, ready | See ready.ts                                                                                                    |
 // | all connected | Every expected member is connected, and no listed address is unnamed                                            |
 //
-// Invariant: while the connections cannot be listed, the last four are `unknown`, and no reader reports `unknown` as fine. verdicts.ts has what the
+// Invariant: while the connections cannot be listed, the last three rows are `unknown`, and no reader reports `unknown` as fine. verdicts.ts has what the
 // commands and routes make of them.
 import type { ErrorInfo } from '../../core/common/error.ts'
-import { joinMessages } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { type AgentPlan, withOutcomes } from './agent-plan.ts'
 import type { Facts, UnnamedAddress } from './facts.ts'
-import { describeConnected, whyNotFormed } from './formation.ts'
+import { describeConnected } from './formation.ts'
 import { judgeGroups } from './groups.ts'
 import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
-import { describeSilence, isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
+import { describeSilence, isMissing, type PeerReport, peersOf, type Roster } from './peers.ts'
 import type { Reach } from './reach.ts'
+import { type Condition, HAS_LEFT, isNot, judgeReadiness, NO_PLAN, type Readiness, TRUE, unknownIf } from './ready.ts'
 import type { Role } from './role.ts'
-
-/** Whether something holds, and the cause unless it is known to. */
-export type Condition = { readonly status: 'true' } | ({ readonly status: 'false' | 'unknown' } & Readonly<ErrorInfo>)
 
 /** A member other than this node. */
 export interface MemberView extends PeerReport {
@@ -46,14 +42,8 @@ export interface Outsider extends Readonly<ErrorInfo> {
   readonly since?: number
 }
 
-/** One reason why an agent is not ready. It has a `topology` if that topology is not formed. */
-export interface NotReadyCause {
-  readonly topology?: string
-  readonly message: string
-}
-
 /** The state of an agent at one moment. Fields other than conditions keep their last known values while `connections` is `unknown`. */
-export interface Snapshot extends Roster {
+export interface Snapshot extends Roster, Readiness {
   /** In ms since the Unix epoch. */
   readonly at: number
   readonly self: NodeName
@@ -77,18 +67,8 @@ export interface Snapshot extends Roster {
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
   readonly isSelfUnlisted: boolean
-  readonly formed: ReadonlyMap<string, Condition>
-  readonly ready: Condition
-  /** Empty when `ready` holds. */
-  readonly causes: readonly NotReadyCause[]
   readonly allConnected: Condition
 }
-
-/** The condition that holds. */
-export const TRUE: Condition = { status: 'true' }
-
-const NO_PLAN = { code: 'no_plan_yet', message: 'The agent has not listed the connections yet.' }
-const HAS_LEFT = { code: 'leaving', message: 'This node has left its cluster, or is about to.' }
 
 const REACH_BY_STATE: Partial<Record<PeerReport['state'], Reach>> = { connected: 'responds', silent: 'silent' }
 
@@ -103,12 +83,7 @@ export function snapshotOf(facts: Facts): Snapshot {
   const members = viewMembers(peers, { expected, connections, facts })
   const plan = decided && withGroups({ ...decided, ...(facts.isPaused && { paused: true }) }, members, facts)
   const error = facts.linksError ?? facts.planError
-  // A failure to plan leaves the connections as they are, so it makes only a first plan unknown.
-  const unknown = plan === undefined ? unknownIf(error ?? NO_PLAN) : unknownIf(facts.linksError)
-  const formed = new Map(
-    Object.keys(topologies).map((name) => [name, unknown ?? judgeFormed(name, { plan, roster, facts })]),
-  )
-  const causes = unknown === undefined ? whyNotReady(formed, facts) : [describeUnknown(unknown)]
+  const readiness = judgeReadiness(plan, roster, facts)
   const outsiders = outsidersOf(members, unnamed)
   return {
     at: now,
@@ -126,29 +101,10 @@ export function snapshotOf(facts: Facts): Snapshot {
     unlisted,
     hidden,
     isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),
-    formed,
-    ready: unknown ?? (causes.length === 0 ? TRUE : isNot('not_ready', joinMessages(causes.map(describeCause)))),
-    causes,
-    allConnected: unknown ?? unknownIf(error) ?? judgeAllConnected(outsiders, { roster, facts }),
+    ...readiness,
+    allConnected:
+      unknownIf(error ?? (plan === undefined ? NO_PLAN : undefined)) ?? judgeAllConnected(outsiders, { roster, facts }),
   }
-}
-
-/** A cause as one message: `web: 0 of 2 other members are connected …`. */
-export function describeCause({ topology, message }: NotReadyCause): string {
-  return topology === undefined ? message : `${topology}: ${message}`
-}
-
-/** The condition that is known not to hold. */
-export function isNot(code: string, message: string): Condition {
-  return { status: 'false', code, message }
-}
-
-function unknownIf(error: ErrorInfo | undefined): (Condition & ErrorInfo) | undefined {
-  return error && { status: 'unknown', code: error.code, message: error.message }
-}
-
-function describeUnknown({ code, message }: ErrorInfo): NotReadyCause {
-  return { message: code === NO_PLAN.code ? message : `${code}: ${message}` }
 }
 
 function expectedMembers(peers: readonly PeerReport[], { plan, role, self }: Facts): Snapshot['expected'] {
@@ -222,29 +178,6 @@ function withGroups(plan: AgentPlan, members: Snapshot['members'], facts: Facts)
   const minPeers = ownEntry(facts.topologies, topology)?.policy.minPeers
   const { groups, formed } = judgeGroups(report, { wanted, groupOf, minPeers }, facts)
   return { ...plan, topologies: { [topology]: { ...report, formed } }, groups }
-}
-
-function judgeFormed(
-  topology: string,
-  { plan, roster, facts }: { plan: AgentPlan | undefined; roster: Roster; facts: Facts },
-): Condition {
-  const report = ownEntry(plan?.topologies ?? {}, topology) ?? { formed: false, sources: {} }
-  if (report.formed) return TRUE
-  const { role, topologies } = facts
-  const minPeers = ownEntry(topologies, topology)?.policy.minPeers
-  const state = { roster: rosterOf(topology, roster), groups: plan?.groups ?? [], role, minPeers }
-  return isNot('not_formed', whyNotFormed(report, state))
-}
-
-function whyNotReady(formed: Snapshot['formed'], facts: Facts): NotReadyCause[] {
-  const { role, topologies, plan, wasFormed, outFor = [] } = facts
-  if (outFor.length > 0) return outFor.map((message) => ({ message }))
-  if (plan?.leave) return [{ message: HAS_LEFT.message }]
-  const isLatched = (topology: string) =>
-    role.mayLatch && ownEntry(topologies, topology)?.policy.readiness === 'latched' && wasFormed?.has(topology)
-  return [...formed].flatMap(([topology, condition]) =>
-    condition.status === 'true' || isLatched(topology) ? [] : [{ topology, message: condition.message }],
-  )
 }
 
 function judgeAllConnected(

@@ -7,7 +7,8 @@ import { joinMessages } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { describeSilentSources, firstMessages, listWithCodes } from './formation.ts'
-import { type Condition, describeCause, isNot, type Snapshot, TRUE } from './snapshot.ts'
+import type { Snapshot } from './snapshot.ts'
+import { type Condition, describeCause, isNot, TRUE } from './ready.ts'
 import { isAbsent } from './reach.ts'
 
 /** Whether nothing needs an operator: the verdict of `status` and of the page. */

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import type { PlanTopologyReport, SourceReport } from '../../core/plan/types.ts'
 import type { RecentEvent } from '../../agent/run/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
-import type { NotReadyCause } from '../../agent/state/snapshot.ts'
+import type { NotReadyCause } from '../../agent/state/ready.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
 import { describeGroup, describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import {

@@ -13,7 +13,8 @@
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
 import { roleOf } from '../../../agent/state/role.ts'
-import { describeCause, snapshotOf } from '../../../agent/state/snapshot.ts'
+import { snapshotOf } from '../../../agent/state/snapshot.ts'
+import { describeCause } from '../../../agent/state/ready.ts'
 import { createState, factsOf } from '../../../agent/state/state.ts'
 import { step } from '../../../agent/state/step.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'

@@ -1,0 +1,97 @@
+// What "formed" and "ready" mean. Ready is what /readyz reports, and it is about `minPeers` only, because one bad pod must not make the others unready.
+//
+// A topology is **formed** when all of these hold. `plan()` checks the first two (`isFormed` in core/plan/report.ts), and groups.ts the third.
+// 1. The node has `minPeers` connected peers, 1 by default. If `minPeers` is not set, a node with no peer to connect to is formed too.
+// 2. Every source has responded at least once. One that has only failed is excused if the node has enough peers anyway.
+// 3. At a controller with several groups: one group is a cluster, and none is broken.
+//
+// An agent is **ready** when all of these hold:
+// 1. Its connections are known and it has a plan. Otherwise readiness is `unknown`, which no reader reports as fine.
+// 2. Its node has not left the cluster, is not leaving, and does not stay out because of an unreachable pair.
+// 3. Every topology is formed, or is *latched*: it was formed earlier, and `policy.readiness` is `latched`, the default. So a node that loses its peers
+//    keeps serving. The latch is released when the node leaves or its connections cannot be listed. A controller never latches.
+import type { ErrorInfo } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import type { AgentPlan } from './agent-plan.ts'
+import type { Facts } from './facts.ts'
+import { whyNotFormed } from './formation.ts'
+import { type Roster, rosterOf } from './peers.ts'
+
+/** Whether something holds, and the cause unless it is known to. */
+export type Condition = { readonly status: 'true' } | ({ readonly status: 'false' | 'unknown' } & Readonly<ErrorInfo>)
+
+/** One reason why an agent is not ready. It has a `topology` if that topology is not formed. */
+export interface NotReadyCause {
+  readonly topology?: string
+  readonly message: string
+}
+
+/** Whether each topology is formed, and whether the agent is ready. */
+export interface Readiness {
+  readonly formed: ReadonlyMap<string, Condition>
+  readonly ready: Condition
+  /** Empty when `ready` holds. */
+  readonly causes: readonly NotReadyCause[]
+}
+
+/** The condition that holds. */
+export const TRUE: Condition = { status: 'true' }
+
+/** The cause while the agent has no list of connections, and while its node is out of the cluster. */
+export const NO_PLAN = { code: 'no_plan_yet', message: 'The agent has not listed the connections yet.' }
+export const HAS_LEFT = { code: 'leaving', message: 'This node has left its cluster, or is about to.' }
+
+/** Applies the definitions above. `plan` has the groups of a controller. */
+export function judgeReadiness(plan: AgentPlan | undefined, roster: Roster, facts: Facts): Readiness {
+  // A failure to plan leaves the connections as they are, so it makes only a first plan unknown.
+  const unknown = unknownIf(facts.linksError ?? (plan === undefined ? (facts.planError ?? NO_PLAN) : undefined))
+  const formed = new Map(
+    Object.keys(facts.topologies).map((name) => [name, unknown ?? judgeFormed(name, { plan, roster, facts })]),
+  )
+  const causes = unknown === undefined ? whyNotReady(formed, facts) : [describeUnknown(unknown)]
+  const ready = unknown ?? (causes.length === 0 ? TRUE : isNot('not_ready', joinMessages(causes.map(describeCause))))
+  return { formed, ready, causes }
+}
+
+/** A cause as one message: `web: 0 of 2 other members are connected …`. */
+export function describeCause({ topology, message }: NotReadyCause): string {
+  return topology === undefined ? message : `${topology}: ${message}`
+}
+
+/** The condition that is known not to hold. */
+export function isNot(code: string, message: string): Condition {
+  return { status: 'false', code, message }
+}
+
+/** The condition that cannot be known because of an error. Undefined without one. */
+export function unknownIf(error: ErrorInfo | undefined): (Condition & ErrorInfo) | undefined {
+  return error && { status: 'unknown', code: error.code, message: error.message }
+}
+
+function describeUnknown({ code, message }: ErrorInfo): NotReadyCause {
+  return { message: code === NO_PLAN.code ? message : `${code}: ${message}` }
+}
+
+function judgeFormed(
+  topology: string,
+  { plan, roster, facts }: { plan: AgentPlan | undefined; roster: Roster; facts: Facts },
+): Condition {
+  const report = ownEntry(plan?.topologies ?? {}, topology) ?? { formed: false, sources: {} }
+  if (report.formed) return TRUE
+  const { role, topologies } = facts
+  const minPeers = ownEntry(topologies, topology)?.policy.minPeers
+  const state = { roster: rosterOf(topology, roster), groups: plan?.groups ?? [], role, minPeers }
+  return isNot('not_formed', whyNotFormed(report, state))
+}
+
+function whyNotReady(formed: Readiness['formed'], facts: Facts): NotReadyCause[] {
+  const { role, topologies, plan, wasFormed, outFor = [] } = facts
+  if (outFor.length > 0) return outFor.map((message) => ({ message }))
+  if (plan?.leave) return [{ message: HAS_LEFT.message }]
+  const isLatched = (topology: string) =>
+    role.mayLatch && ownEntry(topologies, topology)?.policy.readiness === 'latched' && wasFormed?.has(topology)
+  return [...formed].flatMap(([topology, condition]) =>
+    condition.status === 'true' || isLatched(topology) ? [] : [{ topology, message: condition.message }],
+  )
+}
