@@ -110,6 +110,81 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
 
 /** As {@link createAgent}, for the hosts inside this package. They have more seams, and read the agent through its view. */
 export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: StatusView } {
+  const loop = assembleLoop(config, seams)
+  const { view, running, role, log, events, tasks, open } = loop
+  const { runner, signal } = running
+  const { state, post, snapshot } = runner
+  const pause = () => post({ type: 'pause' })
+  const resume = () => post({ type: 'resume' })
+  const stop = () => loop.stop(leaveOnExit)
+  let started: Promise<void> | undefined
+  let isDaemon = false
+
+  async function startDaemon(): Promise<void> {
+    try {
+      // The control socket comes first: a second agent must stop before it touches the node.
+      const serving = { view, signal, log, emit: events.emit }
+      const controls = { leave, discover: loop.discover, pause, resume }
+      const control = await openControlSocket(config, { ...serving, controls })
+      if (control !== undefined) tasks.push(control.closed)
+      const { driver, sources } = await open()
+      const bootRules = bootRulesOf(config, runner)
+      if (bootRules !== undefined && driver.kind === 'cluster') await driver.answerBootCalls(bootRules)
+      const warnings = securityWarningsOf(config, driver.self)
+      if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
+      const health = await openHealthServer(config, serving)
+      if (health !== undefined) tasks.push(health.closed)
+      const exporting =
+        seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
+      if (exporting !== undefined) tasks.push(exporting)
+      if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
+        tasks.push(view.survey.run())
+      isDaemon = true
+      tasks.push(...sources.map((source) => watchSource(source, running)))
+    } catch (error) {
+      await stop()
+      throw error
+    }
+  }
+
+  async function leave(): Promise<void> {
+    const { driver } = role.kind === 'node' ? await open() : {}
+    if (driver?.kind !== 'node') throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
+    await leaveCluster(driver)
+  }
+
+  async function leaveCluster(driver: NodeDriver): Promise<void> {
+    post({ type: 'leave', incarnation: driver.incarnation() })
+    await runner.until(() => !isLeaving(state))
+    if (state.leave.removal.phase === 'failed') throw state.leave.removal.failure.thrown
+  }
+
+  /** Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is. */
+  async function leaveOnExit({ driver }: AgentResources): Promise<void> {
+    if (isDaemon && driver.kind === 'node' && (config.agent.leaveOnExit || driver.stopsWithAgent))
+      await leaveCluster(driver).catch(() => undefined) // the `leave_failed` event reports it
+  }
+
+  const agent: Agent = {
+    on: events.on,
+    events: events.stream,
+    start: () => (started ??= startDaemon()),
+    discover: loop.discover,
+    get hasRun() {
+      return hasRun(state)
+    },
+    plan: () => snapshot().plan,
+    missing: () => snapshot().causes.map(describeCause),
+    pause,
+    resume,
+    leave,
+    stop,
+  }
+  return { agent, view }
+}
+
+/** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
+export function assembleLoop(config: Config, seams: HostSeams) {
   requireModernRuntime('rollcall/agent')
   const { clock = systemClock } = seams
   const role = roleFor(config, seams)
@@ -119,26 +194,21 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   const log = seams.log ?? createLog(config.log.level)
   const events = createEvents(() => log, clock.now)
   const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
-  const { state, post, snapshot } = runner
+  const { state, snapshot } = runner
   const running = { runner, clock, signal }
-  const bootRules = bootRulesOf(config, runner)
-  const pause = () => post({ type: 'pause' })
-  const resume = () => post({ type: 'resume' })
   /** The background work, which `stop` waits for. */
   const tasks: Promise<void>[] = []
   let opening: Promise<AgentResources> | undefined
   let resources: AgentResources | undefined
   let survey: Survey | undefined
-  let started: Promise<void> | undefined
   let stopped: Promise<void> | undefined
-  let isDaemon = false
 
   // The control socket opens before the node is reached, so the view must also work without the resources.
   const view: StatusView = {
     snapshot,
     events,
     dialFailures: () => state.dials.failureCounts,
-    bootCalls: () => bootRules && state.boot.stats,
+    bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
     hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
     confirm: async (node) => await resources?.driver.confirm(node),
     get survey() {
@@ -162,84 +232,26 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     return resources
   }
 
-  async function startDaemon(): Promise<void> {
-    try {
-      // The control socket comes first: a second agent must stop before it touches the node.
-      const serving = { view, signal, log, emit: events.emit }
-      const controls = { leave, discover: discoverNow, pause, resume }
-      const control = await openControlSocket(config, { ...serving, controls })
-      if (control !== undefined) tasks.push(control.closed)
-      const { driver, sources } = await open()
-      if (bootRules !== undefined && driver.kind === 'cluster') await driver.answerBootCalls(bootRules)
-      const warnings = securityWarningsOf(config, driver.self)
-      if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
-      const health = await openHealthServer(config, serving)
-      if (health !== undefined) tasks.push(health.closed)
-      const exporting =
-        seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
-      if (exporting !== undefined) tasks.push(exporting)
-      if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
-        tasks.push(view.survey.run())
-      isDaemon = true
-      tasks.push(...sources.map((source) => watchSource(source, running)))
-    } catch (error) {
-      await stop()
-      throw error
-    }
-  }
-
   async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
     if (state.isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
     const { sources } = await open()
     return await discover(sources, { ...running, timeoutMs })
   }
 
-  async function leave(): Promise<void> {
-    const { driver } = role.kind === 'node' ? await open() : {}
-    if (driver?.kind !== 'node') throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
-    await leaveCluster(driver)
-  }
-
-  async function leaveCluster(driver: NodeDriver): Promise<void> {
-    post({ type: 'leave', incarnation: driver.incarnation() })
-    await runner.until(() => !isLeaving(state))
-    if (state.leave.removal.phase === 'failed') throw state.leave.removal.failure.thrown
-  }
-
-  async function shutDown(): Promise<void> {
+  async function shutDown(prepare?: (opened: AgentResources) => Promise<void>): Promise<void> {
     // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
     const opened = await opening?.catch(() => undefined)
-    // Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is.
-    if (isDaemon && opened?.driver.kind === 'node' && (config.agent.leaveOnExit || opened.driver.stopsWithAgent)) {
-      await leaveCluster(opened.driver).catch(() => undefined) // the `leave_failed` event reports it
-    }
+    if (opened !== undefined) await prepare?.(opened)
     shutdown.abort()
     await Promise.all(tasks)
     if (opened !== undefined) await closeResources(opened, { clock, log })
     events.close()
   }
 
-  function stop(): Promise<void> {
-    stopped ??= shutDown()
-    return stopped
-  }
+  /** Stops everything, at the first call only. `prepare` runs while the loop still does. */
+  const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
 
-  const agent: Agent = {
-    on: events.on,
-    events: events.stream,
-    start: () => (started ??= startDaemon()),
-    discover: discoverNow,
-    get hasRun() {
-      return hasRun(state)
-    },
-    plan: () => snapshot().plan,
-    missing: () => snapshot().causes.map(describeCause),
-    pause,
-    resume,
-    leave,
-    stop,
-  }
-  return { agent, view }
+  return { view, running, role, log, events, tasks, open, discover: discoverNow, stop }
 }
 
 /** Connects a controller's boot calls to the rules in state/boot-rules.ts. Undefined if the config has no `boot`. */

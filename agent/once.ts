@@ -6,7 +6,7 @@ import { describeDuration } from '../core/schema/duration.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { backoffMs } from '../core/common/backoff.ts'
 import type { Log } from '../runtime/log.ts'
-import { assembleAgent } from './agent.ts'
+import { assembleLoop } from './agent.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './agent.ts'
@@ -54,9 +54,9 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
 
 async function attemptRound(config: Config, seams: HostSeams & { log: Log }, timeoutMs: number): Promise<Discovery> {
   const { log } = seams
-  const { agent, view } = assembleAgent(config, { ...seams, log: withLastingFaultsAsErrors(log) })
+  const { view, discover, stop } = assembleLoop(config, { ...seams, log: withLastingFaultsAsErrors(log) })
   try {
-    const discovery = await agent.discover({ timeoutMs })
+    const discovery = await discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery
     const snapshot = view.snapshot()
     const failure = whyRoundFailed(snapshot)
@@ -72,7 +72,7 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
     reportSilentNodes(snapshot, log)
     return discovery
   } finally {
-    await agent.stop()
+    await stop()
   }
 }
 
