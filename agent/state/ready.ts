@@ -1,9 +1,11 @@
-// What "formed" and "ready" mean. Ready is what /readyz reports, and it is about `minPeers` only, because one bad pod must not make the others unready.
+// What "formed" and "ready" mean. Ready is what /readyz reports. It does not require all members to be connected, because one bad pod must not make the
+// others unready. /readyz/NODE asks another question: whether that node is connected (verdicts.ts).
 //
 // A topology is **formed** when all of these hold. `plan()` checks the first two (`isFormed` in core/plan/report.ts), and groups.ts the third.
-// 1. The node has `minPeers` connected peers, 1 by default. If `minPeers` is not set, a node with no peer to connect to is formed too.
+// 1. The node has `minPeers` connected peers, 1 by default; a controller has `minPeers` + 1 connected nodes. If `minPeers` is not set, a node with no
+//    peer to connect to is formed too.
 // 2. Every source has responded at least once. One that has only failed is excused if the node has enough peers anyway.
-// 3. At a controller with several groups: one group is a cluster, and none is broken.
+// 3. At a controller with several groups: one group has enough connected nodes, and so does every group in which a dial is failing.
 //
 // An agent is **ready** when all of these hold:
 // 1. Its connections are known and it has a plan. Otherwise readiness is `unknown`, which no reader reports as fine.

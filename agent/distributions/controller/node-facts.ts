@@ -1,4 +1,4 @@
-// What follows from the records of a controller. These functions are pure, and their results are never stored.
+// What follows from the records of a controller. These functions are pure, and no record stores their results.
 //
 // - Silent is not stopped. Only a reply shows that a node has stopped. One that ran and then fell silent may be running on the other side of a
 //   partition. One that was never seen to run does not count, or a stale DNS record would prevent a cold start.

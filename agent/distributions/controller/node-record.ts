@@ -1,8 +1,10 @@
 // What a controller knows about one node: what it has observed (`NodeRecord`), and what it is doing with the node (`NodeProgress`). node-table.ts keeps
-// the records. Whether a node is silent, in which group it is and whether it has joined are not stored: node-facts.ts concludes them.
+// the records, and indexes them by group. Whether a node is silent, which group it belongs to and whether it counts as joined follow from the records,
+// by the functions in node-facts.ts.
 //
-// Three things are kept apart, because they do not live as long as a record. Whether a source lists the node comes from the last plan. A leave notice
-// outlasts the record (erlang/leave-notices.ts). And the scan of an address (names/host-scan.ts) is a source's result, from before any record exists.
+// A record has only the controller's own contact with the node. Whether a source lists it and how the plan's dials ended are in the loop's state, and
+// the last mesh is kept by its group (watched-group.ts). A leave notice outlasts the record (erlang/leave-notices.ts), and the scan of an address
+// precedes it (names/host-scan.ts).
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
