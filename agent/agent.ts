@@ -20,7 +20,7 @@ import { roleFor } from './distributions/adapter.ts'
 import type { BootRules, Distribution } from './distributions/distribution.ts'
 import type { Driver, NodeDriver } from './distributions/driver.ts'
 import { fullMeshes } from './distributions/open.ts'
-import { createEvents, type Listener, type RecentEvent } from './run/events.ts'
+import { createEvents, type Events, type Listener, type RecentEvent } from './run/events.ts'
 import { createLog } from './run/log.ts'
 import { createSurvey, type Survey } from './run/survey.ts'
 import { watchConnections, watchSource } from './run/watch.ts'
@@ -32,6 +32,7 @@ import type { AgentPlan } from './state/agent-plan.ts'
 import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
 import type { AgentEventType } from './state/event-types.ts'
 import { isLeaving } from './state/leave.ts'
+import type { Role } from './state/role.ts'
 import { hasRun } from './state/round.ts'
 import { describeCause } from './state/ready.ts'
 import { type ExportOptions, publicViewOf } from './status/public-view.ts'
@@ -184,7 +185,23 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
 }
 
 /** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
-export function assembleLoop(config: Config, seams: HostSeams) {
+export interface AgentLoop {
+  readonly view: StatusView
+  readonly running: { readonly runner: Runner; readonly clock: Clock; readonly signal: AbortSignal }
+  readonly role: Role
+  readonly log: Log
+  readonly events: Events
+  /** The background work, which `stop` waits for. */
+  readonly tasks: Promise<void>[]
+  /** Opens the resources and starts the rounds, at the first call only. */
+  readonly open: () => Promise<AgentResources>
+  readonly discover: Agent['discover']
+  /** Stops everything, at the first call only. `prepare` runs while the rounds still do. */
+  readonly stop: (prepare?: (opened: AgentResources) => Promise<void>) => Promise<void>
+}
+
+/** Creates the loop of an agent. It does nothing before `open` or `discover`. */
+export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
   requireModernRuntime('rollcall/agent')
   const { clock = systemClock } = seams
   const role = roleFor(config, seams)
@@ -196,7 +213,6 @@ export function assembleLoop(config: Config, seams: HostSeams) {
   const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
   const { state, snapshot } = runner
   const running = { runner, clock, signal }
-  /** The background work, which `stop` waits for. */
   const tasks: Promise<void>[] = []
   let opening: Promise<AgentResources> | undefined
   let resources: AgentResources | undefined
@@ -217,7 +233,6 @@ export function assembleLoop(config: Config, seams: HostSeams) {
     },
   }
 
-  /** Opens the resources and starts the loop, at the first call only. */
   async function open(): Promise<AgentResources> {
     if (stopped !== undefined) throw new RollcallError('stopped', 'This agent has been stopped. Create a new one.')
     opening ??= openAndRunLoop()
@@ -248,7 +263,6 @@ export function assembleLoop(config: Config, seams: HostSeams) {
     events.close()
   }
 
-  /** Stops everything, at the first call only. `prepare` runs while the loop still does. */
   const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
 
   return { view, running, role, log, events, tasks, open, discover: discoverNow, stop }
