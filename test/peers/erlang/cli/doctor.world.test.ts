@@ -14,6 +14,9 @@ import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
 const COOKIE = 'a-cookie-of-32-random-characters'
+// A node loads its TLS code at the first connection. On a busy machine that can take longer than the 3 s that the doctor waits.
+const LOAD_TLS =
+  '[begin application:load(A), {ok, Ms} = application:get_key(A, modules), code:ensure_modules_loaded(Ms) end || A <- [crypto, public_key, ssl]]'
 
 describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', 'epmd', 'openssl') }, () => {
   let epmd: Epmd
@@ -36,6 +39,7 @@ describe('rollcall doctor beside Erlang nodes', { skip: missingPrograms('erl', '
   async function start(t: TestContext, name: string, { cookie = COOKIE, flags = [] as readonly string[] } = {}) {
     const peer = await startErl({ name, cookie, epmdPort: epmd.port, flags })
     t.after(() => peer.kill())
+    if (flags === certificates.flags) await peer.evaluate(LOAD_TLS)
     return peer
   }
 
