@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { HANG_MS } from '../../support/until.ts'
 import type { FirstFailure } from './first-failure.ts'
 
 /** A test file that runs until its first failure. */
@@ -19,8 +20,8 @@ export type Outcome =
   | { readonly kind: 'passed'; readonly cpuSeconds: number }
   | { readonly kind: 'failed' | 'timeout'; readonly file: string; readonly test: string }
 
-// For one test that waits for something that never comes. It is long, because the tests may run on a busy machine.
-const WAIT_MS = 120_000
+// For one test that waits for something that never comes. `soon` and `until` must give up first, because they say what is missing.
+const WAIT_MS = HANG_MS + 60_000
 
 /** The tests in simulated meshes. They judge a fault of the core that no other test has found. */
 export const SIMULATOR: readonly Killer[] = [
