@@ -18,6 +18,7 @@ const LAZY = {
   '@aws-sdk/client-ec2': 'reservationSet',
   '@aws-sdk/client-servicediscovery': 'Route53AutoNaming',
   pg: 'SCRAM-SERVER-FIRST-MESSAGE',
+  'the controller': 'missedBeats',
 }
 const AGENT = { node: 'a@h', distribution: IDLE, topologies: { web: { sources: [{ static: { nodes: ['a@h'] } }] } } }
 
