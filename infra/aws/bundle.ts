@@ -51,7 +51,7 @@ export async function bundle(directory: string, entry = join(import.meta.dirname
   assertRunnableBundle(metafile)
 }
 
-/** Makes one chunk of the code that every cold start of the discovery function loads. As ten chunks it took a tenth more CPU time. */
+/** Makes one chunk of the code that every cold start of the discovery function loads. As ten chunks it took a few percent more CPU time. */
 async function shareHostChunk(options: BuildOptions): Promise<Plugin[]> {
   const { inputs } = (await build({ ...options, metafile: true, write: false })).metafile
   // The stub of a built-in module has a colon in its path, and then the path of its importer.
