@@ -1,4 +1,4 @@
-// Sets the persistent term `rollcall_joined`, for which applications wait before they start a singleton or join Mnesia. node-facts.ts defines
+// Sets the persistent term `rollcall_joined`, for which applications wait before they start a singleton or join Mnesia. cluster-facts.ts defines
 // "joined".
 //
 // Invariant: a node without peers gets the term only after it has probed each listed node that the controller has never seen. The controller may be
@@ -7,8 +7,8 @@ import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { expectedPeers, hasRunningPeer, isJoined, reachOfRecord } from './node-facts.ts'
-import type { NodeRecord } from './node-record.ts'
+import { expectedPeers, hasRunningPeer, isJoined } from './cluster-facts.ts'
+import { type NodeRecord, reachOfRecord } from './node-record.ts'
 import { type ClusterContext, notResponding } from './node-table.ts'
 import { refreshCookies } from './rotation.ts'
 

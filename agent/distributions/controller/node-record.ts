@@ -1,10 +1,14 @@
-// What a controller knows about one node: what it has observed (`NodeRecord`), and what it is doing with the node (`NodeProgress`). node-table.ts keeps
-// the records, and indexes them by group. Whether a node is silent, which group it belongs to and whether it counts as joined follow from the records,
-// by the functions in node-facts.ts.
+// What a controller knows about one node: what it has observed (`NodeRecord`), what it is doing with the node (`NodeProgress`), and, in the pure functions
+// at the end, whether the node responds, is silent or has stopped. No record stores those conclusions. node-table.ts writes the records.
 //
-// A record has only the controller's own contact with the node. Whether a source lists it and how the plan's dials ended are in the loop's state, and
-// the last mesh is kept by its group (watched-group.ts). A leave notice outlasts the record (erlang/leave-notices.ts), and the scan of an address
-// precedes it (names/host-scan.ts).
+// - Silent is not stopped. Only a reply shows that a node has stopped. One that ran and then fell silent may be running on the other side of a
+//   partition. One that was never seen to run does not count, or a stale DNS record would prevent a cold start.
+// - Vouched for is not heard from. Its peers' reports keep a silent node in the mesh, and so safe from removal. They do not make it joined or ready.
+//
+// A record has only the controller's own contact with the node. What concerns several nodes is elsewhere: the sources' lists and the plan's dials in the
+// loop's state, groups and peers in cluster-facts.ts. A leave notice outlasts the record (erlang/leave-notices.ts), and the scan of an address precedes it
+// (names/host-scan.ts).
+import { isPersistent } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
@@ -132,3 +136,38 @@ export interface NodeRecord extends NodeProgress {
 
 /** Resets the fields that describe one incarnation of a node. */
 export const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }
+
+/**
+ * A node counts as silent after this many heartbeats without a response. By then heartbeat.ts has closed the connections to all hosts that are gone,
+ * so a controller that has lost its own network reports that, and not each node.
+ */
+export const SILENT_BEATS = 6
+
+/** What the controller's own connection, or its last attempt to open one, shows about a node. */
+export function reachOfRecord(record: NodeRecord): Reach {
+  const { watched, failure } = record
+  if (watched === undefined) return failure?.reach ?? 'pending'
+  if (watched.isStopping) return 'stopped'
+  return hasFallenSilent(record) ? 'silent' : 'responds'
+}
+
+/** Whether a node responded earlier, and has not for some seconds. One that rejects the controller's cookie or name is not silent. */
+export function hasFallenSilent({ missedBeats, failure }: NodeRecord): boolean {
+  return missedBeats >= SILENT_BEATS && !isPersistent(failure?.code) && failure?.code !== 'name_in_use'
+}
+
+/** Whether a node has shut down in order, and nothing runs in its place. */
+export function hasEnded(record: NodeRecord): boolean {
+  return record.stoppingAt !== undefined && reachOfRecord(record) !== 'refuses'
+}
+
+/** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
+function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
+  const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
+  return runningAt === undefined && watched === undefined && showsNothing
+}
+
+/** Whether a node's applications may be running. Those of a held boot caller have not started. */
+export function mayBeRunning(record: NodeRecord): boolean {
+  return reachOfRecord(record) !== 'stopped' && !isUnseen(record) && !record.boot?.isHeld
+}

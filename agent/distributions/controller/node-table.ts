@@ -7,25 +7,19 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Views } from './cluster-view.ts'
 import type { Cookies } from './cookies.ts'
-import {
-  type ClusterFacts,
-  type GroupIdentity,
-  type GroupRules,
-  groupsOf,
-  hasFallenSilent,
-  ownGroupOf,
-  reachOfRecord,
-  SILENT_BEATS,
-} from './node-facts.ts'
+import { type ClusterFacts, type GroupIdentity, type GroupRules, groupsOf, ownGroupOf } from './cluster-facts.ts'
 import {
   type Failure,
+  hasFallenSilent,
   NEW_INCARNATION,
   type NodeAddress,
   type NodeHandshake,
   type NodeProgress,
   type NodeRecord,
   type PartitionSide,
+  reachOfRecord,
   type Seen,
+  SILENT_BEATS,
 } from './node-record.ts'
 import { createWatchedGroup, type GroupState, type WatchedGroup } from './watched-group.ts'
 import type { WatchedNode } from './watched-node.ts'

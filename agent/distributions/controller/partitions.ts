@@ -8,8 +8,7 @@ import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { areLinked } from './cluster-view.ts'
-import { reachOfRecord } from './node-facts.ts'
-import type { NodeRecord, PartitionSide } from './node-record.ts'
+import { type NodeRecord, type PartitionSide, reachOfRecord } from './node-record.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** Parts of a cluster that ran apart, and are connected again. */

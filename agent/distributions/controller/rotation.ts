@@ -2,7 +2,7 @@
 // So each node without the current cookie is asked again every second. It responds with a hash, and no cookie is sent to it.
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { hashOfCookie } from '../erlang/preflight.ts'
-import { isCookieInUse } from './node-facts.ts'
+import { isCookieInUse } from './cluster-facts.ts'
 import type { NodeRecord } from './node-record.ts'
 import type { ClusterContext } from './node-table.ts'
 import type { HiddenConnections } from './watching.ts'

@@ -1,5 +1,5 @@
 // A group is a set of nodes that a controller connects to each other and to no others: those with one cookie and, if the sources have no basename,
-// one basename (`groupsOf` in node-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
+// one basename (`groupsOf` in cluster-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'

@@ -1,14 +1,9 @@
-// What follows from the records of a controller. These functions are pure, and no record stores their results.
-//
-// - Silent is not stopped. Only a reply shows that a node has stopped. One that ran and then fell silent may be running on the other side of a
-//   partition. One that was never seen to run does not count, or a stale DNS record would prevent a cold start.
-// - Vouched for is not heard from. Its peers' reports keep a silent node in the mesh, and so safe from removal. They do not make it joined or ready.
-import { isPersistent } from '../../../core/model/dial-errors.ts'
+// What follows from the records of several nodes: the groups, the peers that a node should have, and whether it has joined them. These functions are pure,
+// and no record stores their results. node-record.ts has what is known about one node.
 import { basenameOf, type NodeName } from '../../../core/model/node-name.ts'
-import type { Reach } from '../../state/reach.ts'
 import type { PlannedMembers } from '../../state/inputs.ts'
 import { areLinked, haveStrayLink, type Views } from './cluster-view.ts'
-import type { NodeRecord } from './node-record.ts'
+import { mayBeRunning, type NodeRecord, reachOfRecord } from './node-record.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** The table, and what the controller knows from elsewhere. */
@@ -17,41 +12,6 @@ export interface ClusterFacts {
   readonly groupOf: (node: NodeName) => WatchedGroup
   readonly planned: Pick<PlannedMembers, 'listed' | 'sources'>
   readonly hasLeaveNotice: (node: NodeName) => boolean
-}
-
-/**
- * A node counts as silent after this many heartbeats without a response. By then heartbeat.ts has closed the connections to all hosts that are gone,
- * so a controller that has lost its own network reports that, and not each node.
- */
-export const SILENT_BEATS = 6
-
-/** What the controller's own connection, or its last attempt to open one, shows about a node. */
-export function reachOfRecord(record: NodeRecord): Reach {
-  const { watched, failure } = record
-  if (watched === undefined) return failure?.reach ?? 'pending'
-  if (watched.isStopping) return 'stopped'
-  return hasFallenSilent(record) ? 'silent' : 'responds'
-}
-
-/** Whether a node responded earlier, and has not for some seconds. One that rejects the controller's cookie or name is not silent. */
-export function hasFallenSilent({ missedBeats, failure }: NodeRecord): boolean {
-  return missedBeats >= SILENT_BEATS && !isPersistent(failure?.code) && failure?.code !== 'name_in_use'
-}
-
-/** Whether a node has shut down in order, and nothing runs in its place. */
-export function hasEnded(record: NodeRecord): boolean {
-  return record.stoppingAt !== undefined && reachOfRecord(record) !== 'refuses'
-}
-
-/** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
-function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
-  const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
-  return runningAt === undefined && watched === undefined && showsNothing
-}
-
-/** Whether a node's applications may be running. Those of a held boot caller have not started. */
-export function mayBeRunning(record: NodeRecord): boolean {
-  return reachOfRecord(record) !== 'stopped' && !isUnseen(record) && !record.boot?.isHeld
 }
 
 /** Whether a node that has not stopped has this cookie. */
