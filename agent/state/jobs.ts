@@ -1,12 +1,13 @@
 // When the loop wakes. It has one timer, whose time is derived here from the state after every step.
 //
 // The first round starts with the agent. Each further one starts at least 20 ms after the previous one has ended:
-// - when something has changed: an observation, a connection, the end of a dial or disconnect, a command, or the verdict on an unreachable pair;
+// - when something has changed: an observation, a connection, the end of a dial or disconnect, a pause or its end, a leave that was announced or has
+//   failed, or whether the node stays out because of an unreachable pair;
 // - when a deadline comes (`nextDeadline`): the plan's `recheckAt`, such as the end of a backoff or a grace period, the retry of a list, a disconnect or a
 //   leave, or the event `not_formed`. If a round leaves a deadline in the past, after 1 s;
 // - at the latest after the shortest polling interval, or 60 s without one, because a distribution need not report its changes.
 //
-// Apart from rounds, a node that is leaving disconnects again 250 ms after it has found a member still connected.
+// Apart from rounds, a node that is leaving disconnects again 250 ms after it has found a member still connected. Sources poll on their own timers.
 //
 // Invariant: a deadline counts only if the next round may act on it, which a pause or a failing plan can prevent. Otherwise it would stay in the past,
 // and the loop would never rest.

@@ -5,11 +5,13 @@
 // 1. The node has `minPeers` connected peers, 1 by default; a controller has `minPeers` + 1 connected nodes. If `minPeers` is not set, a node with no
 //    peer to connect to is formed too.
 // 2. Every source has responded at least once. One that has only failed is excused if the node has enough peers anyway.
-// 3. At a controller with several groups: one group has enough connected nodes, and so does every group in which a dial is failing.
+// 3. At a controller, which keeps one cluster (a *group*) for each basename and cookie: one group has enough connected nodes, and so does every group
+//    with a node that keeps failing. A silent node counts as failing, not as connected. A group whose nodes have all shut down in order is excused.
 //
 // An agent is **ready** when all of these hold:
 // 1. Its connections are known and it has a plan. Otherwise readiness is `unknown`, which no reader reports as fine.
-// 2. Its node has not left the cluster, is not leaving, and does not stay out because of an unreachable pair.
+// 2. Its last plan does not say `leave`, and its node does not stay out because of an unreachable pair. After `rollcall leave`, that plan comes at the
+//    latest when the leave has been announced (leave.ts).
 // 3. Every topology is formed, or is *latched*: it was formed earlier, and `policy.readiness` is `latched`, the default. So a node that loses its peers
 //    keeps serving. The latch is released when the node leaves or its connections cannot be listed. A controller never latches.
 import type { ErrorInfo } from '../../core/common/error.ts'

@@ -1,6 +1,6 @@
 // What the commands and routes conclude from a snapshot. They differ on purpose:
 //
-// - /readyz is `ready`. It is about `minPeers` only, because one bad pod must not make the others unready.
+// - /readyz is `ready` (ready.ts). It does not need all members, because one bad pod must not make the others unready.
 // - `status` and the page's headline are `healthOf`: ready, and at a controller no node is known to run and stay outside.
 // - `once` is `whyRoundFailed`: ready and, at a controller, every running node is connected. A stopped node is no failure there.
 import { joinMessages } from '../../core/common/excerpt.ts'

@@ -1,13 +1,14 @@
-// What a controller knows about one node: what it has observed (`NodeRecord`), what it is doing with the node (`NodeProgress`), and, in the pure functions
-// at the end, whether the node responds, is silent or has stopped. No record stores those conclusions. node-table.ts writes the records.
+// What a controller knows about one node: what it has observed (`NodeRecord`), and what it is doing with the node (`NodeProgress`). node-table.ts writes
+// the records, and indexes them by group. The pure functions at the end conclude the node's *reach*: it `responds`, `refuses` (it runs, but cannot be
+// connected), has `stopped`, is `silent` (its host does not reply), or is `pending` (no dial has shown any of these).
 //
 // - Silent is not stopped. Only a reply shows that a node has stopped. One that ran and then fell silent may be running on the other side of a
-//   partition. One that was never seen to run does not count, or a stale DNS record would prevent a cold start.
-// - Vouched for is not heard from. Its peers' reports keep a silent node in the mesh, and so safe from removal. They do not make it joined or ready.
+//   partition. One that was never seen to run is assumed not to, or a stale DNS record would prevent a cold start.
+// - Vouched for is not heard from. Its peers' reports keep a node that fell silent in the mesh, and so safe from removal. They do not make it ready, or
+//   *joined*: connected to the running nodes by its own report. The controller tells a joined node's application so, with the term `rollcall_joined`.
 //
-// A record has only the controller's own contact with the node. What concerns several nodes is elsewhere: the sources' lists and the plan's dials in the
-// loop's state, groups and peers in cluster-facts.ts. A leave notice outlasts the record (erlang/leave-notices.ts), and the scan of an address precedes it
-// (names/host-scan.ts).
+// The sources' lists and the plan's dials are in the loop's state, and what follows from several records is in cluster-facts.ts. A leave notice outlasts
+// the record (erlang/leave-notices.ts), and the scan of an address precedes it (names/host-scan.ts).
 import { isPersistent } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
@@ -80,18 +81,18 @@ export interface NodeProgress {
   readonly address: NodeAddress
   /** The attempt to open a hidden connection that is in progress. */
   readonly attempt?: Promise<WatchedNode> | undefined
-  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's address or the cookie has changed. */
+  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's host or the cookie has changed. */
   readonly outdated: AbortController
   /** Whether the node is redialled in the background. */
   readonly isRetrying?: boolean
-  /** Whether it was down at the plan's last dial, and has responded since. */
+  /** Whether a background dial has reached it since the plan's last dial. */
   readonly isAwake?: boolean
   /** Whether the node may not know yet that this controller has ended its last connection. */
   readonly isGivenUp?: boolean
   readonly join?: PendingJoin | undefined
   /** The probes of the current attempt to join it, by peer. Unlike the other fields, joins.ts changes it in place. */
   readonly probes?: Map<NodeName, ProbeState> | undefined
-  /** Whether it can dial others but cannot be dialled, for example behind a firewall. */
+  /** Whether it once could dial a peer that could not dial it, for example behind a firewall. A restart does not reset it. */
   readonly isOutboundOnly?: boolean
   /** Settles when the node has left the cluster, or has failed to. */
   readonly removal?: Promise<void> | undefined
@@ -110,7 +111,7 @@ export interface NodeRecord extends NodeProgress {
    * prevents overlapping partitions, whether it had `rollcall_joined`, and whether this controller or another one owns it. These end with the connection.
    */
   readonly watched?: WatchedNode | undefined
-  /** Kept when the connection ends. A new creation resets what was known about the earlier incarnation. */
+  /** Kept when the connection ends. A new creation resets the fields in `NEW_INCARNATION`. */
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */
   readonly hasResponded: boolean
