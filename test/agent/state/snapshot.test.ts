@@ -83,6 +83,14 @@ describe("a controller's verdicts are the same whether or not the failing nodes 
   }
 })
 
+test('a disputed disconnect is shown as a hold, and not as a disconnect', () => {
+  const facts = factsOf(NODE_ROLE, { [A]: 'responds', [B]: 'responds' })
+  const disconnect = [A, B].map((node) => ({ node, reason: 'absent' }))
+  const shown = snapshotOf({ ...facts, plan: { ...facts.plan, disconnect }, disputes: new Map([[B, 61_000]]) }).plan
+  assert.deepEqual(shown.disconnect, [{ node: A, reason: 'absent' }])
+  assert.deepEqual(shown.hold, [{ node: B, reason: 'disputed', until: 61_000 }])
+})
+
 test('a peer that refuses is no failure of a sidecar, and stopped peers do not excuse one that is alone', () => {
   const refused = snapshotOf(factsOf(NODE_ROLE, { [A]: 'responds', [B]: 'refuses' }))
   assert.deepEqual([healthOf(refused).status, whyRoundFailed(refused)], ['true', undefined])

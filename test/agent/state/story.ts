@@ -187,8 +187,8 @@ function failureOf(code: string, node: string | undefined, retryAfterMs?: number
 }
 
 /** The messages about `formed` are made by the loop, so they are shown. */
-function detailOf({ type, code, message }): string {
-  return type.endsWith('formed') ? `: ${message}` : code === undefined ? '' : ` (${code})`
+function detailOf({ type, code, topology, message }): string {
+  return type.endsWith('formed') ? ` (${topology}): ${message}` : code === undefined ? '' : ` (${code})`
 }
 
 /** One line for each thing that has happened, with all its times. Nodes with the same times share a line. */

@@ -17,6 +17,13 @@ function left(options: Parameters<typeof agent>[0] = {}) {
   return mesh
 }
 
+test('a plan asks to be run again when the leave notice of a node expires', () => {
+  const mesh = left()
+  mesh.rounds(59, ALL)
+  assert.deepEqual(mesh.dials, [])
+  assert.ok(mesh.plan.recheckAt <= mesh.now + 5_000)
+})
+
 test('it is not dialled by a plan without a state either', () => {
   const mesh = left()
   mesh.state = undefined
