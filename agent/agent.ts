@@ -31,7 +31,7 @@ import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
 import type { AgentEventType } from './state/event-types.ts'
-import { isLeaving } from './state/leave.ts'
+import { hasLeaveEnded } from './state/leave.ts'
 import type { Role } from './state/role.ts'
 import { hasRun } from './state/round.ts'
 import { describeCause } from './state/ready.ts'
@@ -120,6 +120,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   const stop = () => loop.stop(leaveOnExit)
   let started: Promise<void> | undefined
   let isDaemon = false
+  let leaveCount = 0
 
   async function startDaemon(): Promise<void> {
     try {
@@ -155,8 +156,9 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   }
 
   async function leaveCluster(driver: NodeDriver): Promise<void> {
+    const command = ++leaveCount
     post({ type: 'leave', incarnation: driver.incarnation() })
-    await runner.until(() => !isLeaving(state))
+    await runner.until(() => hasLeaveEnded(state, command))
     if (state.leave.removal.phase === 'failed') throw state.leave.removal.failure.thrown
   }
 

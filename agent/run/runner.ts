@@ -129,8 +129,8 @@ export function createRunner(config: Config, { clock, signal, events, ...setting
         return
       case 'review_pairs':
         return pairPartition?.review(state.dials.failures, membersOf(state.planState), state.connections.links)
-      case 'apply':
-        return post({ type: 'apply' })
+      case 'continue':
+        return post({ type: 'continue' })
       case 'planned':
         driver.track(effect.members)
         return writer?.offer(effect.state)

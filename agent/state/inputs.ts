@@ -28,7 +28,7 @@ export type AgentInput =
   | { readonly type: 'listed'; readonly purpose: ListPurpose; readonly result: ConnectionReport | Thrown }
   | { readonly type: 'dialled' | 'disconnected'; readonly node: NodeName; readonly failure?: Thrown | undefined }
   | { readonly type: 'left'; readonly failure?: Thrown | undefined }
-  | { readonly type: 'announced' | 'apply' }
+  | { readonly type: 'announced' | 'continue' }
   | BootInput
 
 /** The course of a controller's boot calls. A stranger is a caller that failed before it had proven the cookie. */
@@ -55,8 +55,8 @@ export type Effect =
   // Calls of the sources that can announce a leave.
   | { readonly type: 'announce'; readonly timeoutMs: number }
   | { readonly type: 'restart_sources' }
-  // Asks for the input `apply`, after the events of a plan: a listener that pauses the agent then still stops that plan.
-  | { readonly type: 'apply' }
+  // Asks for the input `continue`, after the events of a list or a plan: a listener that pauses the agent then still affects the rest of the round.
+  | { readonly type: 'continue' }
   // A plan has been applied: save its state, and tell the driver.
   | { readonly type: 'planned'; readonly state: State; readonly members: PlannedMembers }
   | { readonly type: 'emit'; readonly event: AgentEvent }

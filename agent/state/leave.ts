@@ -45,9 +45,11 @@ export function requestLeave(state: AgentState, incarnation: number | undefined,
 
 /** Goes on to step 3, unless the node is there or has left already. A command does not wait for a plan, or for the end of a pause. */
 export function endAnnouncing(state: AgentState, turn: Turn): void {
-  const { phase } = state.leave.removal
-  state.leave.isAnnouncing = false
-  if (phase === 'in' || phase === 'failed') startRemoval(state, turn)
+  const { leave } = state
+  const { phase } = leave.removal
+  leave.isAnnouncing = false
+  leave.announcedCount++
+  if (phase === 'in' || phase === 'failed' || (phase === 'out' && leave.isWithdrawn)) startRemoval(state, turn)
 }
 
 /** Takes the result of the driver's `leave`. After a success, a list shows whether a member is still connected. */
@@ -87,6 +89,7 @@ export function applyLeave(state: AgentState, round: { plan: Plan; input: PlanIn
   const { plan, input } = round
   const mustLeave = plan.leave && (input.leaving || mayLeaveByPlan(state, plan, turn)) && !leave.isAnnouncing
   if (!mustLeave) leave.history = undefined
+  if (!plan.leave) leave.isWithdrawn = true
   // Step 3 always runs to its end.
   if ('endsAt' in leave.removal) return
   if (!mustLeave) leave.removal = { phase: 'in' }
@@ -110,13 +113,14 @@ export function endRequestIfRestarted({ leave }: AgentState, incarnation: number
   turn.effects.push({ type: 'restart_sources' })
 }
 
-/** Whether the node is at step 2 or 3. The command waits for their end. */
-export function isLeaving({ leave }: Readonly<AgentState>): boolean {
-  return leave.isAnnouncing || 'endsAt' in leave.removal
+/** Whether steps 2 and 3 have ended for a command to leave. The agent's first such command has the number 1. */
+export function hasLeaveEnded({ leave }: Readonly<AgentState>, command: number): boolean {
+  return leave.announcedCount >= command && !('endsAt' in leave.removal)
 }
 
 function startRemoval(state: AgentState, turn: Turn): void {
   state.leave.removal = { phase: 'disconnecting', endsAt: turn.now + LEAVE_TIMEOUT_MS }
+  state.leave.isWithdrawn = false
   emit(turn, { type: 'leaving', message: 'leaving the cluster' })
   turn.effects.push({ type: 'leave', members: connectedMembers(state), timeoutMs: LEAVE_TIMEOUT_MS })
 }

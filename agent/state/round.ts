@@ -13,7 +13,9 @@ import { nextDeadline } from './jobs.ts'
 import { applyLeave, endRequestIfRestarted } from './leave.ts'
 import { addressesIn, listedNodes, membersOf } from './members.ts'
 import { allowedDisconnects, recordObservations } from './observations.ts'
-import { type AgentState, emit, type Turn } from './state.ts'
+import { type AgentState, emit, type RoundPhase, type Turn } from './state.ts'
+
+type RoundIn<Phase> = Extract<RoundPhase, { phase: Phase }>
 
 const OVERDUE =
   'The next round is due in the past, so the agent waits 1 s between rounds. This is a bug in rollcall, or in a custom plan function.'
@@ -26,20 +28,35 @@ export function startRound(state: AgentState, turn: Turn): void {
   listConnections('round', turn)
 }
 
+/** Takes the round's list, which is undefined if it has failed. */
+export function endListing(state: AgentState, report: ConnectionReport | undefined, turn: Turn): void {
+  if (state.round.phase !== 'listing') return
+  // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
+  if (report === undefined) return skipRound(state, turn)
+  state.round = { ...state.round, phase: 'listed', report }
+  turn.effects.push({ type: 'continue' })
+}
+
+/** Goes on with the round, once the listeners have seen its events so far. */
+export function continueRound(state: AgentState, turn: Turn): void {
+  const { round } = state
+  if (round.phase === 'listed') planRound(state, round, turn)
+  else if (round.phase === 'planned') applyPlan(state, round, turn)
+}
+
 /** Ends a round whose connections could not be listed. The observations and the outcomes of dials wait for the next plan. */
-export function skipRound(state: AgentState, turn: Turn): void {
+function skipRound(state: AgentState, turn: Turn): void {
   state.observations.isQueueLate = true
   resetFormed(state, turn)
   endRound(state, undefined, turn)
 }
 
 /** Calls `plan()`, keeps its state and emits its events. If it throws, the round ends, and the previous plan and state stay in place. */
-export function planRound(state: AgentState, report: ConnectionReport, turn: Turn): void {
-  if (state.round.phase !== 'listing') return
+function planRound(state: AgentState, { report, outcomeCount }: RoundIn<'listed'>, turn: Turn): void {
   endRequestIfRestarted(state, report.incarnation, turn)
   forgetEarlierIncarnations(state)
   const queued = state.observations.queued.splice(0)
-  const outcomes = state.dials.outcomes.splice(0, state.round.outcomeCount)
+  const outcomes = state.dials.outcomes.splice(0, outcomeCount)
   const input = { ...planInput(state, { report, queued }, turn), outcomes }
   let plan: Plan
   try {
@@ -59,13 +76,11 @@ export function planRound(state: AgentState, report: ConnectionReport, turn: Tur
   // A plan can bring new members that are already connected.
   emitConnectionChanges(state, turn)
   state.round = { phase: 'planned', plan, input }
-  turn.effects.push({ type: 'apply' })
+  turn.effects.push({ type: 'continue' })
 }
 
 /** Starts the dials, the disconnects and the leave that the plan asks for, and ends the round. */
-export function applyPlan(state: AgentState, turn: Turn): void {
-  if (state.round.phase !== 'planned') return
-  const { plan, input } = state.round
+function applyPlan(state: AgentState, { plan, input }: RoundIn<'planned'>, turn: Turn): void {
   const isNode = turn.role.kind === 'node'
   if (!state.isPaused) {
     if (isNode && !plan.leave) turn.effects.push({ type: 'stay' })

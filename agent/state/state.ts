@@ -41,6 +41,7 @@ export interface AgentState {
 export type RoundPhase =
   | { readonly phase: 'first' }
   | { readonly phase: 'listing'; readonly outcomeCount: number }
+  | { readonly phase: 'listed'; readonly outcomeCount: number; readonly report: ConnectionReport }
   | { readonly phase: 'planned'; readonly plan: Plan; readonly input: PlanInput }
   | { readonly phase: 'idle'; readonly since: number; readonly hasPlanned: boolean }
 
@@ -115,7 +116,11 @@ export interface LeaveState {
   request: { incarnation: number | undefined } | undefined
   /** Whether the sources are being told. The node stays in its cluster until then. */
   isAnnouncing: boolean
+  /** How many announcements have ended. Each command has its own. */
+  announcedCount: number
   removal: RemovalPhase
+  /** Whether a plan has decided to stay since the last removal began, which takes back the leave notice. */
+  isWithdrawn: boolean
   /** How often the node has left since it last belonged to the cluster, and when it did so first and last. */
   history: { readonly count: number; readonly firstAt: number; readonly lastAt: number } | undefined
 }
@@ -204,7 +209,14 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
     },
     dials: { running: new Map(), outcomes: [], unconfirmed: new Set(), failures: new Map(), failureCounts: new Map() },
     disconnects: { running: new Map(), results: new Map() },
-    leave: { request: undefined, isAnnouncing: false, removal: { phase: 'in' }, history: undefined },
+    leave: {
+      request: undefined,
+      isAnnouncing: false,
+      announcedCount: 0,
+      removal: { phase: 'in' },
+      isWithdrawn: false,
+      history: undefined,
+    },
     formed: { since: 0, topologies: new Map() },
     boot: {
       stats: { calls: { joined: 0, refused: 0, failed: 0 }, waitedMs: 0 },

@@ -15,7 +15,7 @@ import { resetFormed } from './formed-history.ts'
 import type { AgentInput, Effect } from './inputs.ts'
 import { dueJobs, wakeTime } from './jobs.ts'
 import { checkLeft, disconnectAgain, endAnnouncing, endDisconnecting, requestLeave } from './leave.ts'
-import { applyPlan, planRound, skipRound, startRound } from './round.ts'
+import { continueRound, endListing, startRound } from './round.ts'
 import { type AgentState, emit, type StepContext, type Turn } from './state.ts'
 
 /** What a step asks of its runner. */
@@ -68,16 +68,10 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       endDisconnecting(state, input.failure, turn)
       // After a failure, a round schedules the next attempt.
       return input.failure && requestRound(state)
-    case 'listed': {
-      const isStopped = state.life === 'stopped'
-      const report = isStopped ? undefined : recordList(state, input.result, turn)
-      if (input.purpose === 'leave') return checkLeft(state, report, turn)
-      if (isStopped) return
-      // Make no plan if the connections cannot be listed: an unknown list is not an empty list.
-      return report === undefined ? skipRound(state, turn) : planRound(state, report, turn)
-    }
-    case 'apply':
-      return applyPlan(state, turn)
+    case 'listed':
+      return endList(state, input, turn)
+    case 'continue':
+      return continueRound(state, turn)
     case 'dialled':
       endDial(state, input, turn)
       return requestRound(state)
@@ -91,6 +85,16 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
 
 function requestRound(state: AgentState): void {
   state.isRoundRequested = true
+}
+
+function endList(state: AgentState, { purpose, result }: Extract<AgentInput, { type: 'listed' }>, turn: Turn): void {
+  const isStopped = state.life === 'stopped'
+  // The fault is what schedules the retry of a round, and a leave's list may clear it.
+  const hadFault = state.connections.fault !== undefined
+  const report = isStopped ? undefined : recordList(state, result, turn)
+  if (purpose === 'round') return isStopped ? undefined : endListing(state, report, turn)
+  if (hadFault && state.connections.fault === undefined) requestRound(state)
+  checkLeft(state, report, turn)
 }
 
 function startDueJobs(state: AgentState, turn: Turn): void {

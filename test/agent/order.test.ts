@@ -92,3 +92,85 @@ test('a leave that is waiting for its next check ends when the agent stops', asy
   await left
   assert.equal(clock.sleeping(), 0)
 })
+
+test('a listener that pauses the agent on a nodeup does so before the plan, which then begins no dial', async (t) => {
+  const dial = Promise.withResolvers()
+  let nodes = [SELF, B]
+  const source = listing(() => nodes)
+  const { agent, clock, mesh } = await start(t, source, { mesh: { connect: () => dial.promise }, intervalMs: 1_000 })
+  const unsubscribe = agent.on('nodeup', () => agent.pause())
+  // One round sees both the connection and the new member.
+  nodes = [SELF, B, C]
+  mesh.links.add(B)
+  await clock.advance(1_500)
+  unsubscribe()
+  assert.equal(mesh.calls.includes(`connect ${C}`), false)
+  agent.resume()
+  await clock.advance(100)
+  assert.equal(mesh.calls.includes(`connect ${C}`), true)
+})
+
+test("a round that could not list the connections is repeated, also if a leave's list succeeds first", async (t) => {
+  const disconnected = Promise.withResolvers()
+  const source = listing(() => [SELF, B])
+  const { agent, clock, mesh } = await start(t, source, {
+    mesh: { leave: () => disconnected.promise },
+    intervalMs: HOUR,
+  })
+  const { list } = mesh
+  mesh.list = () => Promise.reject(new Error('The node is busy.'))
+  const left = agent.leave()
+  await clock.advance(25)
+  mesh.list = list
+  disconnected.resolve()
+  await left
+  await clock.advance(1_000)
+  assert.match(agent.missing().join(), /has left its cluster/)
+})
+
+test('a leave rejects with its own failure while a second one is being announced', async (t) => {
+  const [disconnected, announced] = [Promise.withResolvers(), Promise.withResolvers()]
+  const announcements = [Promise.resolve(), announced.promise]
+  const attempts = [disconnected.promise]
+  const source = { ...listing(() => [SELF, B]), leave: () => announcements.shift() }
+  const { agent, clock } = await start(t, source, { mesh: { leave: () => attempts.shift() } })
+  const first = assert.rejects(agent.leave(), /The node is busy/)
+  await clock.advance(100)
+  const second = agent.leave()
+  await clock.advance(100)
+  disconnected.reject(new Error('The node is busy.'))
+  await clock.advance(100)
+  announced.resolve()
+  await Promise.all([first, second])
+})
+
+test('a second leave waits for its own announcement', async (t) => {
+  const [first, second] = [Promise.withResolvers(), Promise.withResolvers()]
+  const announcements = [first.promise, second.promise]
+  const { agent, clock } = await start(t, { ...listing(() => [SELF, B]), leave: () => announcements.shift() })
+  const ended = []
+  const both = Promise.all(['first', 'second'].map((call) => agent.leave().then(() => ended.push(call))))
+  await clock.advance(100)
+  first.resolve()
+  await clock.advance(100)
+  assert.deepEqual(ended, ['first'])
+  second.resolve()
+  await both
+})
+
+test('a leave disconnects a node whose plan has decided to stay during an earlier leave', async (t) => {
+  const disconnected = Promise.withResolvers()
+  let nodes = [SELF, B]
+  const source = listing(() => nodes)
+  const { agent, clock, mesh } = await start(t, source, { mesh: { leave: () => disconnected.promise } })
+  nodes = [B]
+  while (!mesh.calls.includes('leave')) await clock.advance(1_000)
+  nodes = [SELF, B]
+  await clock.advance(6_000)
+  assert.equal(agent.plan().leave, false)
+  disconnected.resolve()
+  await clock.advance(1)
+  mesh.links.add(B)
+  await agent.leave()
+  assert.deepEqual([...mesh.links], [])
+})

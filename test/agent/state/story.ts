@@ -99,7 +99,7 @@ function startAgent(words: readonly string[]) {
     if (type === 'announce') return call(effect, undefined, endAs('announced'))
     if (type === 'leave') hasLeft = true
     if (type === 'leave') return call(effect, () => links.clear(), endAs('left'))
-    if (type === 'apply') return () => post({ type })
+    if (type === 'continue') return () => post({ type })
     // Each plan asks to stay, which matters only after a leave.
     if (type === 'stay' && hasLeft) note('stay')
     if (type === 'stay') hasLeft = false

@@ -55,8 +55,8 @@ export function startStepping(environment: AgentEnvironment): void {
         return post({ type: 'left' })
       case 'stay':
         return environment.stay()
-      case 'apply':
-        return post({ type: 'apply' })
+      case 'continue':
+        return post({ type: 'continue' })
       case 'warn':
         return environment.warned(effect.message)
       default:
