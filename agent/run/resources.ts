@@ -35,11 +35,15 @@ export interface AgentResources {
   readonly writer: StateWriter | undefined
 }
 
-/** The seams of an agent that replace a resource, and what the resources need from the agent. */
-interface ResourceOptions extends SocketSeam {
+/** The seams of an agent that replace a resource. A program may pass an instance of a class, so they must not be spread. */
+interface ResourceSeams extends SocketSeam {
   readonly driver?: Driver
   readonly distribution?: Distribution
   readonly loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
+}
+
+/** What the resources need from the agent. */
+interface ResourceOptions {
   readonly role: Role
   readonly state: Readonly<AgentState>
   readonly clock: Clock
@@ -50,8 +54,12 @@ interface ResourceOptions extends SocketSeam {
 const CLOSE_TIMEOUT_MS = 5_000
 
 /** Opens the state file, the sources and the driver. The driver comes last, so nothing needs closing if an earlier step fails. */
-export async function openResources(config: Config, options: ResourceOptions): Promise<AgentResources> {
-  const { distribution, loadSource: load, openSocket, role, state, clock, signal, events } = options
+export async function openResources(
+  config: Config,
+  seams: ResourceSeams,
+  { role, state, clock, signal, events }: ResourceOptions,
+): Promise<AgentResources> {
+  const { distribution, loadSource: load, openSocket } = seams
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? distribution?.self ?? findSelf(config, process.env)
@@ -98,7 +106,7 @@ export async function openResources(config: Config, options: ResourceOptions): P
   const sources = await Promise.all(opening)
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   const driver =
-    options.driver ??
+    seams.driver ??
     (distribution && driverOf(distribution, role)) ??
     (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
   opened = driver

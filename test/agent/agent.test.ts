@@ -823,3 +823,23 @@ for (const [kind, distribution, dialled] of [
     assert.deepEqual([[...mesh.links].sort(), agent.plan()?.hold, agent.missing()], [dialled, [], []])
   })
 }
+
+test('seams may be the methods of a class', async (t) => {
+  const [clock, mesh] = [createManualClock(), createFakeMesh(SELF)]
+  const { config, loadSource } = configOf({ source: listing(() => [SELF, B]) })
+  class Seams {
+    log = createFakeLog()
+    clock = clock
+    get distribution() {
+      return mesh
+    }
+    loadSource(source) {
+      return loadSource(source)
+    }
+  }
+  const agent = createAgent(config, new Seams())
+  t.after(() => agent.stop())
+  await agent.start()
+  await clock.advance(100)
+  assert.deepEqual([...mesh.links], [B])
+})
