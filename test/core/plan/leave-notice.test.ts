@@ -18,10 +18,9 @@ function left(options: Parameters<typeof agent>[0] = {}) {
 }
 
 test('a plan asks to be run again when the leave notice of a node expires', () => {
-  const mesh = left()
-  mesh.rounds(59, ALL)
-  assert.deepEqual(mesh.dials, [])
-  assert.ok(mesh.plan.recheckAt <= mesh.now + 5_000)
+  const mesh = left({ intervalMs: 60 * MINUTE_MS })
+  const expiresAt = mesh.now + 5 * MINUTE_MS
+  assert.equal(mesh.round(ALL, MINUTE_MS).recheckAt, expiresAt)
 })
 
 test('it is not dialled by a plan without a state either', () => {
