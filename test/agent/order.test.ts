@@ -117,11 +117,10 @@ test("a round that could not list the connections is repeated, also if a leave's
     mesh: { leave: () => disconnected.promise },
     intervalMs: HOUR,
   })
-  const { list } = mesh
   mesh.list = () => Promise.reject(new Error('The node is busy.'))
   const left = agent.leave()
   await clock.advance(25)
-  mesh.list = list
+  mesh.list = async () => [...mesh.links]
   disconnected.resolve()
   await left
   await clock.advance(1_000)
