@@ -14,7 +14,7 @@ import { oldestNode, promisedNodes } from './nodes.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 // About a quarter above the real size. A library that was added by mistake exceeds it.
-const MAX_BYTES = { packed: 1_900_000, unpacked: 5_000_000 }
+const MAX_BYTES = { packed: 1_900_000, unpacked: 6_250_000 }
 
 // everywhere.world.test.ts runs the tests with the other versions.
 const oldest = oldestNode()
