@@ -12,6 +12,9 @@ import { until } from '../../../support/until.ts'
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} }
 const cookie = 'rollout'
 const REPLICAS = 4
+// A leave notice can get lost when two nodes have just connected, and a late message of `global` can reconnect the node that leaves. Then one of its
+// connections is made again, for some milliseconds. Without leave notices, the number of lost connections doubles.
+const MAX_RECONNECTS = 2
 
 /** Notes the nodes that are connected and disconnected from then on. {@link TAKE} returns them, and forgets them. */
 const NOTE = `
@@ -90,6 +93,7 @@ for (const otp of releases) {
       await until(`a mesh of ${nodes.join()}`, async () => (await Promise.all(pods.map(isComplete))).every(Boolean))
       // The others can connect a node before its agent has reached it. That agent would miss a leave notice, and dial the node that left.
       await until('every agent to have a plan', () => pods.every(({ agent }) => agent.hasRun))
+      for (const { peer } of pods) await peer.evaluate('global:sync()')
       for (const { peer } of pods) await peer.evaluate(`whereis(notes) =:= undefined andalso begin ${NOTE} end`)
     }
 
@@ -130,7 +134,8 @@ for (const otp of releases) {
         all.push(...(await notes(others)))
       }
       const pairs = REPLICAS * (REPLICAS - 1)
-      assert.deepEqual(tell(t, all), { down: pairs, up: pairs }, all.join('\n'))
+      const { down, up } = tell(t, all)
+      assert.ok(up === down && down >= pairs && down <= pairs + MAX_RECONNECTS, all.join('\n'))
     })
 
     test('under new names costs no other connection either', async (t) => {
@@ -146,9 +151,8 @@ for (const otp of releases) {
         await remove(pod)
         all.push(...(await notes(pods)))
       }
-      // A leave notice can get lost when two nodes have just connected. Then one connection is made again, for some milliseconds.
       const { down, up } = tell(t, all)
-      assert.ok(down <= REPLICAS * REPLICAS + 2 && up <= 2, all.join('\n'))
+      assert.ok(down <= REPLICAS * REPLICAS + MAX_RECONNECTS && up <= MAX_RECONNECTS, all.join('\n'))
     })
   })
 }
