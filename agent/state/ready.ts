@@ -10,8 +10,8 @@
 //
 // An agent is **ready** when all of these hold:
 // 1. Its connections are known and it has a plan. Otherwise readiness is `unknown`, which no reader reports as fine.
-// 2. Its last plan does not say `leave`, and its node does not stay out because of an unreachable pair. After `rollcall leave`, that plan comes at the
-//    latest when the leave has been announced (leave.ts).
+// 2. Its last plan does not say `leave`, and its node does not stay out because of an unreachable pair. After `rollcall leave`, the agent can stay ready
+//    until the round that follows the announcement (leave.ts).
 // 3. Every topology is formed, or is *latched*: it was formed earlier, and `policy.readiness` is `latched`, the default. So a node that loses its peers
 //    keeps serving. The latch is released when the node leaves or its connections cannot be listed. A controller never latches.
 import type { ErrorInfo } from '../../core/common/error.ts'
