@@ -1,5 +1,8 @@
 // Exponential backoff for dials. Each failed dial or lost connection adds 1 to the peer's penalty, and each unit of penalty doubles the delay.
 // A successful dial does not reset the penalty. It decays with time instead, so a peer that connects and drops again still backs off.
+//
+// There are two exceptions. A mass loss of connections adds no penalty (unlinked.ts). A persistent refusal backs off for longer, because each dial adds
+// a line to the peer's log: by default about 35 for each dialling node in the first hour, and then 16 an hour.
 import { hash32 } from '../common/hash.ts'
 import { isPersistent } from '../model/dial-errors.ts'
 import type { NodeName } from '../model/node-name.ts'

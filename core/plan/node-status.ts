@@ -167,7 +167,10 @@ export function forgetAtClock(node: NodeName, { policy, sourcesOf }: Evaluation)
   return namedClock + (isMissing ? Math.min(policy.confirm, policy.stale) : policy.stale)
 }
 
-/** Deletes nodes from the state of a topology and of its sources. */
+/**
+ * Deletes nodes from the state of a topology and of its sources. Nothing is kept about them, which has a cost: a dead node whose record flaps loses its
+ * backoff each time, a forgotten node is no longer evidence of flapping, and a failing source that once listed it no longer protects it.
+ */
 export function forget(state: TopologyState, nodes: ReadonlySet<NodeName>): void {
   if (nodes.size === 0) return
   state.removed = state.removed.filter((node) => !nodes.has(node))

@@ -1,5 +1,6 @@
 // Chooses this node's neighbours when the mesh is not full: by name and metadata with `mesh: { to }`, or on hash rings with
 // `mesh: { degree }`. Every node computes the same rings, so both ends of a connection choose each other without coordination.
+// A new node changes the neighbours of at most `degree` others.
 import type { PlanContext } from './types.ts'
 import { hash32 } from '../common/hash.ts'
 import type { NodeName } from '../model/node-name.ts'

@@ -7,6 +7,9 @@
 //
 // The hidden connection takes six round trips. So in a running cluster the members probe and dial the caller without it, and one of
 // them relays the sync: an early join. Two callers that the controller cannot ask could not probe each other, so only one at a time joins early.
+// An early join makes the whole call 8 round trips to the controller: five for the call itself, and one each for the probes, the dials and the sync.
+//
+// With several controllers, the kernel calls their boot names in turn, so the first one that is running orders all callers.
 //
 // Invariants:
 // - No connection to the boot name ever comes up. So the node's `net_setuptime` ends the wait, whatever happens to the controller.

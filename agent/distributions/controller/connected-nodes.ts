@@ -1,5 +1,8 @@
 // Which nodes a controller reports to the agent's loop as connected: those in the mesh of their group. The mesh changes from moment to moment during
 // joins and netsplits, and the loop would take each change for a lost or a new connection. So this module waits for the mesh to settle first.
+//
+// Invariant: losing its own connection to a node never makes the controller disconnect that node from others. The node stays in the mesh while all
+// members report a connection to it (cluster-view.ts), and removals.ts does not remove it.
 import { AnyCodeError, describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
 import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'

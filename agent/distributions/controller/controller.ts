@@ -8,7 +8,14 @@
 // - plan-joins.ts decides joins, and joins.ts carries them out. boot-calls.ts joins the nodes that call while they boot.
 // - removals.ts removes nodes.
 //
-// docs/design/controller.md gives an overview of the protocols.
+// The controller relies on these undocumented OTP internals. Tests cover them on OTP 25 and 29, and the full run adds 27 and 28.
+// - Every remote call: `erpc:execute_call/4`.
+// - The watcher: `gen:reply/2`, `net_kernel:publish_on_node/1`, and that `erl_signal_server` stops before the distribution.
+// - The check that a node responds: `net_kernel`'s `is_auth` request.
+// - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
+// - The probe's fallback: `net_kernel:hidden_connect_node/1`.
+// - Boot calls: `global:sync/1`.
+// - `rollcall doctor`: the `net_sup_dynamic` child of `kernel_sup`.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
@@ -250,6 +257,7 @@ function receiveLeaveNotices(local: LocalNode, leaveNotices: LeaveNotices): void
   local.register(AGENT_PROCESS, mailbox)
 }
 
+/** With one name for both, the boot call and the hidden connection would be a simultaneous connect, of which OTP keeps only one. */
 function sameName(name: NodeName): RollcallError {
   const why = "A node could not tell its boot call from the controller's connection."
   return new RollcallError(

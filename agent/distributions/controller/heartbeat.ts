@@ -3,6 +3,7 @@
 //
 // A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore gets few. TCP keepalives
 // (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset the old connection.
+// The heartbeat is a plain message to the watcher, because a remote call would spawn a process.
 import type { NodeRecord } from './node-record.ts'
 import type { ClusterContext } from './node-table.ts'
 

@@ -75,7 +75,10 @@ export function createPairs(group: WatchedGroup, { table, clock, signal }: Clust
   }
 }
 
-/** The rules of a node that the controller cannot ask. An early caller has proven its cookie in its call. */
+/**
+ * The rules of a node that the controller cannot ask. Its cookie is unknown, so the probe does not compare it. An early caller has proven its cookie in
+ * its call, but the probe misses any cookie that it has set for a single peer.
+ */
 function expectedRules(record: NodeRecord | undefined): HandshakeRules {
   const cookie = record?.boot?.isEarly ? record.boot.caller.cookie : undefined
   return { ...(cookie !== undefined && { cookieHash: hashOfCookie(cookie) }), hasAllowList: false }

@@ -14,6 +14,9 @@
 //
 // There are gaps. A member that has stopped responding is not probed, and neither is a pair of which the controller can reach neither node. In a cold
 // start, where no two nodes are connected, there is no cluster to protect, and most probes are skipped.
+//
+// Two limits follow in a netsplit. When it ends, one broken pair keeps the whole smaller half out, because that half is one component. And if the
+// controller reaches only a node that bridges the two sides, their pairs cannot be probed, so that node can alternate between the sides.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { areLinked, type Graph, graphOf, largestMesh, type LinkView, type Views } from './cluster-view.ts'
 

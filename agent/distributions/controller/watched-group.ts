@@ -1,5 +1,8 @@
 // A group is a set of nodes that a controller connects to each other and to no others: those with one cookie and, if the sources have no basename,
 // one basename (`groupsOf` in cluster-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
+//
+// A group follows from the nodes' own names and cookies, so several controllers agree on it. Groups are not topologies, because the end of an old
+// build would then look like an empty response, which is suspect.
 import { isDown } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'
