@@ -34,10 +34,20 @@ export function validateFunction(
   { file, store, ...host }: { file: string; store: string } & Pick<AppOptions, 'loaders' | 'transports' | 'ownerOf'>,
 ): void {
   if (auth === undefined) {
-    const advice = 'Run rollcall token to generate an entry, or set auth: none to allow every caller.'
+    const advice = `To deploy a discovery function, add ${missingForFunction(topologies)}. Use auth: none to allow every caller.`
     throw configError(file, [], `missing section auth. ${advice}`)
   }
   createApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
+}
+
+/** What a config without `auth` lacks for a discovery function. One written for an agent usually lacks a basename too, so one message names both. */
+function missingForFunction(topologies: FunctionConfig['topologies']): string {
+  const auth = 'the auth entry that rollcall token prints'
+  const nameless = Object.values(topologies)
+    .flatMap(({ sources }) => sources)
+    .find(({ takesBasename, options }) => takesBasename && options['basename'] === undefined)
+  if (nameless === undefined) return auth
+  return `${auth}, and basename: app (for nodes named app@<host>) to the ${nameless.id} source`
 }
 
 function unopened(): never {

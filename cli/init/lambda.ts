@@ -16,6 +16,8 @@ import { TEMPLATES } from './templates.ts'
 
 const DIRECTORY = 'rollcall-lambda'
 const SCHEDULED_NOTES = [
+  'This is a scheduled controller, because the config has mode: controller and no auth.',
+  'For a discovery function instead, add the auth entry that rollcall token prints, and a basename to each source that lists addresses.',
   'Lambda runs this controller once a minute. Add the IDs of its subnets and security groups to cdk.json.',
   'They must allow access to the nodes, and to Parameter Store through NAT or a VPC endpoint.',
 ]

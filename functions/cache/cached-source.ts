@@ -219,8 +219,9 @@ function loaderOf(
     throw invalid(`this host does not support ${kind} (supported: ${Object.keys(loaders).join(', ')})`)
   const { basename } = options
   if (!takesBasename || (typeof basename === 'string' && !basename.includes('*'))) return load
+  const problem = basename ? 'cannot be a pattern' : 'is required'
   throw invalid(
-    `basename ${basename ? 'cannot be a pattern' : 'is required'}, because a function has no node name to take it from`,
+    `basename ${problem} in a discovery function. For nodes named app@<host>, set basename: app in the source.`,
   )
 }
 
