@@ -7,27 +7,12 @@ import type { JsonSchema } from '../core/schema/editor-rules.ts'
 
 const HEAD = `# Configuration
 
-Commands read \`rollcall.yaml\`, \`rollcall.yml\` or \`rollcall.json\` in the current directory, or the file named by \`--config\`. The
-[options](#options) below are generated from \`rollcall schema\`. To print or validate a config, see the [CLI reference](cli.md).
-
-## Generating a config
-
-\`rollcall init\` writes a config for the current project, and never overwrites a file. The first match decides, unless you name a target:
-
-| It finds | It writes | Target |
-|---|---|---|
-| \`fly.toml\` | a Fly.io controller app in \`rollcall/\` | \`fly\` |
-| the release's Deployment or StatefulSet, or a libcluster Kubernetes strategy | Kubernetes manifests in \`rollcall/\` | \`kubernetes\` |
-| another libcluster strategy, or a dns_cluster query | \`rollcall.yaml\` with the equivalent source | |
-| none of these | \`rollcall.yaml\` for this machine's nodes | \`local\` |
-
-\`init\` runs no project code, and reports [what it read](../guides/migrating.md#what-init-reads). Anything that it cannot translate becomes a
-\`<fill in: …>\` placeholder, which you must replace before the config loads.
+Commands read \`rollcall.yaml\`, \`rollcall.yml\` or \`rollcall.json\` in the current directory, or the file named by \`--config\`.
+\`rollcall config\` validates and prints it. The options below are generated from \`rollcall schema\`.
 
 ## Durations
 
-Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means milliseconds and gets a [warning](#warnings): \`grace: 300\` is 300ms. It is an
-error only if it is below the option's minimum, is quoted, or comes from a variable.
+Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means milliseconds, and gets a [warning](errors.md#config-warnings).
 
 ## Environment variables
 
@@ -44,51 +29,16 @@ topologies:
       - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
 \`\`\`
 
-- Values lose invisible characters, surrounding spaces and quotes, and a trailing line break. If that changes a secret, header, parameter or tag,
-  you get a warning.
-- Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments are not trimmed, because other programs read them too. The first
-  two even keep a variable's trailing line break, and \`rollcall doctor\` reports paste errors in them.
-- A variable's value is never expanded again. In the file, \`$NAME\` without braces and \`{{ … }}\` are kept literally, with a warning.
-
-## Warnings
-
-A config with [warnings](errors.md#config-warnings) still loads. Each warning names the file, line and option.
-
-| Where | How warnings are reported |
-|---|---|
-| \`rollcall agent\`, \`once\`, \`serve\` | logged at startup, with \`code\` and \`path\` |
-| \`rollcall doctor\` | in the \`config\` group |
-| \`rollcall config\` | on stderr |
-| a controller on Lambda or Workers | logged in every round |
-| the discovery function on Lambda | only durations without a unit, logged at startup |
-| the discovery function on Workers | never; check with \`rollcall config --json\` |
-| \`parseConfig\`, \`readConfig\` | in the result's \`warnings\`, which \`createAgent\` and \`serve\` log; \`createApp\` logs its \`warnings\` option |
+Values lose invisible characters and surrounding spaces and quotes. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments do not, because
+other programs read them too. A variable's value is never expanded again.
 
 ## YAML anchors
 
-Aliases and merge keys work as in Docker Compose, and top-level keys that start with \`x-\` are ignored:
-
-\`\`\`yaml
-x-slow: &slow { interval: 30s, policy: { grace: 5m } }
-topologies:
-  web: { <<: *slow, sources: [dns: { query: web.internal }] }
-  jobs: { <<: *slow, sources: [dns: { query: jobs.internal }] }
-\`\`\`
+Aliases and merge keys work as in Docker Compose, and top-level keys that start with \`x-\` are ignored.
 
 ## Size
 
-Within these limits, parsing needs less than 512 MB of heap, and 50,000 nodes with two \`meta\` entries each fit. For more nodes, use the \`http\` or
-\`exec\` source.
-
-| Measure | Limit |
-|---|---|
-| file size | 4 MiB |
-| scalars, lists and maps, with aliases expanded | 300,000 |
-| tokens (keys, values, punctuation, line breaks) | 1,000,000 |
-| characters in keys and values, with aliases expanded | 33,554,432 |
-| nesting levels | 32 in an option, 100 in the file |
-
-\`rollcall init\` skips and reports a manifest that exceeds a limit or 1 MB.
+A config may have 4 MiB and 300,000 values, which is enough for 50,000 nodes. For more, use the \`http\` or \`exec\` source.
 `
 
 // The options that most users set, besides those that a source requires. All others are listed under "Advanced options".

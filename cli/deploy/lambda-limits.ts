@@ -32,7 +32,7 @@ function obstacleOf({ kind, options }: DeployedSource): string | undefined {
   }
   // An absolute path can name one of the CA files that Lambda itself has.
   if (typeof caFile === 'string' && !/^[/$]/.test(caFile)) {
-    return `The stack does not deploy the file ${caFile}. Remove caFile, or deploy a handler of your own: see docs/guides/function-lambda.md.`
+    return `The stack does not deploy the file ${caFile}. Remove caFile, or deploy a handler of your own: see infra/README.md.`
   }
   return undefined
 }

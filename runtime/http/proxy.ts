@@ -1,4 +1,5 @@
-// Chooses the proxy for a request from the environment, by curl's rules. docs/reference/sources.md lists the differences.
+// Chooses the proxy for a request from the environment, by curl's rules. Unlike curl, it never proxies local names and addresses, reads the upper-case
+// HTTP_PROXY, ignores ALL_PROXY, and gives an http:// proxy the default port 80.
 import { RollcallError } from '../../core/common/error.ts'
 import { basicCredentials } from './credentials.ts'
 

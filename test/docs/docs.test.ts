@@ -21,25 +21,13 @@ import { createFakeLog, createFakeView } from '../support/fakes.ts'
 import { freePort } from '../support/free-ports.ts'
 import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
 import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
-import { invariants } from '../lab/sim/invariants/all.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 
 describe('the documents', () => {
-  test('list the invariants that the simulator checks, in the same words', async () => {
-    const text = await readFile(new URL('docs/design/simulation.md', ROOT), 'utf8')
-    const listed = [...text.matchAll(/^- (\([a-z]\) .*(?:\n {2}.*)*)/gm)].map(([, rule = '']) => {
-      return rule.replaceAll(/\n */g, ' ').replaceAll(/\[(.*?)\]\(.*?\)/g, '$1')
-    })
-    assert.deepEqual(
-      invariants.map(({ name }) => name),
-      listed,
-    )
-  })
-
   test('every config in them is one', async () => {
     const examples = (await documents()).flatMap(configsIn)
-    assert.ok(examples.length > 20, `${examples.length} configs`)
+    assert.ok(examples.length > 15, `${examples.length} configs`)
     for (const { path, raw } of examples) parseConfig(raw, { file: path, env })
   })
 
@@ -78,10 +66,27 @@ describe('the documents', () => {
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
       const [before = ''] = text.split('npx rollcall')
-      return !/npm install git\+<URL|README\.md#install-it/.test(before)
+      return !/npm install git\+<URL|quickstart\.md#1-install-rollcall/.test(before)
     })
     assert.deepEqual(
       early.map(({ path }) => path),
+      [],
+    )
+  })
+
+  test('show how to install from git only in the README and the quickstart', async () => {
+    const pages = (await documents()).filter(({ text }) => text.includes('git+<URL'))
+    assert.deepEqual(
+      pages.map(({ path }) => path),
+      ['README.md', 'docs/guides/quickstart.md'],
+    )
+  })
+
+  test('are all in the index of the README', async () => {
+    const [, index = ''] = (await readFile(new URL('README.md', ROOT), 'utf8')).split('## Documentation')
+    const missing = (await documents()).filter(({ path }) => path.startsWith('docs/') && !index.includes(`(${path})`))
+    assert.deepEqual(
+      missing.map(({ path }) => path),
       [],
     )
   })

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { parse } from 'yaml'
 import { parseConfig } from '../../core/config/config.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
-import { blocks, documents, PLACEHOLDER } from '../support/documents.ts'
+import { blocks, documents, PLACEHOLDER, readDocument } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 
 const run = promisify(execFile)
@@ -41,20 +42,16 @@ test('a shell can parse the commands of every document', async () => {
   }
 })
 
-test('the JSON configs in the function guides are valid', async () => {
-  const [lambda, node] = await Promise.all(['function-lambda', 'function-hosts'].map(guide))
-  const { Variables } = JSON.parse(blocks(lambda ?? '', 'json')[0] ?? '') as { Variables: Record<string, string> }
-  const configs = [Variables['ROLLCALL_CONFIG'], /ROLLCALL_CONFIG='(.*?)'/.exec(node ?? '')?.[1]]
-  for (const text of configs) {
-    const raw: unknown = JSON.parse((text ?? '').replace(PLACEHOLDER, 'a1'.repeat(32)))
-    assert.deepEqual(Object.keys(parseConfig(raw, { file: 'ROLLCALL_CONFIG', env: {} }).topologies), ['web'])
-  }
+test('the config in the Lambda variables of infra/README.md is valid', async () => {
+  const { Variables } = JSON.parse(blocks(await readDocument('infra/README.md'), 'json')[0] ?? '')
+  const raw = JSON.parse(Variables.ROLLCALL_CONFIG.replace(PLACEHOLDER, 'a1'.repeat(32)))
+  assert.deepEqual(Object.keys(parseConfig(raw, { file: 'ROLLCALL_CONFIG', env: {} }).topologies), ['web'])
 })
 
-test('the server of docs/guides/function-hosts.md registers a node and lists it', {
+test('the server of docs/guides/function-deploy.md registers and lists a node, as docs/guides/function.md shows', {
   skip: missingPrograms('curl'),
 }, async (t) => {
-  const page = await guide('function-hosts')
+  const [page, overview] = await Promise.all([guide('function-deploy'), guide('function')])
   const program = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? assert.fail('no server.js')
   const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
   t.after(() => rm(directory, { recursive: true }))
@@ -62,7 +59,7 @@ test('the server of docs/guides/function-hosts.md registers a node and lists it'
     .replace('rollcall/core', '../../../core/index.ts')
     .replace('rollcall/functions', '../../../functions')
   await writeFile(join(directory, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
-  const [, ROLLCALL_CONFIG] = /ROLLCALL_CONFIG='(.*?)'/.exec(page) ?? []
+  const ROLLCALL_CONFIG = JSON.stringify(parse(blocks(overview, 'yaml')[0] ?? ''))
   const child = spawn(process.execPath, [join(directory, 'server.ts')], {
     cwd: directory,
     env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },
@@ -71,14 +68,14 @@ test('the server of docs/guides/function-hosts.md registers a node and lists it'
   t.after(() => child.kill('SIGKILL'))
   const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
   const { url } = JSON.parse(line) as { url: string }
-  const check = blocks(page, 'sh').find((body) => body.startsWith('curl -X PUT')) ?? assert.fail('no check')
+  const check = blocks(overview, 'sh').find((body) => body.startsWith('curl -X PUT')) ?? assert.fail('no check')
   const commands = check.replaceAll('http://127.0.0.1:8787', url)
   const { stdout } = await run('sh', ['-ec', commands])
   assert.match(stdout, /"members":\[\{"node":"app@10\.0\.0\.5","status":"up"/)
 })
 
-test('the sidecar of docs/guides/ecs.md does not stop the task when it exits, and has the name of its node', async () => {
-  const page = await guide('ecs')
+test('the sidecar of docs/guides/aws.md does not stop the task when it exits, and has the name of its node', async () => {
+  const page = await guide('aws')
   const { essential, restartPolicy, command } = JSON.parse(blocks(page, 'json').at(-1) ?? '')
   assert.deepEqual([essential, restartPolicy.enabled], [false, true])
   const [, node] = /export RELEASE_NODE="(.*)"/.exec(page) ?? []
@@ -86,7 +83,7 @@ test('the sidecar of docs/guides/ecs.md does not stop the task when it exits, an
 })
 
 test('the Cloud Run command gives the server each variable that it and its config read', async () => {
-  const page = await guide('function-hosts')
+  const page = await guide('function-deploy')
   const deploy = /gcloud run deploy[^`]*/.exec(page)?.[0] ?? ''
   const server = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? ''
   const read = `${server}${blocks(page, 'json')[0]}`.match(/(?<=env\.|\$\{)\w+/g) ?? []

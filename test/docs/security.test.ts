@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { LIMITS } from './security-claims.ts'
+import { LIMITS, THREATS } from './security-claims.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2 }
@@ -25,11 +25,10 @@ function rowsOf(header: string): string[][] {
   return rows.map((row) => row.slice(2, -2).split(' | '))
 }
 
-test('SECURITY.md lists exactly the limits of security-claims.ts', () => {
-  assert.deepEqual(
-    rowsOf('| Input | Limits |'),
-    Object.entries(LIMITS).map(([input, limits]) => [input, limits.map(({ text }) => text).join('; ')]),
-  )
+test('every attacker of the threat model has tests, and they exist', () => {
+  const attackers = rowsOf('| Attacker | Can | Cannot |').map(([attacker = '']) => attacker.split(', such as')[0])
+  assert.deepEqual(attackers, Object.keys(THREATS))
+  for (const file of Object.values(THREATS).flat()) assert.ok(existsSync(new URL(file, ROOT)), file)
 })
 
 test('every limit is the one in the code, and its test exists', () => {
@@ -42,21 +41,11 @@ test('every limit is the one in the code, and its test exists', () => {
   }
 })
 
-// They are not links, because the package has no tests.
-test('the test files that SECURITY.md names exist', () => {
-  const files = Array.from(read('SECURITY.md').matchAll(/`(test\/[^`]+\.ts)`/g), ([, file]) => file)
-  assert.ok(files.length > 10, files.join())
-  assert.deepEqual(
-    files.filter((file) => !existsSync(new URL(file, ROOT))),
-    [],
-  )
-})
-
 test('the response size limit of every source is listed', () => {
   const listed = ALL_LIMITS.map(({ name, file }) => `${name} in ${file}`)
   const found = globSync('{sources,clients,agent/plugins}/**/*.ts', { cwd: ROOT }).flatMap((file) =>
     [...read(file).matchAll(/^const (MAX_\w*BYTES) = \d+ \* 1024 \* 1024$/gm)].map(([, name]) => `${name} in ${file}`),
   )
   assert.ok(found.length > 5)
-  for (const limit of found) assert.ok(listed.includes(limit), `Add ${limit} to security-claims.ts and SECURITY.md.`)
+  for (const limit of found) assert.ok(listed.includes(limit), `Add ${limit} to security-claims.ts.`)
 })

@@ -17,12 +17,14 @@ import { directoryWith } from '../cli/set-up.ts'
 import { runCli, startCli } from '../support/cli-process.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-// Each way to deploy a discovery function with one block of commands: its page in docs/guides/, and its section there.
+// Each way to deploy a discovery function with one block of commands: its page, and its section there.
 const DEPLOYMENTS = [
-  ['function-lambda', 'From a clone'],
-  ['function-workers', 'From a clone'],
-  ['function-hosts', 'systemd'],
-  ['function-hosts', 'Docker'],
+  ['docs/guides/function-deploy.md', 'Cloudflare Workers'],
+  ['docs/guides/function-deploy.md', 'AWS Lambda'],
+  ['docs/guides/function-deploy.md', 'systemd'],
+  ['infra/README.md', 'Lambda from a clone'],
+  ['infra/README.md', 'Worker from a clone'],
+  ['infra/README.md', 'Docker'],
 ] as const
 // `name   1 + 2 = 3`: a name in words, followed only by numbers and operators.
 const SUM = /^ *[A-Za-z][\w, -]*? +([\d(][\d.()*/+ -]*) = ([\d.]+)$/
@@ -39,7 +41,7 @@ function section(path: string, title: string): string {
 
 /** The lines of the section's first shell block, without comments. */
 function commands(page: string, title: string): string[] {
-  const [block = ''] = blocks(section(`docs/guides/${page}.md`, title), 'sh')
+  const [block = ''] = blocks(section(page, title), 'sh')
   return block
     .trim()
     .split('\n')
@@ -51,13 +53,13 @@ function sharedConfig(): string {
 }
 
 describe('the deployment guides', () => {
-  test('need at most five commands for each deployment, and the last one is the check', () => {
+  test('need at most six commands for each deployment: one makes a token, and the last one is the check', () => {
     for (const [page, title] of DEPLOYMENTS) {
       const lines = commands(page, title)
-      assert.ok(lines.length <= 5, `${page}, ${title}: ${lines.length}`)
+      assert.ok(lines.length <= 6, `${page}, ${title}: ${lines.length}`)
       assert.match(lines.at(-1) ?? '', /^curl /, `${page}, ${title}`)
       assert.ok(
-        lines.some((line) => /rollcall (?:-- )?token$/.test(line)),
+        lines.some((line) => /rollcall (?:-- )?(?:token$|init )/.test(line)),
         `${page}, ${title}`,
       )
     }
@@ -71,7 +73,7 @@ describe('the deployment guides', () => {
   })
 
   test('keep the leases in the StateDirectory of the systemd unit', () => {
-    const text = section('docs/guides/function-hosts.md', 'systemd')
+    const text = section('docs/guides/function-deploy.md', 'systemd')
     const directory = /^StateDirectory=(.+)$/m.exec(text)?.[1]
     assert.ok(text.includes(`file: /var/lib/${directory}/`))
   })
@@ -80,7 +82,7 @@ describe('the deployment guides', () => {
     const scripts = ['package.json', 'infra/aws/package.json'].flatMap((file) =>
       Object.keys(JSON.parse(read(file)).scripts),
     )
-    const text = DEPLOYMENTS.map(([page]) => read(`docs/guides/${page}.md`)).join('')
+    const text = DEPLOYMENTS.map(([page]) => read(page)).join('')
     const names = [...text.matchAll(/npm run (\w+)/g)].map(([, name = '']) => name)
     assert.ok(names.length > 5)
     for (const name of names) assert.ok(scripts.includes(name), name)
@@ -123,7 +125,7 @@ test("ExecStart of the systemd unit starts the function, and each guide's check 
   const token = /^token\s+(\S+)$/m.exec(printed)?.[1] ?? assert.fail(`No token in: ${printed}`)
   const entry = /^ +- \{ name: agents.*$/m.exec(printed)?.[0] ?? assert.fail(`No auth entry in: ${printed}`)
   await writeFile(join(cwd, 'rollcall.yaml'), sharedConfig().replace(/^ +- \{ name: agents.*$/m, entry))
-  const [, line = ''] = /^ExecStart=\/usr\/bin\/env rollcall (.*)$/m.exec(read('docs/guides/function-hosts.md')) ?? []
+  const [, line = ''] = /^ExecStart=\/usr\/bin\/env rollcall (.*)$/m.exec(read('docs/guides/function-deploy.md')) ?? []
   const args = line.replace('/etc/rollcall', cwd).replace('8787', '0').split(' ')
   const [, served] = await startCli(args, { cwd }).says(/listens on (http:\/\/127\.0\.0\.1:\d+)\./)
 

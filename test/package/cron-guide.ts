@@ -48,13 +48,15 @@ async function writeNode(programs: string, offsetMs: number): Promise<void> {
 export function itFollowsCronGuide({ directory, root, missing }: Installed): void {
   const rollcall = join(directory, 'node_modules/.bin/rollcall')
 
-  /** Steps 1 and 2, with workerd in place of Cloudflare. */
+  /** Step 1, with workerd in place of Cloudflare. */
   async function deployFunction(t: TestContext, page: string) {
     const cwd = await mkdtemp(join(directory, 'project-'))
     const [, token, sha256] = /^token +(\S+)\nsha256 +(\S+)/.exec(await run([rollcall, 'token'], { cwd, bin }))
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
-    const commands = blocks(page, 'sh').find((text) => text.includes('init worker'))
-    const local = commands.replace(/^npx wrangler .*/gm, '').replace('npx rollcall', rollcall)
+    const deployGuide = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
+    const commands = blocks(deployGuide, 'sh').find((text) => text.includes('init worker'))
+    const [check] = /^curl .*/m.exec(commands)
+    const local = commands.replace(/^(npx wrangler|curl) .*/gm, '').replace('npx rollcall', rollcall)
     await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()
@@ -70,7 +72,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
       process.chdir(before)
     })
     const { url } = await harness.listen()
-    return { url: url.origin, token, stop: () => harness.close() }
+    return { url: url.origin, token, check, stop: () => harness.close() }
   }
 
   it('the cron jobs of docs/guides/scheduled.md connect four nodes, and remove the one whose job has ended', {
@@ -80,13 +82,14 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
     const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
     const programs = await mkdtemp(join(directory, 'programs-'))
-    const { url, token, stop } = await deployFunction(t, page)
+    const { url, token, check, stop } = await deployFunction(t, page)
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
 
-    /** Steps 3 and 4, with a directory as the machine. */
+    /** Steps 2 and 3, with a directory as the machine. */
     async function setUpMachine(name: string) {
-      const crontab = blocks(page, 'crontab')[0].replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
+      const [shared, own] = blocks(guide, 'crontab')
+      const crontab = `${own}${shared}`.replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
       const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))
       const peer = await startErl({ name, cookie: variables.RELEASE_COOKIE, epmdPort: epmd.port })
       t.after(() => peer.kill())
@@ -114,11 +117,11 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const startedAt = Date.now()
     for (const round of [0, 1]) await runRound(round, machines)
     await meshOf(peers)
-    const check = blocks(page, 'sh')
-      .find((text) => text.startsWith('curl'))
-      .replace(EXAMPLE_URL, url)
-    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, 'sh', '-c', check], { cwd: directory, bin })
-    assert.equal(listed.match(/^member /gm).length, 4)
+    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, `URL=${url}`, 'sh', '-c', check], {
+      cwd: directory,
+      bin,
+    })
+    assert.equal(JSON.parse(listed).members.length, 4)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
     for (let round = 2; round <= 6; round++) await runRound(round, staying)

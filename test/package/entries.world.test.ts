@@ -28,9 +28,9 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 // Each program, with the guide that contains it.
 const PROGRAMS = {
-  'server.js': 'function-hosts',
-  'index.mjs': 'function-lambda',
-  'controller.mjs': 'scheduled',
+  'server.js': 'docs/guides/function-deploy.md',
+  'index.mjs': 'infra/README.md',
+  'controller.mjs': 'docs/guides/scheduled.md',
 }
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 
@@ -56,9 +56,9 @@ describe('the programs of the guides, beside the installed package', { skip: mis
 
   before(async () => {
     for (const [name, page] of Object.entries(PROGRAMS)) {
-      const text = await readFile(join(directory, `node_modules/rollcall/docs/guides/${page}.md`), 'utf8')
+      const text = await readFile(join(directory, `node_modules/rollcall/${page}`), 'utf8')
       const program = blocks(text, '\\w+').find((body) => /^(?:\/\/|#) (.*)/.exec(body)?.[1] === name)
-      assert.ok(program !== undefined, `expected ${name} in docs/guides/${page}.md`)
+      assert.ok(program !== undefined, `expected ${name} in ${page}`)
       await writeFile(join(directory, name), program)
     }
   })

@@ -27,14 +27,16 @@ const COOKIE = 'RELEASE_COOKIE=of-the-guides'
 const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
 const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? assert.fail(`expected ${pattern}`)
 
-/** Creates an Elixir project with the page's lines for rel/env.sh.eex and these `vmArgs`, and builds its release into the directory `app`. */
-async function buildRelease(name: string, page: string, vmArgs = ''): Promise<string> {
+/** Creates an Elixir project with the lines for rel/env.sh.eex of a `page` and these `vmArgs`, and builds its release into the directory `app`. */
+async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<string> {
   const cwd = await mkdtemp(join(directory, 'project-'))
   const mix = (...args: string[]) => run(['env', 'MIX_ENV=prod', `MIX_HOME=${cwd}`, 'mix', ...args], { cwd, bin })
   await mix('new', '.', '--app', name)
   await mix('release.init')
-  const lines = blocks(page, 'sh').find((block) => block.includes('export RELEASE_NODE')) ?? assert.fail()
-  await appendFile(join(cwd, 'rel/env.sh.eex'), lines)
+  if (page !== undefined) {
+    const lines = blocks(page, 'sh').find((block) => block.includes('export RELEASE_NODE')) ?? assert.fail()
+    await appendFile(join(cwd, 'rel/env.sh.eex'), lines)
+  }
   await appendFile(join(cwd, 'rel/vm.args.eex'), vmArgs)
   await mix('release', '--path', 'app')
   return cwd
@@ -111,8 +113,8 @@ describe('Elixir releases form a cluster by following', {
     await untilConnected((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
-  it('docs/guides/ecs.md, with a controller that they call at boot', async (t) => {
-    const page = await guide('ecs')
+  it('docs/guides/aws.md, with a controller that they call at boot', async (t) => {
+    const page = await guide('aws')
     const cwd = await buildRelease('shop', page, `${blocks(page, 'text')[0]}-kernel net_setuptime ${PATIENT_S}\n`)
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0] ?? '')
     const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'shop', family: 4 })
@@ -154,6 +156,21 @@ describe('Elixir releases form a cluster by following', {
     start(own, lineOf(unit, /^ExecStart=(.*)/m).replace('/etc', 'etc'))
     await untilConnected(() => listPeers)
     await ask(own, lineOf(page, /^npx (rollcall doctor)/m))
+  })
+
+  it('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {
+    const page = await guide('scheduled')
+    const cwd = await buildRelease('app')
+    const config = blocks(page, 'yaml')[0].replaceAll('vm', 'machine')
+    await writeFile(join(cwd, 'rollcall.yaml'), config)
+    const { hosts, start, ask } = await startMachines(t, { cwd, name: 'app', family: 4 })
+    for (const host of hosts) start(host, 'app/bin/app start')
+    const countPeers = (host: Host) => ask(host, "app/bin/app rpc 'IO.inspect(length(Node.list()))'")
+    for (const host of hosts) await until('a node without connections', async () => (await countPeers(host)) === '0\n')
+
+    const job = lineOf(blocks(page, 'crontab')[0], /^(?:\* ){5}(.*)/m).replace('/etc/rollcall/', '')
+    assert.equal(await ask(hosts[0], `${job} 2>&1`), '')
+    for (const host of hosts) assert.equal(await countPeers(host), '2\n')
   })
 })
 

@@ -90,13 +90,13 @@ export function checkLibrary({ directory }: Installed, { version, bin }: Promise
   })
 }
 
-/** Runs the program of docs/reference/core.md on every runtime. `bin` is the directory of `node`. */
+/** Runs the program of docs/reference/api.md on every runtime. `bin` is the directory of `node`. */
 export function checkCorePage({ directory, root }: Pick<Installed, 'directory' | 'root'>, bin: string): void {
   for (const host of hosts()) {
     it(`has a page for the core, whose program prints what it says on ${host.name}`, {
       skip: host.missing,
     }, async () => {
-      const page = await readFile(join(root, 'docs/reference/core.md'), 'utf8')
+      const page = await readFile(join(root, 'docs/reference/api.md'), 'utf8')
       const cwd = await mkdtemp(join(directory, 'core-'))
       const program = join(cwd, 'program.js')
       const collects = 'export const lines = []\nconst console = { log: (line) => lines.push(line) }'

@@ -21,7 +21,7 @@ function inFullRun(register: (...args: never[]) => unknown): (...args: unknown[]
 export const FULL_ONLY: readonly string[] = [
   // The core's tests on every runtime. In the usual run, other tests start each of these runtimes.
   'test/lab/runtimes/runtimes.world.test.ts',
-  // Mutation tests of the limits in SECURITY.md.
+  // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
   'test/peers/erlang/mesh/chaos.world.test.ts',

@@ -137,7 +137,7 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
         .filter(hasOldOtp)
         .map(
           ({ file }) =>
-            `${file} seems to use an OTP before 25, which rollcall does not support: docs/reference/versions.md.`,
+            `${file} seems to use an OTP before 25, which rollcall does not support: docs/reference/network.md.`,
         ),
       ...project.warnings,
     ],

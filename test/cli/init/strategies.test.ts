@@ -26,11 +26,12 @@ function rowsOf(section: string): { from: string[]; to: string[] }[] {
 describe('docs/guides/migrating.md translates each option as init does', () => {
   for (const { modules, section, options, ignored } of STRATEGIES) {
     it(modules.join(' and '), () => {
-      const rows = rowsOf(section)
+      const rows = [...rowsOf(section), ...rowsOf('Common options')]
       const missing = [
         ...Object.entries(options).flatMap(([to, { from }]) =>
           from
-            .filter((key) => !rows.some((row) => row.from.includes(key) && row.to.includes(to)))
+            // The guide lists only the options whose names change.
+            .filter((key) => key !== to && !rows.some((row) => row.from.includes(key) && row.to.includes(to)))
             .map((key) => `${key} to ${to}`),
         ),
         ...ignored.filter((key) => !rows.some((row) => row.from.includes(key))),

@@ -1,4 +1,4 @@
-// Mutants for the input limits of SECURITY.md: each raises one limit tenfold, which the limit's test must notice.
+// Mutants for the input limits: each raises one limit tenfold, which the limit's test must notice.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../docs/security-claims.ts'

@@ -10,7 +10,7 @@ import { judgeAll, type Result, ROOT, type Task, withCopy } from './workbench.ts
 const USAGE = `usage: npm run test:mutants -- [bounds | drawn | core] [options]
 
 Puts faults into a copy of the code, one at a time, and runs the tests there until one fails.
-  bounds  each limit of SECURITY.md ten times as large, with the test that test/docs/security-claims.ts names. Every one must be found.
+  bounds  each input limit ten times as large, with the test that test/docs/security-claims.ts names. Every one must be found.
   drawn   one-line faults that a program makes, with the tests that run the changed code. 95% must be found.
   core    the same as drawn, only in core/.
 Without a name it does bounds and drawn.

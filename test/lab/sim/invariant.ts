@@ -3,7 +3,7 @@ import type { Monitor, World } from './world.ts'
 
 /** A rule that must hold in every run. */
 export interface Invariant {
-  /** Its letter and its sentence in docs/design/simulation.md. */
+  /** Its letter, and the invariant as a sentence. */
   readonly name: string
   readonly watch: (world: World, report: (found: Finding) => void) => Monitor
 }

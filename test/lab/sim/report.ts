@@ -11,7 +11,7 @@ import { libclusterFaults } from './scenarios/libcluster.ts'
 import { operator, prices } from './scenarios/operator.ts'
 
 const SEED = 1
-const DOCUMENT = 'docs/design/simulation.md'
+const DOCUMENT = 'docs/design/performance.md'
 const PICTURE = 'docs/design/simulation.svg'
 
 interface Row {

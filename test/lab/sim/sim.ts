@@ -8,7 +8,7 @@ import { NODES, scenarioOf, type Size } from './size.ts'
 const USAGE = `usage: npm run sim -- [--seed N] [--seeds COUNT] [--nodes 50] [--hours 24] [--interval 5s]
                       [--driver agent|plan] [--controller] [--verbose]
 
-Runs the random scenario of a seed, or of COUNT seeds from N on, and checks the invariants (a) to (r) of docs/design/simulation.md.
+Runs the random scenario of a seed, or of COUNT seeds from N on, and checks the invariants in test/lab/sim/invariants/.
 --driver plan runs only the agent's state machine, which is faster. --controller: one or two controllers connect the nodes, which have no
 agents. --verbose prints the last lines of the log.
 If an invariant is violated, the exit code is 1, and the command prints the shortest scenario that shows it. "npm run sim:many" runs many

@@ -60,7 +60,7 @@ export function createTotals(from: number): Totals {
       `node-hours: ${figure(frequent + rare)} (${figure(frequent)} with polls every 5 s, ${figure(rare)} every 30 s or 5 min), every agent with its real loop`,
       `faults: ${figure(total.faults)}; dials: ${figure(total.dials)}; links made: ${figure(total.linksMade)}; links cut by a decision: ${figure(total.linksCut)}`,
       `netsplits that nodes saw: ${figure(total.netsplits)}; the smallest possible number: ${figure(total.unavoidable)}`,
-      `exempt: ${(100 * exemptShare()).toFixed(1)}% of the node-hours, in which a source is wrong for longer than a threshold of docs/design/decisions.md`,
+      `exempt: ${(100 * exemptShare()).toFixed(1)}% of the node-hours, in which a source is wrong for longer than a threshold of docs/how-it-works.md`,
       ...THRESHOLDS.map(thresholdLine),
     ],
 
