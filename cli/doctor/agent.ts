@@ -91,7 +91,7 @@ async function checkSocket(path: string, cause: unknown, isController: boolean):
   const existing = (await lstat(directory).catch(() => undefined)) === undefined ? dirname(directory) : directory
   await requireWritable(existing, 'control_failed', 'the control socket', 'agent.control')
   const advice = isController
-    ? 'No controller is running. Start rollcall agent to connect the nodes.'
+    ? 'No controller is running. Start rollcall agent to connect the nodes, unless rollcall once runs on a schedule.'
     : 'No agent is running for this node. Start rollcall agent to keep it connected.'
   return warned(advice, 'agent_unreachable')
 }

@@ -145,5 +145,5 @@ function describeMesh(reachable: readonly NodeName[], mesh: readonly NodeName[],
     mesh.length === 0
       ? [`None of the ${length} reachable nodes is connected to all others`, 'them']
       : [`${length - outside.length} of ${length} reachable nodes are connected to each other`, listNames(outside)]
-  return [warned(`${prefix}${found}. Start rollcall agent to connect ${rest}.`, 'not_connected')]
+  return [warned(`${prefix}${found}. Run rollcall agent or rollcall once to connect ${rest}.`, 'not_connected')]
 }

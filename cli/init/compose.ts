@@ -72,6 +72,8 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
       `Merge these lines into ${file}${fileFlags.length > 0 ? '' : `, or into ${file.replace('.', '.override.')}`}:`,
       ...includeLines(services, { name, file, cookie: cookie.variable }).map((line) => `  ${line}`),
       ...bootNotes([boot], release),
+      `Keep ${envFile} out of git. Add it, ${DIRECTORY} and node_modules to the app's .dockerignore.`,
+      'The last command below succeeds a few seconds after the nodes have started.',
     ],
     next: [
       ...(cookie.isChosen

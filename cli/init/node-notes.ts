@@ -8,7 +8,7 @@ import type { Clustering } from './project/clustering.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 
-const VM_ARGS = { mix: 'rel/vm.args.eex', relx: "the release's vm.args or vm.args.src" }
+const VM_ARGS = { mix: 'rel/vm.args.eex (mix release.init creates it)', relx: "the release's vm.args or vm.args.src" }
 const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID|RANDOM|UUID/i
 const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`)
 
