@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { meshOf } from '../peers/erlang/client/erlang-client.ts'
-import { COUNT_NODEDOWN, NODEDOWNS, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { COUNT_NODEDOWN, startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { blocks, PLACEHOLDER } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
@@ -137,6 +137,9 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     await writeNode(programs, startedAt + 10 * PERIOD_MS - Date.now())
     await Promise.allSettled(staying.map(({ runJob }) => runJob()))
     await meshOf(peers.slice(0, 3))
-    for (const { peer } of staying) assert.equal(await peer.evaluate(NODEDOWNS), '1')
+    // A job whose lookup is slow redials the node that another job has just removed, and then removes it too. So only the names are certain.
+    for (const { peer } of staying)
+      assert.equal(await peer.evaluate('lists:usort(ets:tab2list(losses))'), `[{'${fourth.node}'}]`)
+    assert.equal(await fourth.evaluate('nodes()'), '[]')
   })
 }
