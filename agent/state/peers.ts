@@ -82,7 +82,9 @@ export function peersOf(
   for (const { node, reason, until, lastError } of [...dials, ...plan.hold]) {
     const state = needsOperator(lastError?.code) ? 'refused' : HELD[reason]
     if (state === undefined) continue
-    states.set(node, { state, ...(until !== undefined && { until }), ...(lastError && { lastError }) })
+    // During a dial, `until` is that dial's deadline. It usually ends much earlier.
+    const isDue = until !== undefined && reason !== 'dialling'
+    states.set(node, { state, ...(isDue && { until }), ...(lastError && { lastError }) })
   }
   const removals = new Map<NodeName, PendingRemoval>()
   for (const { node, reason } of plan.disconnect) removals.set(node, { step: 'disconnect', reason })

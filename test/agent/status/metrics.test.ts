@@ -35,6 +35,13 @@ function valuesOf(text: string, name: string): string[] {
 const metricsFor = (decided: AgentPlan, facts = {}) =>
   describeMetrics(createFakeView({ plan: () => decided, ...facts }))
 
+test('a peer that is being dialled has no time for its next dial, although its hold has a deadline', () => {
+  const { state } = plan(undefined, inputOf([complete('dns', 1_000, [SELF, B, C])]))
+  const dialling = plan(state, inputOf([]))
+  assert.partialDeepStrictEqual(dialling.hold, [{ node: C, reason: 'dialling', until: 12_000 }])
+  assert.deepEqual(peersOf(dialling, new Set([B])).at(-1), { node: C, state: 'dialling' })
+})
+
 test('every gauge exists before the first plan, with 0 for each configured topology and source', () => {
   const text = describeMetrics(createFakeView({ links: undefined }))
   const each = ['dns', 'ec2'].map((source) => `{topology="web",source="${source}"} 0`)
