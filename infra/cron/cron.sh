@@ -5,7 +5,7 @@
 #   SELF                          the name of the node
 #   REGISTER=no                   for a topology without a registry
 set -eu
-topology="$ROLLCALL_URL/v1/topologies/web"
+topology="${ROLLCALL_URL%/}/v1/topologies/web"
 
 # Saves the response in response.txt, or prints the error. The token goes through stdin, because other users can read a command line.
 call() {

@@ -61,7 +61,8 @@ describe('infra/cron/cron.sh', {
   test('registers and connects the nodes without a word, and starts over after a corrupt state', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
     t.after(close)
-    const nodes = await startNodes(t, url)
+    // The URL of a Lambda function ends with a slash.
+    const nodes = await startNodes(t, `${url}/`)
     for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
     const [first] = nodes
     assert.ok(first)
