@@ -29,8 +29,8 @@ topologies:
       - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
 \`\`\`
 
-Values lose invisible characters and surrounding spaces and quotes. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program arguments do not, because
-other programs read them too. A variable's value is never expanded again.
+Values lose invisible characters, surrounding spaces, and quotes around a variable's value. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
+arguments do not, because other programs read them too. A variable's value is never expanded again.
 
 ## YAML anchors
 
@@ -63,7 +63,7 @@ export function configurationPage(): string {
 ## Options
 
 \`*\` is a topology's name. The \`auth\` options apply to each [token](../guides/function.md#authentication) in that list. A **required** option
-must be set if its parent is.
+must be set if its parent is, except that \`mesh\` takes one of its two.
 
 ${generalTable(general.filter(isCommon))}
 ## Source options

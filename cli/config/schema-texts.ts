@@ -59,7 +59,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.hosts':
     'The only hosts that may be dialled: IP addresses, CIDR ranges, and names like *.web.internal. Default: any host.',
   'topologies.mesh':
-    'A full mesh, or a partial one with { to } or { degree }. A partial mesh needs nodes started with -connect_all false. Default: full.',
+    'A full mesh, or a partial one with either { to } or { degree }. A partial mesh needs sidecars, and nodes started with -connect_all false. Default: full.',
   'topologies.mesh.to':
     'The nodes to connect to: a name pattern like api-*@*, meta values like { role: api }, or a list of these.',
   'topologies.mesh.degree':
@@ -70,9 +70,9 @@ export const TEXTS: Readonly<Record<string, string>> = {
     "How long a node must be missing before removal. Raised to at least 3 periods (the interval or the source's TTL, whichever is longer). The default outlasts two typical DNS TTLs. A duration.",
   'topologies.policy.misses': 'Raises `grace` to at least `misses` - 1 periods. Prefer `grace`.',
   'topologies.policy.budget':
-    'The fraction of nodes that may be removed after `grace`. If more are missing, the source may be broken, and they wait for `confirm`.',
+    'The fraction of nodes that may be removed after `grace`, but at least one. If more are missing, the source may be broken, and they wait for `confirm`.',
   'topologies.policy.limit':
-    'If more than this fraction of connected nodes is missing, none is removed. 1 disables the limit.',
+    'If more than this fraction of connected nodes is missing, and more than `budget`, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
     'The removal delay beyond `budget`. Raised to at least 10 periods. The default outlasts several deploys of a source. A duration.',
   'topologies.policy.stale':
@@ -97,7 +97,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'agent.token':
     'A bearer token (at least 16 characters) for remote access to the status page, /v1/plan and /v1/mesh. `rollcall token` prints one.',
   'agent.control':
-    "The Unix socket path (at most 103 bytes) for leave, discover, pause and resume. Default: control.sock beside agent.state, else in the user's temporary directory.",
+    "The Unix socket path (at most 103 bytes) for leave, discover, pause and resume. Default: <agent.state>.sock (control.sock for state.json), else in the user's temporary directory.",
   'agent.state': "A file that keeps the agent's state across restarts. Default: none.",
   'agent.leaveOnExit': 'Leave the cluster when the agent stops.',
 
@@ -107,7 +107,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'auth.verbs': "The token's scopes: read members, request a plan, register nodes.",
   'auth.maxNodes': "The token's node quota per registry. Default: none.",
   'auth.until': 'The expiry: a last day in UTC like 2027-03-31, or a time like 2027-03-31T18:00Z. Default: never.',
-  'auth.nodes': 'Node names that the token may register, with * wildcards.',
+  'auth.nodes': 'Node names that the token may register or request plans for, with * wildcards.',
 
   'log.level': 'The lowest level to log.',
 
