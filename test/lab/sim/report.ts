@@ -61,9 +61,9 @@ const measures: readonly Measure[] = [
 const names = algorithms.map(({ name }) => name)
 const rows = await runAll([...failures, ...libclusterFaults])
 const daily = await runAll(operator)
-const priced = await Promise.all(
-  prices.map(async ({ what, below, above }) => ({ what, rows: await runAll([below, above]) })),
-)
+// A run takes over the event loop, so only one can run at a time.
+const priced: { what: string; rows: Row[] }[] = []
+for (const { what, below, above } of prices) priced.push({ what, rows: await runAll([below, above]) })
 const cells = rows.flatMap(({ scenario, metrics }) =>
   algorithms.map(({ name }, index): Cell => {
     return { scenario: scenario.about, algorithm: name, seconds: (metrics[index]?.wrongMeshMs ?? 0) / 1_000 }
