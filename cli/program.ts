@@ -143,7 +143,7 @@ function createProgram(exit: (code: number) => void): Command {
     'print each event as one line of JSON',
   )
   command('leave', 'disconnect this node gracefully before it stops')
-  command('discover', 'make the running agent query its sources and connect all nodes now').option(...json)
+  command('discover', 'make the running agent query its sources now, and dial the nodes that are due').option(...json)
   command('pause', 'stop the running agent from connecting or disconnecting nodes')
   command('resume', 'resume a paused agent')
   command('serve', 'run the discovery function, which serves the node list over HTTP')

@@ -6,7 +6,7 @@ import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
-/** Makes the running agent query its sources and dial every peer now. Prints the connections and the failures. Returns 1 if anything failed. */
+/** Makes the running agent query its sources now, and dial the peers that are due. Prints the connections and the failures. Returns 1 if anything failed. */
 export async function discover(options: CommonOptions): Promise<number> {
   const { connected, errors } = (await sendToAgent(options, 'discover')) as Discovery
   if (options.json) printJson({ connected, errors })

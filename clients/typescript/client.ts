@@ -182,7 +182,7 @@ const ADVICE: Readonly<Record<number, string>> = {
 }
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
   no_registry: "Add a registry to the function's topology, or remove register here.",
-  left: 'Restart the node to get a new id. With rollcall once, wait for twice the ttl.',
+  left: 'Restart the node to get a new id. With rollcall once, wait for three times the ttl.',
   replaced:
     'Another start of the node holds the lease. If its agent is running, set agent.listen so that rollcall leave can ask that agent.',
   registry_full: "Raise maxMembers in the function's topology.",

@@ -47,7 +47,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: source {{ $labels.source }} of {{ $labels.topology }} is failing"
-          description: No node is disconnected, but new nodes are not found. rollcall look prints the error.
+          description: Its nodes stay connected, but new ones are not found. rollcall look prints the error.
       - alert: RollcallSourceDoubted
         expr: rollcall_source_doubted == 1
         for: 15m
