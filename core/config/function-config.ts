@@ -132,7 +132,7 @@ const meshSchema = z.union(
         z.transform((to) => [to].flat()),
       ),
     }),
-    z.strictObject({ degree: z.int().check(z.minimum(4), z.multipleOf(2)) }),
+    z.strictObject({ degree: z.int().check(z.minimum(4), z.multipleOf(2, { error: 'expected an even number' })) }),
   ],
   shapes,
 )

@@ -272,6 +272,7 @@ describe('a config error names the file, the path and the problem', () => {
       'topologies["a b"]: expected a map, got 1',
     ],
     ['a bad interval', topology({ interval: '5 sec' }), `topologies.web.interval: ${duration}, or never, got "5 sec"`],
+    ['an odd degree', topology({ mesh: { degree: 5 } }), 'topologies.web.mesh.degree: expected an even number, got 5'],
     ['an interval without a unit', topology({ interval: 5 }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
     ['a string without a unit', topology({ interval: '5' }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
     ['an interval of 0', topology({ interval: 0 }), 'topologies.web.interval: 0 has no unit: 0s or 0ms?'],
