@@ -26,6 +26,8 @@ const WAIT_PER_NODE_MS = 5
 const RETRY_STEP_MS = 2_000
 // Each step of a dial has its own shorter timeout, with a better error.
 const OPEN_TIMEOUT_MS = 60_000
+// The plan does not dial a hung node again while its peers report a connection to it, so only this module can notice that it has resumed.
+const RETRIED: ReadonlySet<string> = new Set(['timeout', 'handshake_timeout', 'name_in_use'])
 
 /** Creates the hidden connections for the records of a table. `onAwake` is called when a node that was down responds. */
 export function createWatching(context: ClusterContext, connector: Connector, onAwake: () => void) {
@@ -126,7 +128,7 @@ export function createWatching(context: ClusterContext, connector: Connector, on
     noteHandshake,
 
     /**
-     * Adds a node to the table and connects to it. If the node is down, it is redialled in the background until its record is deleted. Rejects with
+     * Adds a node to the table and connects to it. If the node is down or hangs, it is redialled in the background until its record is deleted. Rejects with
      * the error of this attempt.
      */
     async open(node: NodeName, address?: NodeAddress): Promise<WatchedNode> {
@@ -141,7 +143,7 @@ export function createWatching(context: ClusterContext, connector: Connector, on
         return record.watched ?? (await attempt(record))
       } catch (error) {
         const { code } = describeError(error)
-        if (isDown(code) || code === 'timeout' || code === 'name_in_use') void retry(record)
+        if (isDown(code) || RETRIED.has(code)) void retry(record)
         throw error
       }
     },

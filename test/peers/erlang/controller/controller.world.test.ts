@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
 import { after, before, suite, test } from 'node:test'
 import { type Controller, type ControlledMesh, COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
 import type { Peer } from '../erlang.ts'
@@ -120,6 +123,29 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     await mesh.untilFullMesh(nodes)
     assert.deepEqual((await seen(nodes)).slice(0, -1), Array(nodes.length - 1).fill('{1,0,0}'))
   })
+})
+
+test('a controller that starts while a member hangs watches that member once it resumes', {
+  skip: missingPrograms('erl', 'epmd'),
+  timeout: 300_000,
+}, async (t) => {
+  const mesh = await openControlledMesh({ otp: defaultRelease })
+  t.after(() => mesh.end())
+  const [running, hanging] = await Promise.all([2, 3].map((last) => mesh.start(`n${last}@127.0.0.${last}`)))
+  await running.evaluate(`net_kernel:connect_node('${hanging.node}')`)
+  const port = Number(await hanging.evaluate('element(2, erl_epmd:port_please("n3", {127,0,0,1}))'))
+  // To the controller, the node hangs for the first connection and has resumed by the next.
+  let connections = 0
+  const proxy = createServer((socket) => {
+    if (connections++ === 0) socket.on('error', () => socket.destroy()).resume()
+    else pipeline(socket, connect(port, '127.0.0.3'), socket, () => socket.destroy())
+  }).listen(0, '127.0.0.3')
+  t.after(() => proxy.close())
+  await once(proxy, 'listening')
+  await mesh.list([running.node, { node: hanging.node, address: { host: '127.0.0.3', port: proxy.address().port } }])
+  await mesh.control()
+  const isWatched = async () => (await hanging.evaluate('is_pid(whereis(rollcall_controller))')) === 'true'
+  await until('the watcher', isWatched)
 })
 
 suite('A rolling deploy under two controllers', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }, () => {
