@@ -29,7 +29,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'distribution.beam.boot':
     'The name that booting nodes call to join before their applications start. Default: no listener. Unique for each replica. Controller only.',
   'distribution.beam.epmd': 'The epmd that resolves node ports.',
-  'distribution.beam.epmd.host': "The epmd host. Default: each node's host.",
+  'distribution.beam.epmd.host': "The epmd host. Not for a controller. Default: each node's host.",
   'distribution.beam.epmd.port': 'The epmd port. Default: ERL_EPMD_PORT, then 4369.',
   'distribution.beam.epmd.serve':
     'With boot, serve an epmd if none is running. Default: false. Use it only where no node runs: a node cannot start while its epmd hangs.',
@@ -57,7 +57,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.sources':
     'Where to discover nodes. Each entry is one built-in source or plugin: a path like ./my-source.mjs, or an npm package named @scope/name or rollcall-name.',
   'topologies.hosts':
-    'The only hosts that may be dialled: IP addresses, CIDR ranges, and names like *.web.internal. Default: any host.',
+    'The only hosts that may be dialled: IP addresses, CIDR ranges, and names like *.web.internal, where * matches one label. Default: any host.',
   'topologies.mesh':
     'A full mesh, or a partial one with either { to } or { degree }. A partial mesh needs sidecars, and nodes started with -connect_all false. Default: full.',
   'topologies.mesh.to':
@@ -70,7 +70,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
     "How long a node must be missing before removal. Raised to at least 3 periods (the interval or the source's TTL, whichever is longer). The default outlasts two typical DNS TTLs. A duration.",
   'topologies.policy.misses': 'Raises `grace` to at least `misses` - 1 periods. Prefer `grace`.',
   'topologies.policy.budget':
-    'The fraction of nodes that may be removed after `grace`, but at least one. If more are missing, the source may be broken, and they wait for `confirm`.',
+    'The fraction of nodes that may be removed after `grace`, but at least one. If more are missing, the source may be broken, and they wait for `confirm`. Clusters of two or three always wait.',
   'topologies.policy.limit':
     'If more than this fraction of connected nodes is missing, and more than `budget`, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
@@ -79,17 +79,18 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'How long a disconnected node is remembered while no source responds. The default outlasts most outages. A duration.',
   'topologies.policy.drain':
     "How long a leaving node keeps its connection. The default outlasts Kubernetes' 30 s grace period. A duration.",
-  'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials.',
+  'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials. A controller has no limit.',
   'topologies.policy.dialTimeout':
-    "The dial timeout. The default outlasts Erlang's 7 s net_setuptime. A duration of at least 100ms.",
+    "The dial timeout. The default outlasts Erlang's 7 s net_setuptime. A controller raises it to at least 1m. A duration of at least 100ms.",
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
   'topologies.policy.maxWait':
-    'The maximum backoff between dials of one peer, and so the longest delay after a network failure ends. A duration of at least 100ms.',
+    'The maximum backoff after a network failure. A peer that refuses, as for a wrong cookie, waits up to 30 times as long. A duration of at least 100ms.',
   'topologies.policy.reconnect':
     'Redial lost connections. If false, wait until a source drops and relists the node, or gives it a new id.',
   'topologies.policy.minPeers':
-    'How many connected peers make the topology formed (ready). Default: 1 if a source lists another node, else 0.',
-  'topologies.policy.readiness': 'latched: stay ready after losing peers. live: ready only while formed.',
+    'How many connected peers make the topology formed (ready). A controller needs one node more. Default: 1 if a source lists another node, else 0.',
+  'topologies.policy.readiness':
+    'latched: stay ready after losing peers. live: ready only while formed. A controller is always live.',
   'topologies.policy.maxMembers': 'The maximum number of nodes per response. A longer response counts as partial.',
 
   'agent.listen':
@@ -99,7 +100,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'agent.control':
     "The Unix socket path (at most 103 bytes) for leave, discover, pause and resume. Default: <agent.state>.sock (control.sock for state.json), else in the user's temporary directory.",
   'agent.state': "A file that keeps the agent's state across restarts. Default: none.",
-  'agent.leaveOnExit': 'Leave the cluster when the agent stops.',
+  'agent.leaveOnExit': 'Leave the cluster when the agent stops. Not for a controller.',
 
   'auth.name': "The token's name in logs and messages.",
   'auth.sha256': "The token's SHA-256, as `rollcall token` prints it: 64 hexadecimal digits.",

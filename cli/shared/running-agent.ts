@@ -44,7 +44,8 @@ export async function requestReport(path: string, { config, file }: AgentLocatio
     }
   }
   const tried = failures.length === 0 ? 'no control socket and no agent.listen' : failures.join(' and ')
-  const advice = 'Start rollcall agent with this config, and run this command as the same user, or as root.'
+  const advice =
+    'Start rollcall agent with this config, and run this command as the same user (with DynamicUser, as root).'
   throw new RollcallError('agent_unreachable', `Cannot reach a running agent (${tried}). ${advice}`, {
     cause: socketError,
   })

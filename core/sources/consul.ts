@@ -63,7 +63,7 @@ export function describeConsul(): SourceDescription {
       tags: 'Tags that instances must all have.',
       filter: 'A Consul filter expression like Node.Meta.rack == "a".',
       register:
-        'Register this node in the service, with tags. It is deregistered when it leaves, or 6 minutes after its agent stops.',
+        'Register this node in the service, with tags. It is deregistered when it leaves, or 6 minutes after its agent stops. Not for a controller.',
       datacenters: "The datacenters to query. Default: the Consul agent's.",
       token: 'An ACL token with service:read and node:read, plus service:write to register. Write "${CONSUL_TOKEN}".',
       watch: 'Use blocking queries instead of polling.',

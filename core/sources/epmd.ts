@@ -41,7 +41,7 @@ export function describeEpmd(): SourceDescription {
     example: '{ hosts: [box-1.internal, box-2.internal], match: app }',
     options: {
       hosts:
-        "The hosts to query, as written in node names; localhost means this node's host. Default: localhost, unless hostsFile is set.",
+        "The hosts to query, as written in node names; localhost means this node's host, so a controller cannot use it. Default: localhost, unless hostsFile is set.",
       hostsFile:
         'A file with more hosts, in .hosts.erlang syntax. That name is searched for in the working directory, $HOME and $ROOTDIR.',
       match: 'Which registered names to include, with * wildcards.',

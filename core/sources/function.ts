@@ -60,7 +60,7 @@ export function describeFunction(): SourceDescription {
       topology: "The topology to request. Default: this topology's name.",
       token: 'The bearer token. Write "${ROLLCALL_TOKEN}".',
       tokenFile: 'A token file, instead of token. It is reread for each request, so a new token needs no restart.',
-      register: "Register this node with the function's registry source.",
+      register: "Register this node with the function's registry source. Not for a controller.",
       'register.ttl':
         "The lease TTL, capped at the registry's. Default: the registry's ttl. A duration of at least 1s.",
       'register.meta': 'Metadata about this node.',

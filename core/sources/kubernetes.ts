@@ -63,7 +63,7 @@ export function describeKubernetes(): SourceDescription {
     options: {
       resource:
         'The objects to list. Endpoints (deprecated since Kubernetes 1.33) hold at most 1,000 addresses and do not mark terminating pods, which are then redialled.',
-      selector: 'A label selector like app=web,tier in (a,b). Required for pods.',
+      selector: 'A label selector for the `resource`, like app=web,tier in (a,b). Required for pods.',
       service: 'The service whose endpoints are the nodes. With pods, only used in host names.',
       namespace: "The namespace. Default: the pod's namespace.",
       host: "The host in node names: the address (ip), 10-0-0-1.<namespace>.pod.<clusterDomain> (dns), or a StatefulSet's <hostname>.<service>.<namespace>.svc.<clusterDomain> (hostname).",
