@@ -17,8 +17,8 @@ Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means mil
 ## Environment variables
 
 \`\${NAME}\` in a value is replaced by that environment variable; an unset one is an error. Only \`RELEASE_COOKIE\` first falls back to \`~/.erlang.cookie\`.
-\`\${NAME:-default}\` supplies a default, which may be
-empty. Quote the value, because braces are YAML syntax. A value that is only \`\${NAME}\` can also become a number, a boolean, or a list separated by
+\`\${NAME:-default}\` supplies a default, which may be empty.
+Quote the value, because braces are YAML syntax. A value that is only \`\${NAME}\` can also become a number, a boolean, or a list separated by
 commas or spaces:
 
 \`\`\`yaml
