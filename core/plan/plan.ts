@@ -30,9 +30,22 @@ import {
   workingCopy,
 } from './state.ts'
 import type { PlanContext, Emit, Plan, PlanInput, PlanTopology } from './types.ts'
+import { wantedPeers } from './wanted-peers.ts'
+
+/** A plan, and what only some callers need besides. */
+export interface PlanWithPeers {
+  readonly plan: Plan
+  /** Lists the members of each topology that this node should be connected to. A node that is leaving has none. */
+  readonly peers: () => NodeName[]
+}
 
 /** Computes which nodes to connect and disconnect. The export in core/index.ts documents it for callers. */
 export function plan(before: State | undefined, given: PlanInput): Plan {
+  return planWithPeers(before, given).plan
+}
+
+/** Like {@link plan}, for a caller that must keep its connections up while it gets no further plan. */
+export function planWithPeers(before: State | undefined, given: PlanInput): PlanWithPeers {
   const topologies = Object.entries(given.topologies).map(([topology, config]) => [topology, withFloors(config)])
   const input: PlanInput = { ...given, topologies: Object.fromEntries(topologies) }
   let recheckAt = input.now + RECHECK_MS
@@ -63,8 +76,9 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
   const others = [...new Set(planned.flatMap(({ review }) => review.others))].filter((node) => !unlinked.has(node))
   const verdict = selfVerdict(planned, context)
   const leave = verdict === 'gone' || input.leaving === true
+  const isLeaving = leave || verdict === 'leaving'
   // A node that is leaving dials no peer, but it keeps the state of its peers.
-  const dials = planDials(leave || verdict === 'leaving' ? new Map() : unlinked, context)
+  const dials = planDials(isLeaving ? new Map() : unlinked, context)
   const disconnects = planDisconnects(planned, context)
   const result: Plan = {
     connect: dials.connect,
@@ -83,7 +97,10 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
     recheckAt,
   }
   checkPlan(result, { before: state, input, linked: context.linked })
-  return result
+  return {
+    plan: result,
+    peers: () => (isLeaving ? [] : planned.flatMap((each) => wantedPeers(each, state, context))),
+  }
 }
 
 // If nothing is pending, plan again after an hour, in case a wake-up was lost.

@@ -263,7 +263,7 @@ const REVISION = {
 const MEMBER_LINES =
   'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member.'
 const PLAN_LINES =
-  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
+  '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "peers [NODE...]": all members that the caller should be connected to, whether or not it is, for use while it gets no plan; "policy MINPEERS RECONNECT": minPeers or "-" if it is unset, then "yes" or "no" for reconnect; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
 const WAIT = {
   description: 'no: long polling was unavailable, so the host responded at once.',
   schema: { const: 'no' },

@@ -69,7 +69,7 @@ describe('a plain-text response', () => {
     const asJson = (await (await app.request('/v1/topologies/web/plan', { method: 'POST', body })).json()) as Plan
     assert.equal(asJson.connect.length, 3)
     const first = await plan([])
-    assert.deepEqual(first.lines.slice(1, -1), ['source static complete', 'skipped 2', 'connect b@h new'])
+    assert.deepEqual(first.lines.slice(1, -3), ['source static complete', 'skipped 2', 'connect b@h new'])
     assert.doesNotMatch(JSON.stringify([first, await plan(['b@h'], asJson.state)]), /1\+1|4000/)
     assert.equal((await plan(['b@h'], first.state)).lines[0], 'formed yes')
   })
@@ -78,7 +78,7 @@ describe('a plain-text response', () => {
     const { scripted, plan } = setUp()
     scripted.say(complete('a@h:4000', 'c$(true)@h', 'd@h:4000'))
     const { lines } = await plan([], null, 'a@h:4000')
-    assert.deepEqual(lines.slice(2, -1), ['skipped 1', 'connect d@h:4000 new'])
+    assert.deepEqual(lines.slice(2, -2), ['skipped 1', 'connect d@h:4000 new', 'peers d@h:4000'])
   })
 
   it('gives a plan with one record per line, and its state at the end', async () => {
@@ -91,11 +91,15 @@ describe('a plain-text response', () => {
       'source static complete',
       'connect b@h new',
       'connect c@h new [fd00::1]:4370',
+      'peers b@h c@h',
+      'policy - yes',
       'recheck 5000',
     ])
     assert.deepEqual((await plan(['b@h', 'c@h'], first.state)).lines, [
       'formed yes',
       'source static complete',
+      'peers b@h c@h',
+      'policy - yes',
       'recheck 60000',
     ])
   })
