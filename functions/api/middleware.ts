@@ -6,6 +6,7 @@ import type { Log } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
+import { withoutHttpcRetry } from '../http/httpc-client.ts'
 import { problemReply, type Reply } from '../http/problem.ts'
 import type { Compress } from '../cache/snapshot.ts'
 import { prefersText } from '../http/plain-text.ts'
@@ -38,9 +39,12 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     const shared = cors && corsHeaders(cors, c.req.header('origin'))
 
     function send(outgoing: Outgoing): Response {
-      // The owner of the topology has made this response, and has logged it.
-      if (outgoing instanceof Response) return outgoing
-      const { status, headers, body } = outgoing
+      // A Response is from the owner of the topology, which has logged it.
+      const response = outgoing instanceof Response ? outgoing : respond(outgoing)
+      return withoutHttpcRetry(c.req.raw, response)
+    }
+
+    function respond({ status, headers, body }: Reply): Response {
       const level = status >= 500 ? 'error' : status >= 400 ? 'warn' : 'info'
       const { token } = c
       const path = c.req.path.slice(0, 256)

@@ -136,7 +136,10 @@ export function openapiDocument(): object {
             'Plans which nodes to connect and disconnect, with reasons. A request without state never disconnects a node.',
           parameters: [
             TOPOLOGY,
-            header('Content-Encoding', 'gzip, if the body is compressed. The size limit applies after decompression.'),
+            header(
+              'Content-Encoding',
+              'gzip, if the body is compressed. Send it as application/octet-stream, or a Lambda function URL corrupts it. The size limit applies after decompression.',
+            ),
           ],
           requestBody: { required: true, content: { 'application/json': { schema: ref('PlanRequest') } } },
           responses: {

@@ -3,6 +3,7 @@ import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { type State } from '../../core/plan/state.ts'
 import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
+import { isHttpcClient } from '../http/httpc-client.ts'
 import { type BodyShortcuts, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 
@@ -49,13 +50,16 @@ export async function readPlanRequest(
   waitInQueue?: () => Promise<void>,
   shortcuts?: BodyShortcuts,
 ): Promise<PlanRequest> {
+  // These clients send gzip as JSON, which a Lambda function URL garbles each time. After `bad_state` they drop their
+  // state, so the next body may be too small to compress. A plan without a state disconnects no node.
+  const corruptGzipCode = isHttpcClient(request) ? 'bad_state' : 'bad_body'
   const {
     self,
     connected,
     ended = [],
     farewells,
     state,
-  } = await readJsonBody(request, { waitInQueue, shortcuts, ...BODY })
+  } = await readJsonBody(request, { waitInQueue, shortcuts, corruptGzipCode, ...BODY })
   const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
     throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')

@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import { parseJson } from '../../core/common/json.ts'
 import { expectation, sentenceAt } from '../../core/schema/errors.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { problem } from './problem.ts'
+import { problem, type ProblemCode } from './problem.ts'
 
 /** A host's fast paths for reading bodies. The results are the same without them. */
 export interface BodyShortcuts {
@@ -24,12 +24,16 @@ export interface JsonBodyOptions<Parsed> {
   waitInQueue?: (() => Promise<void>) | undefined
   /** @default none */
   shortcuts?: BodyShortcuts | undefined
+  /** The error code for a body that cannot be decompressed. @default 'bad_body' */
+  corruptGzipCode?: ProblemCode
 }
 
 // JSON, and the default types of common clients: text/plain from fetch, form encoding from `curl -d`, octet-stream or none from others.
 const ACCEPTED = /^(text\/plain|application\/(x-www-form-urlencoded|octet-stream|([\w.-]+\+)?json))?\s*(;|$)/i
 // It takes less than a millisecond to parse a smaller body.
 const LARGE_BYTES = 65_536
+// A Lambda function URL decodes a body as UTF-8 if its Content-Type is a textual one, which destroys gzip.
+const CORRUPT_GZIP = 'Invalid request body: corrupt or truncated gzip. Send gzip as application/octet-stream.'
 const UTF8 = new TextDecoder()
 
 /**
@@ -37,7 +41,7 @@ const UTF8 = new TextDecoder()
  * `body_too_large` or `bad_body`, and what `waitInQueue` throws.
  */
 export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOptions<Parsed>): Promise<Parsed> {
-  const { shape, maxBytes, schema, waitInQueue, shortcuts } = options
+  const { shape, maxBytes, schema, waitInQueue, shortcuts, corruptGzipCode = 'bad_body' } = options
   const refuse = (reason: string): never => {
     throw problem('bad_body', `Invalid request body: ${reason}. Send ${shape}.`)
   }
@@ -46,9 +50,10 @@ export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOp
   }
   // RFC 9110, section 8.4.1.
   const isGzip = /^(x-)?gzip$/i.test(request.headers.get('content-encoding') ?? '')
-  const bytes = await readBytes(request, isGzip, options).catch(() =>
-    refuse(isGzip ? 'corrupt or truncated gzip' : 'the connection closed before its end'),
-  )
+  const bytes = await readBytes(request, isGzip, options).catch(() => {
+    if (isGzip) throw problem(corruptGzipCode, CORRUPT_GZIP)
+    return refuse('the connection closed before its end')
+  })
   if (bytes === undefined) throw problem('body_too_large', `The request body is larger than ${maxBytes} bytes.`)
   if (bytes.byteLength > LARGE_BYTES) await waitInQueue?.()
   const json = parseJson(UTF8.decode(bytes))

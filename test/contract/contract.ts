@@ -211,12 +211,17 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.match(members.headers.get('vary') ?? '', /accept/i)
       assert.equal(await members.text(), 'outcome complete\nmember app@10.0.0.1 up\nmember app@10.0.0.2 up\n')
       const body = gzipSync(JSON.stringify({ self: 'app@10.0.0.1', connected: [], state: null }))
-      const headers = { ...accept, authorization: `Bearer ${TOKEN}`, 'content-encoding': 'gzip' }
+      const headers = {
+        ...accept,
+        authorization: `Bearer ${TOKEN}`,
+        'content-encoding': 'gzip',
+        'content-type': 'application/octet-stream',
+      }
       const plan = await host.fetch('/v1/topologies/fixed/plan', { method: 'POST', headers, body })
       assert.equal(plan.headers.get('rollcall-revision'), (await membersOf('fixed')).revision)
       assert.match(
         await plan.text(),
-        /^formed no\nsource static complete\nconnect app@10\.0\.0\.2 new\nrecheck \d+\nstate \{.+\}\n$/,
+        /^formed no\nsource static complete\nconnect app@10\.0\.0\.2 new\npeers app@10\.0\.0\.2\npolicy - yes\nrecheck \d+\nstate \{.+\}\n$/,
       )
       const refused = await host.fetch('/v1/topologies/fixed/members', { headers: accept })
       assert.deepEqual([refused.status, (await refused.text()).split(' ')[0]], [401, 'unauthenticated'])

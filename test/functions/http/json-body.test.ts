@@ -35,7 +35,7 @@ test('a body with a length gives the same value or error with and without the sh
     ['{"id":1}', bad('id: expected ')],
     [gzipSync(withId(1)), { id: 'x' }, gzip],
     [gzipSync(withId(56)), TOO_LARGE, gzip],
-    [withId(1), bad('.*gzip'), gzip],
+    [withId(1), /^bad_body .*gzip.*application\/octet-stream/, gzip],
   ]
   for (const [body, expected, more] of table) {
     const headers = { 'content-length': String(Buffer.byteLength(body)), ...more }

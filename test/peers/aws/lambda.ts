@@ -14,6 +14,7 @@ import type { Host } from '../../contract/contract.ts'
 
 const RIC = fileURLToPath(new URL('../node_modules/aws-lambda-ric/index.mjs', import.meta.url))
 const PATH_PREFIX = '/2018-06-01/runtime'
+const TEXTUAL = /^(text\/|application\/(json|xml|javascript))/i
 
 /**
  * Whether to skip the tests of Lambda: `false`, or a line that says what to install. With `PEERS=required` a missing program is an error.
@@ -33,7 +34,7 @@ export function missingStack(): string | false {
   return line
 }
 
-/** The service in front of Lambda. Both send events in payload format 2.0, but only one of them encodes bodies. */
+/** The service in front of Lambda. Both send events in payload format 2.0, but only one of them encodes textual bodies. */
 export type Front = 'function-url' | 'http-api'
 
 interface Invocation {
@@ -189,17 +190,19 @@ interface Result {
   readonly isBase64Encoded: boolean
 }
 
-function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Response {
+/** The HTTP response that a front makes of a handler's result. */
+export function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Response {
   const bytes = isBase64Encoded ? Buffer.from(body, 'base64') : body
   return new Response(statusCode === 304 ? null : bytes, { status: statusCode, headers })
 }
 
 /** Payload format 2.0: https://docs.aws.amazon.com/lambda/latest/dg/urls-invocation.html#urls-payloads */
-async function eventOf(request: Request, front: Front): Promise<object> {
+export async function eventOf(request: Request, front: Front): Promise<object> {
   const { host, pathname, searchParams, search } = new URL(request.url)
   const body = Buffer.from(await request.arrayBuffer())
-  // Compressed bytes are not text, so every front encodes them.
-  const isBinary = front === 'http-api' || request.headers.has('content-encoding')
+  // A function URL encodes a body in base64 if its content type is binary. Content-Encoding is not documented
+  // to count, so gzip with a textual type is decoded as UTF-8.
+  const isBinary = front === 'http-api' || !TEXTUAL.test(request.headers.get('content-type') ?? '')
   const isBase64Encoded = isBinary && body.length > 0
   return {
     version: '2.0',
