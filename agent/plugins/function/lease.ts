@@ -85,6 +85,10 @@ export function createLeaseKeeper({
   let grantedMs = ttlMs ?? TTL_MS
   let [failures, nextAt] = [0, 0]
   let latest = LATEST_AT_FIRST
+  // When the last granted lease expires.
+  let expiresAt = -Infinity
+  // The delay after a failure, once the lease is lost. It may be longer than the time between two renewals.
+  let retryMs = 0
   let registeredAt: number | undefined
   // Two reasons not to renew: this node has left, or another instance of it holds the lease.
   let [hasLeft, isReplaced] = [false, false]
@@ -105,6 +109,7 @@ export function createLeaseKeeper({
       )
       latest = registeredAt === undefined ? LATEST_AT_FIRST : LATEST
       noteGrant(registered.ttlMs)
+      expiresAt = startedAt + grantedMs
       nextAt = startedAt + (EARLIEST + (latest - EARLIEST) * clock.random()) * grantedMs
       return registered.listing
     } catch (error) {
@@ -123,6 +128,7 @@ export function createLeaseKeeper({
       failing = undefined
     }
     failures = 0
+    retryMs = 0
     if (ttlMs === undefined || granted >= ttlMs || hasWarned) return
     hasWarned = true
     emitEvent(
@@ -137,7 +143,11 @@ export function createLeaseKeeper({
     const thirdMs = grantedMs / 3
     const pauseMs = backoffMs(failures, { baseMs: thirdMs / RETRY_PART, maxMs: thirdMs, clock })
     failures++
-    nextAt = clock.now() + Math.min(retryAfterMs, thirdMs) + pauseMs
+    // Retry-After is cut short only while that can still save the lease: without one, a healthy node is removed.
+    const canSaveLease = clock.now() + thirdMs < expiresAt
+    const delayMs = (canSaveLease ? Math.min(retryAfterMs, thirdMs) : retryAfterMs) + pauseMs
+    retryMs = canSaveLease ? 0 : delayMs
+    nextAt = clock.now() + delayMs
     if (code === 'left') hasLeft = true
     // Log a failure once, not at each renewal.
     if (failing !== code)
@@ -159,7 +169,8 @@ export function createLeaseKeeper({
       while (!isOver(signal)) {
         const latestMs = latest * grantedMs
         // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
-        await clock.sleep(isReplaced ? latestMs : Math.min(nextAt - clock.now(), latestMs), signal)
+        const dueMs = Math.min(nextAt - clock.now(), Math.max(latestMs, retryMs))
+        await clock.sleep(isReplaced ? latestMs : dueMs, signal)
         if (!signal.aborted) await announce(signal)
       }
       await inFlight

@@ -46,3 +46,15 @@ test('a lease is renewed in time, and nothing is said of it', async () => {
   assert.ok(waits.length > 2 && waits.every((ms) => ms >= 10_000 && ms <= 18_000), waits.join())
   assert.deepEqual(log.lines, [])
 })
+
+test('a long Retry-After is cut short once to save the lease, and a lapsed lease is taken again', async () => {
+  let calls = 0
+  const { waits, log } = await keep(async () => {
+    calls++
+    if (calls === 2 || calls === 3) throw new AnyCodeError('http_429', 'Slow down.', { retryAfterMs: 60_000 })
+    return { ttlMs: 30_000 }
+  })
+  const [, whileHeld = 0, afterwards = 0, repaired = Infinity] = waits
+  assert.ok(whileHeld < 20_000 && afterwards >= 60_000 && repaired < 20_000, waits.join())
+  assert.match(log.lines.join('\n'), /registered again/)
+})
