@@ -1,15 +1,16 @@
-// Writes down what a release accepts, by running its own code and reading its own types:
-//   node test/released/accepted/record.ts RELEASE [CHECKOUT]
-// CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its `surface/` first.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+// Records what a release accepts, by running its own code and reading its own types, and copies its Erlang client:
+//   node test/released/accepted/record.ts VERSION-COMMIT [CHECKOUT]
+// CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its
+// `surface/` first.
+import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { releaseDirectory } from '../release-directory.ts'
 import { entriesOf, readTypes } from '../surface/types.ts'
 import { NAMES, REGISTRATIONS, VALUES } from './candidates.ts'
 import { type Accepted, acceptsName, acceptsOption, acceptsRegistration, loadApi, select } from './probe.ts'
 
 const [release, checkout = join(import.meta.dirname, '../../..')] = process.argv.slice(2)
-if (release === undefined) throw new TypeError('Name the release, as in: node test/released/accepted/record.ts 1.2.3')
-const [root, directory] = [resolve(checkout), join(import.meta.dirname, '..', release)]
+const [root, directory] = [resolve(checkout), releaseDirectory(release)]
 const api = await loadApi(root)
 
 // A line has a path, and after it perhaps a mark, a value or a default. Any option may also be a list.
@@ -36,3 +37,7 @@ mkdirSync(join(directory, 'accepted'), { recursive: true })
 writeFileSync(join(directory, 'accepted/shapes.txt'), `${types.shapes().join('\n')}\n`)
 writeFileSync(join(directory, 'accepted/values.json'), `${JSON.stringify(accepted)}\n`)
 types.close()
+
+// Deployed nodes keep this client, so tests run it against later functions and beside later clients.
+const client = join(root, 'clients/erlang/rollcall/src')
+for (const file of globSync('*.erl', { cwd: client })) cpSync(join(client, file), join(directory, 'erlang', file))

@@ -2,6 +2,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import { configJsonSchema } from '../../../cli/config/schema.ts'
+import { releaseDirectory } from '../release-directory.ts'
 import { agentLines } from './agent.ts'
 import { commandLines } from './commands.ts'
 import { httpLines } from './http.ts'
@@ -48,10 +49,7 @@ function variables(): string[] {
 
 // As a program, this file writes the surface of a new release.
 if (import.meta.main) {
-  const [release = ''] = process.argv.slice(2)
-  if (!/^[\w.-]+$/.test(release))
-    throw new TypeError('expected the name of the release, as in: node test/released/surface/surface.ts 1.2.3')
-  const directory = join(import.meta.dirname, '..', release, 'surface')
+  const directory = join(releaseDirectory(process.argv[2]), 'surface')
   const { lines, types } = await readSurface()
   mkdirSync(directory, { recursive: true })
   writeFileSync(join(directory, '../ended.txt'), '', { flag: 'a' })
