@@ -1,7 +1,21 @@
-%% @private Calls the discovery function over HTTP.
+%% @private Calls the discovery function. When to try again after a failure is the caller's decision.
+%%
+%% Each call runs in a process of its own. A table holds what the calls share: the token, the idle sockets, and the
+%% delays that the server has asked for.
 -module(rollcall_http).
 
--export([open/1, call/2]).
+-export([open/1, call/2, retry_after/2]).
+-export_type([http/0]).
+
+-opaque http() :: #{
+    server := rollcall_http_socket:server(),
+    base := string(),
+    table := ets:tid(),
+    owner := pid(),
+    read_token := fun(() -> string() | none)
+}.
+-type call() :: {plan, map()} | {wait, string()} | {register, string(), true | map()} | {deregister, string()}.
+-type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | {error, binary(), iodata()}.
 
 %% The function responds from its cache within a second.
 -define(TIMEOUT, 5000).
@@ -9,28 +23,40 @@
 -define(WAIT, 25000).
 %% A body above this size is compressed. The state of a thousand nodes has 100 kB.
 -define(LARGE, 2000).
+%% A day, as in the agent.
+-define(MAX_RETRY_AFTER, 86400000).
+%% Without the number, the function takes this for a client that uses httpc, and sends no Retry-After with a 503.
+-define(USER_AGENT, "rollcall-erlang/2").
 
-%% Starts what the calls need. Returns an error if this machine has no CA certificates.
-open(#{url := Url, topology := Topology, token := Token, cacertfile := CaFile, proxy := Proxy}) ->
-    IsSecure = lists:prefix("https:", Url),
-    case IsSecure andalso authorities(CaFile) of
+%% Prepares the calls, for as long as the caller lives. Returns an error if this machine has no CA certificates.
+-spec open(map()) -> {ok, http()} | {error, iodata()}.
+open(#{url := "https:" ++ _, cacertfile := CaFile} = Options) ->
+    case authorities(CaFile) of
         {error, Message} ->
             {error, Message};
         _ ->
-            {ok, _} = application:ensure_all_started(inets),
-            [{ok, _} = application:ensure_all_started(ssl) || IsSecure],
-            {ok, #{
-                base => Url ++ "/v1/topologies/" ++ uri_string:quote(Topology),
-                headers => [
-                    {"host", host(Url)},
-                    {"accept", "text/plain"},
-                    {"user-agent", "rollcall-erlang"}
-                    | [{"authorization", "Bearer " ++ Token} || Token =/= none]
-                ],
-                ca => case IsSecure of true -> CaFile; false -> no_tls end,
-                options => [{ipfamily, inet6fb4} | [{Key, Proxy} || Key <- [proxy, https_proxy], Proxy =/= none]]
-            }}
-    end.
+            {ok, _} = application:ensure_all_started(ssl),
+            open(Options, fun() -> tls_options(CaFile) end, 443)
+    end;
+open(Options) ->
+    open(Options, none, 80).
+
+open(#{url := Url, topology := Topology, token := {Token, ReadToken}, proxy := Proxy}, Tls, DefaultPort) ->
+    #{host := Host, path := Path} = Parts = uri_string:parse(Url),
+    Port =
+        case Parts of
+            #{port := Given} when is_integer(Given) -> Given;
+            _ -> DefaultPort
+        end,
+    Table = ets:new(?MODULE, [public]),
+    ets:insert(Table, {token, Token}),
+    {ok, #{
+        server => #{host => Host, port => Port, tls => Tls, proxy => proxy_for(Host, Proxy)},
+        base => Path ++ "/v1/topologies/" ++ uri_string:quote(Topology),
+        table => Table,
+        owner => self(),
+        read_token => ReadToken
+    }}.
 
 authorities(none) ->
     %% OTP raises an error where it finds no certificates.
@@ -44,128 +70,221 @@ authorities(none) ->
     end;
 authorities(File) ->
     case file:read_file_info(File) of
-        {ok, _} -> {cacertfile, File};
-        {error, Why} -> {error, ["Cannot read cacertfile (", file:format_error(Why), "). Set it to the path of a PEM file."]}
+        {ok, _} ->
+            {cacertfile, File};
+        {error, Why} ->
+            {error, ["Cannot read cacertfile (", file:format_error(Why), "). Set it to the path of a PEM file."]}
     end.
 
-%% The host as RFC 9110 wants it. httpc leaves out the brackets of an IPv6 address.
-host(Url) ->
-    #{host := Host} = Parts = uri_string:parse(Url),
-    Shown =
-        case lists:member($:, Host) of
-            true -> "[" ++ string:trim(Host, both, "[]") ++ "]";
-            false -> Host
-        end,
-    case Parts of
-        #{port := Port} when is_integer(Port) -> Shown ++ ":" ++ integer_to_list(Port);
-        _ -> Shown
+tls_options(CaFile) ->
+    Match = public_key:pkix_verify_hostname_match_fun(https),
+    [authorities(CaFile), {verify, verify_peer}, {log_level, none}, {customize_hostname_check, [{match_fun, Match}]}].
+
+proxy_for(_, none) ->
+    none;
+proxy_for(Host, {Proxy, Exceptions}) ->
+    case lists:any(fun(Exception) -> matches(Exception, string:lowercase(Host)) end, Exceptions) of
+        true -> none;
+        false -> Proxy
     end.
 
-%% Makes a call. The result is {ok, Headers, Text}, unchanged, or {error, Code, Message}.
-call(Http, {plan, Request}) ->
-    request(Http, post, "/plan", [], rollcall_text:plan_request(Request));
-call(Http, {wait, Revision}) ->
-    request(Http, get, "/members?wait=25s", [{"if-none-match", "W/\"" ++ Revision ++ "\""}], none);
-call(Http, {register, Id, Register}) ->
-    request(Http, put, member(), [], rollcall_text:registration(Id, Register));
-call(Http, {deregister, Id}) ->
-    request(Http, delete, [member(), "?id=", Id], [], none).
+%% The patterns of `httpc:set_options/1': a domain, a host name, or the beginning of an IP address.
+matches("*." ++ Domain, Host) ->
+    lists:suffix(Domain, Host);
+matches(Pattern, Host) ->
+    case inet:parse_strict_address(Host) of
+        {ok, _} -> lists:prefix(string:trim(Pattern, both, "[]"), Host);
+        {error, _} -> Pattern =:= Host
+    end.
+
+-spec call(http(), call()) -> result().
+call(#{table := Table} = Http, Call) ->
+    Kind = element(1, Call),
+    try send_authorized(Http, Kind, request(Call)) of
+        {Status, Headers, _} = Response ->
+            [ets:insert(Table, {{retry_at, Kind}, now_ms() + requested_delay(Headers)}) || Status >= 400],
+            result(Response, ets:lookup_element(Table, token, 2))
+    catch
+        {failed, Reason} -> {error, <<"unreachable">>, ["Cannot reach the function ", cause(Reason)]};
+        {error, _, _} = Error -> Error
+    end.
+
+%% How much longer the server wants no call of this kind, in ms.
+-spec retry_after(http(), plan | register | wait) -> non_neg_integer().
+retry_after(#{table := Table}, Kind) ->
+    lists:max([0 | [At - now_ms() || {_, At} <- ets:lookup(Table, {retry_at, Kind})]]).
+
+request({plan, Request}) ->
+    with_body("POST", "/plan", rollcall_text:plan_request(Request));
+request({wait, Revision}) ->
+    {"GET", "/members?wait=25s", [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
+request({register, Id, Register}) ->
+    with_body("PUT", member(), rollcall_text:registration(Id, Register));
+request({deregister, Id}) ->
+    {"DELETE", [member(), "?id=", Id], [], <<>>}.
 
 member() ->
     ["/members/", uri_string:quote(atom_to_list(node()))].
 
-%% The token goes into a second header only once a proxy is known to replace the first: many access logs redact only Authorization.
-request(#{base := Base, headers := Common} = Http, Method, Path, Headers, Body) ->
-    Key = {?MODULE, authorization_replaced, Base},
-    IsReplaced = persistent_term:get(Key, false),
-    Second = [{"rollcall-token", Token} || {"authorization", "Bearer " ++ Token} <- Common],
-    Response = request_with_retry(Http, Method, Path, [Header || IsReplaced, Header <- Second] ++ Headers, Body),
-    case not IsReplaced andalso Second =/= [] andalso is_token_missing(Response) of
-        true ->
-            persistent_term:put(Key, true),
-            request(Http, Method, Path, Headers, Body);
-        false ->
-            result(Response)
+with_body(Method, Path, Json) ->
+    case iolist_to_binary(Json) of
+        Large when byte_size(Large) > ?LARGE ->
+            %% A Lambda function URL decodes application/json as text, which destroys gzip.
+            Headers = [{"content-type", "application/octet-stream"}, {"content-encoding", "gzip"}],
+            {Method, Path, Headers, zlib:gzip(Large)};
+        Small ->
+            {Method, Path, [{"content-type", "application/json"}], Small}
     end.
 
-is_token_missing({ok, {{_, 401, _}, Headers, _}}) -> proplists:is_defined("rollcall-token", Headers);
-is_token_missing(_) -> false.
+%% Authorization
 
-request_with_retry(Http, Method, Path, Headers, Body) ->
-    case request_once(Http, Method, Path, Headers, Body) of
-        %% The server closed a connection that was idle. Every call is idempotent.
-        {error, Why} when Why =:= socket_closed_remotely; Why =:= session_remotly_closed; Why =:= closed ->
-            request_once(Http, Method, Path, Headers, Body);
+%% Sends a refused request once more, if there are other credentials to send.
+send_authorized(#{table := Table} = Http, Kind, Request) ->
+    Sent = credentials(Http),
+    case send(Http, Kind, Request, Sent) of
+        {Status, Headers, _} = Refusal when Status =:= 401; Status =:= 403 ->
+            IsReplaced = Sent =/= [] andalso proplists:is_defined("rollcall-token", Headers),
+            [ets:insert(Table, {authorization_replaced}) || IsReplaced],
+            renew_token(Http, Status),
+            case credentials(Http) of
+                Sent -> Refusal;
+                Renewed -> send(Http, Kind, Request, Renewed)
+            end;
         Response ->
             Response
     end.
 
-request_once(#{base := Base, headers := Common, ca := Ca, options := Options}, Method, Path, Headers, Body) ->
-    Url = lists:flatten([Base, Path]),
-    %% httpc queues the calls of a profile, so the long poll has a profile of its own.
-    {Profile, Timeout} =
-        case Method of
-            get -> {rollcall_wait, ?WAIT + ?TIMEOUT};
-            _ -> {rollcall, ?TIMEOUT}
+%% The token goes into a second header only once a proxy is known to replace the first: many access logs redact only
+%% Authorization.
+credentials(#{table := Table}) ->
+    case {ets:lookup_element(Table, token, 2), ets:member(Table, authorization_replaced)} of
+        {none, _} -> [];
+        {Token, false} -> [{"authorization", "Bearer " ++ Token}];
+        {Token, true} -> [{"authorization", "Bearer " ++ Token}, {"rollcall-token", Token}]
+    end.
+
+renew_token(#{table := Table, read_token := ReadToken}, Status) ->
+    try
+        ets:insert(Table, {token, ReadToken()})
+    catch
+        %% The reason may contain the token.
+        _:_ ->
+            Message = "The function refused the token (HTTP ~b), and the token fun failed to return another one.",
+            throw({error, <<"unauthenticated">>, io_lib:format(Message, [Status])})
+    end.
+
+%% Keep-alive
+
+send(#{server := Server, base := Base, table := Table} = Http, Kind, {Method, Path, Headers, Body}, Credentials) ->
+    All = [{"accept", "text/plain"}, {"user-agent", ?USER_AGENT} | Credentials ++ Headers],
+    Exchange = fun(Socket) -> exchange(Socket, Http, Kind, {Method, [Base, Path], All, Body}) end,
+    Connect = fun() -> rollcall_http_socket:connect(Server, now_ms() + ?TIMEOUT) end,
+    case take_idle(Table, Kind) of
+        none ->
+            Exchange(Connect());
+        Idle ->
+            try
+                Exchange(Idle)
+            catch
+                %% The server closed the idle connection as the request left. Every call is idempotent.
+                {failed, closed} -> Exchange(Connect())
+            end
+    end.
+
+exchange(Socket, #{server := Server} = Http, Kind, Request) ->
+    try rollcall_http_socket:request(Socket, Server, Request, now_ms() + timeout(Kind)) of
+        {_, Headers, _} = Response ->
+            keep_idle(Socket, Http, Kind, Headers) orelse rollcall_http_socket:close(Socket),
+            Response
+    catch
+        {failed, _} = Failure ->
+            rollcall_http_socket:close(Socket),
+            throw(Failure)
+    end.
+
+timeout(wait) -> ?WAIT + ?TIMEOUT;
+timeout(_) -> ?TIMEOUT.
+
+take_idle(Table, Kind) ->
+    case [{Socket, rollcall_http_socket:is_idle(Socket)} || {_, Socket} <- ets:take(Table, slot(Kind))] of
+        [{Socket, true}] ->
+            Socket;
+        [{Socket, false}] ->
+            rollcall_http_socket:close(Socket),
+            none;
+        [] ->
+            none
+    end.
+
+keep_idle(Socket, #{table := Table, owner := Owner}, Kind, Headers) ->
+    rollcall_http_socket:give(Socket, Owner),
+    IsClosing = string:lowercase(proplists:get_value("connection", Headers, "")) =:= "close",
+    not IsClosing andalso ets:insert_new(Table, {slot(Kind), Socket}).
+
+slot(wait) -> long_poll_socket;
+slot(_) -> socket.
+
+%% Responses
+
+%% Retry-After has seconds or a date: RFC 9110, section 10.2.3.
+requested_delay(Headers) ->
+    Value = proplists:get_value("retry-after", Headers, "0"),
+    Seconds =
+        case string:to_integer(Value) of
+            {Number, _} when is_integer(Number) -> Number;
+            _ -> seconds_until(Value)
         end,
-    start_profile(Profile, Options),
-    Http = [{timeout, Timeout}, {connect_timeout, ?TIMEOUT}, {autoredirect, false}, {ssl, tls(Ca)}],
-    httpc:request(Method, encoded(Url, Headers ++ Common, Body), Http, [{body_format, binary}], Profile).
+    min(1000 * Seconds, ?MAX_RETRY_AFTER).
 
-%% The profiles are gone after a restart of inets.
-start_profile(Profile, Options) ->
-    case inets:start(httpc, [{profile, Profile}]) of
-        {ok, _} -> ok = httpc:set_options(Options, Profile);
-        {error, {already_started, _}} -> ok
+seconds_until(Date) ->
+    try calendar:datetime_to_gregorian_seconds(httpd_util:convert_request_date(Date)) of
+        Then -> Then - calendar:datetime_to_gregorian_seconds(calendar:universal_time())
+    catch
+        %% It is not a date, so the usual delay applies.
+        error:_ -> 0
     end.
 
-%% Without options, httpc would load all CA certificates of the system even for http://.
-tls(no_tls) ->
-    [];
-tls(CaFile) ->
-    Match = public_key:pkix_verify_hostname_match_fun(https),
-    [authorities(CaFile), {verify, verify_peer}, {log_level, none}, {customize_hostname_check, [{match_fun, Match}]}].
-
-encoded(Url, Headers, none) ->
-    {Url, Headers};
-encoded(Url, Headers, Body) ->
-    case iolist_to_binary(Body) of
-        Large when byte_size(Large) > ?LARGE ->
-            {Url, [{"content-encoding", "gzip"} | Headers], "application/json", zlib:gzip(Large)};
-        Small ->
-            {Url, Headers, "application/json", Small}
-    end.
-
-result({ok, {{_, 200, _}, Headers, Text}}) ->
+result({200, Headers, Text}, _) ->
     {ok, Headers, Text};
-result({ok, {{_, 304, _}, Headers, _}}) ->
+result({304, Headers, _}, _) ->
     {unchanged, Headers};
-result({ok, {{_, Status, _}, Headers, Text}}) ->
-    case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>], [global])} of
+result({Status, Headers, Text}, Token) ->
+    case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>])} of
         %% The function's errors have the form `CODE [function] DETAIL'. The bracket tells them from a proxy's.
-        {"text/plain" ++ _, [Code, <<"[", _/binary>> | _]} ->
-            {error, Code, string:trim(string:slice(Text, 0, 500))};
+        {"text/plain" ++ _, [Code, <<"[", _/binary>>]} ->
+            {error, Code, excerpt(Text, none)};
         _ ->
-            {error, <<"http_", (integer_to_binary(Status))/binary>>,
-                io_lib:format("The response (HTTP ~b) is not from a rollcall function. Check the url.", [Status])}
-    end;
-result({error, Why}) ->
-    {error, <<"unreachable">>, ["Cannot reach the function ", cause(Why)]}.
+            {error, <<"http_", (integer_to_binary(Status))/binary>>, foreign_error(Status, excerpt(Text, Token))}
+    end.
+
+foreign_error(429, Text) ->
+    ["The function's platform or a proxy limits the rate of requests (HTTP 429). ", Text];
+foreign_error(Status, Text) when Status >= 500 ->
+    io_lib:format("The function's platform or a proxy reports an error (HTTP ~b). ~ts", [Status, Text]);
+foreign_error(Status, _) ->
+    io_lib:format("The response (HTTP ~b) is not from a rollcall function. Check the url.", [Status]).
+
+%% The beginning of a body, as one printable line. An error page may repeat the request's headers.
+excerpt(Text, none) ->
+    Beginning = binary:part(Text, 0, min(500, byte_size(Text))),
+    string:trim([max(Char, $\s) || <<Char/utf8>> <= Beginning]);
+excerpt(Text, Token) ->
+    excerpt(binary:replace(Text, unicode:characters_to_binary(Token), <<"[token]">>, [global]), none).
 
 cause(timeout) ->
     "(timeout).";
-cause({failed_connect, Attempts}) ->
-    case lists:last(Attempts) of
-        {_, _, {tls_alert, {Alert, _}}} ->
-            io_lib:format(
-                "(TLS alert ~s). Its certificate must be valid for the host in the url, and signed by a CA of this "
-                "system or in cacertfile.",
-                [Alert]
-            );
-        {_, _, nxdomain} ->
-            "(nxdomain). Check the host in the url.";
-        {_, _, Why} ->
-            io_lib:format("(~0P). Check the url, and that the function is running.", [Why, 8])
-    end;
+cause({tls_alert, {Alert, _}}) ->
+    io_lib:format(
+        "(TLS alert ~s). Its certificate must be valid for the host in the url, and signed by a CA of this "
+        "system or in cacertfile.",
+        [Alert]
+    );
+cause(nxdomain) ->
+    "(nxdomain). Check the host in the url.";
+cause({proxy_refused, Status}) ->
+    io_lib:format("(HTTP ~b from the proxy). Check that the proxy allows CONNECT to the host in the url.", [Status]);
 cause(Why) ->
-    io_lib:format("(~0P).", [Why, 8]).
+    io_lib:format("(~0P). Check the url, and that the function is running.", [Why, 8]).
+
+now_ms() ->
+    erlang:monotonic_time(millisecond).

@@ -40,6 +40,16 @@ check_values([{Key, Value} | Rest], Checked) ->
         Expected -> {error, format("Invalid option ~s. It must be ~s.", [Key, Expected])}
     end.
 
+%% The result has the token, and a fun that reads it again.
+value(token, Given) ->
+    ReadAgain = fun() ->
+        {ok, Token} = token(Given),
+        Token
+    end,
+    case token(Given) of
+        {ok, Token} -> {ok, {Token, ReadAgain}};
+        error -> "a string, or a fun that returns one"
+    end;
 value(_, none) ->
     {ok, none};
 value(url, Value) ->
@@ -71,12 +81,6 @@ value(proxy, {{[_ | _], Port}, Direct} = Proxy) when is_integer(Port), is_list(D
     {ok, Proxy};
 value(proxy, _) ->
     "{{Host, Port}, HostsWithoutProxy}";
-value(token, Function) when is_function(Function, 0) ->
-    Token = Function(),
-    case is_unset(Token) of
-        true -> {ok, none};
-        false -> value(token, Token)
-    end;
 value(on_event, Value) when is_function(Value, 3) ->
     {ok, Value};
 value(on_event, _) ->
@@ -85,6 +89,22 @@ value(_, Value) ->
     case string(Value) of
         [_ | _] = Text -> {ok, Text};
         _ -> "a string"
+    end.
+
+token(Function) when is_function(Function, 0) ->
+    token(Function());
+token(Value) ->
+    case Value =:= none orelse is_unset(Value) orelse string(Value) of
+        true -> {ok, none};
+        Text when is_list(Text) -> {ok, trimmed(Text)};
+        _ -> error
+    end.
+
+%% A token from a file may have a byte order mark and a line break.
+trimmed(Text) ->
+    case string:trim(Text, both, [16#FEFF, $\s, $\t, $\r, $\n, "\r\n"]) of
+        "" -> none;
+        Token -> Token
     end.
 
 are_texts(Pairs) ->
