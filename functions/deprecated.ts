@@ -3,12 +3,20 @@
 import type { Hono } from 'hono'
 import type { Added, WithAdded } from '../core/common/added.ts'
 import { dnsTransports, hasSystemDns } from '../sources/shared/dns-transports.ts'
-import { type AppOptions, createApp, createReadOnlyApp, type Route, type RouteCaller } from './api/app.ts'
+import {
+  type AppOptions,
+  createApp,
+  createReadOnlyApp,
+  type HostOptions,
+  type Route,
+  type RouteCaller,
+} from './api/app.ts'
 import type { Bindings } from './api/context.ts'
 import type { CachedSource } from './cache/cached-source.ts'
 import type { RegistryAppOptions } from './api/registry-app.ts'
 import type { MembersSnapshot } from './cache/snapshot.ts'
 import { createTopologyCache, type TopologyCache, type TopologyCacheOptions } from './cache/topology-cache.ts'
+import { createFreezingHost } from './hosts/freezing.ts'
 
 /** The sources of one topology with their last responses, shared by all callers. */
 export interface CompatCache extends TopologyCache {
@@ -89,7 +97,8 @@ export function createCompatCache(options: CompatCacheOptions): CompatCache {
   )
 }
 
-function toAppOptions({ routes = {}, ...options }: CompatAppOptions): AppOptions {
+function toAppOptions({ routes = {}, ...options }: CompatAppOptions): HostOptions {
+  const freshWaitMs = options.freshWaitMs ?? options.patienceMs
   const own = Object.entries(routes).map(([path, route]): [string, Route] => [
     path,
     (caches, caller) => route(caches.map(withDeprecatedNames), caller),
@@ -100,7 +109,8 @@ function toAppOptions({ routes = {}, ...options }: CompatAppOptions): AppOptions
     transports: options.transports ?? options.reach ?? (hasSystemDns() ? dnsTransports : undefined),
     longPoll: options.longPoll ?? options.waits,
     ownerOf: options.ownerOf ?? options.elsewhere,
-    freshWaitMs: options.freshWaitMs ?? options.patienceMs,
+    freshWaitMs,
+    freezing: freshWaitMs === Infinity ? createFreezingHost(options.now) : undefined,
     routes: Object.fromEntries(own),
   }
 }

@@ -7,6 +7,7 @@ import { createWarn, durationWarnings } from '../core/config/warnings.ts'
 import type { AppOptions } from './api/app.ts'
 import { parseBasePath } from './api/base-path.ts'
 import { createEdgeApp, type Env } from './hosts/edge-app.ts'
+import { createFreezingHost } from './hosts/freezing.ts'
 import { description, pageRoutes } from './routes/host-routes.ts'
 import { portableSources } from '../sources/portable.ts'
 import { transports } from '../sources/shared/transports.ts'
@@ -15,7 +16,7 @@ import { openDynamodbStore } from './stores/dynamodb.ts'
 /**
  * Creates the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
  * default the environment of the process. Await it when the module loads, not during a call. `basePath` is the path of an API mapping.
- * A response waits for all queries that it started, because Lambda freezes the process between invocations.
+ * A response waits at most 4 s for the sources. A slower query continues during the next invocations.
  *
  * @example
  * import { createHandler } from 'rollcall/functions/lambda'
@@ -43,7 +44,7 @@ export async function createHandler(
       ),
     transports,
     compress: gzipSync,
-    freshWaitMs: Infinity,
+    freezing: createFreezingHost(),
     routes: { ...pageRoutes, '/openapi.json': description },
   })
   // Node and Hono load some modules only for the first request. This request loads them during the start, when Lambda gives a whole CPU.

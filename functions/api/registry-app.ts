@@ -13,6 +13,7 @@ import {
   NO_WAIT_HEADERS,
 } from './context.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
+import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
 import { createRegistryRoutes, type RegistryParts } from './registry-routes.ts'
@@ -37,7 +38,7 @@ export interface RegistryApp {
   addRoutes(app: Hono<{ Bindings: Bindings }>, parts: RouteParts): void
 }
 
-interface RouteParts extends Omit<RegistryParts, 'registries'> {
+interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
   inTopology: (
     verb: 'register',
     handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>,
@@ -46,6 +47,8 @@ interface RouteParts extends Omit<RegistryParts, 'registries'> {
 
 // Most proxies and load balancers close a request without a response after one minute.
 const MAX_WAIT_MS = 30_000
+// The owner's own deadline must pass first, because its response is more precise.
+const OWNER_DEADLINE_MS = DEADLINE_MS + 500
 
 const IN_MEMORY =
   'registry has no store and uses memory, so other instances do not see its nodes: set store: postgres, or store: memory for a single instance'
@@ -102,14 +105,26 @@ export function createRegistryApp(
 
     leasesOf: ({ topology }) => registries.get(topology)?.leases,
     waitingFor: (cache) => waiters.get(cache)?.count() ?? 0,
-    forward: (c, topology) => owners.get(topology)?.(c.req.raw).catch(refuseUnreachable),
+
+    forward(c, topology) {
+      const owner = owners.get(topology)
+      return owner && askOwner(c, owner).catch(refuseUnreachable)
+    },
 
     addRoutes(app, { inTopology, ...parts }) {
-      const { register, leave } = createRegistryRoutes({ registries, ...parts })
+      const { register, leave } = createRegistryRoutes({ registries, context, ...parts })
       app.put(MEMBER_ROUTE, inTopology('register', register))
       app.delete(MEMBER_ROUTE, inTopology('register', leave))
     },
   }
+}
+
+async function askOwner(c: RequestContext, owner: Owner): Promise<Response> {
+  const waitMs = parseDuration(c.req.query('wait') ?? '') ?? 0
+  const ms = OWNER_DEADLINE_MS + Math.min(waitMs, MAX_WAIT_MS)
+  const response = await waitAtMost(ms, owner(c.req.raw))
+  if (response === undefined) throw new RollcallError('timeout', `No response within ${ms} ms.`)
+  return response
 }
 
 function refuseUnreachable(cause: unknown): never {

@@ -6,18 +6,23 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { type Authorized, type RequestContext, type CurrentMembers, nodeParam } from './context.ts'
 import { authorize } from '../http/auth.ts'
 import { readJsonBody } from '../http/json-body.ts'
+import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
-import type { RegisteredNode, Registry } from '../registry/registry.ts'
+import type { RegisteredNode, Registry, RegistryContext } from '../registry/registry.ts'
 import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
 
 /** The parts of the app that the registry's routes use. */
 export interface RegistryParts {
   /** The registries by topology. */
   registries: ReadonlyMap<string, Registry>
-  /** Returns the current members. It queries the sources first if that is due. */
-  current: (c: RequestContext, cache: TopologyCache) => Promise<CurrentMembers>
+  context: Pick<RegistryContext['context'], 'now' | 'log'>
+  /** Returns the current members. It queries the sources first if that is due, within the rest of the deadline. */
+  current: (c: RequestContext, cache: TopologyCache, spentMs: number) => Promise<CurrentMembers>
 }
+
+/** The change that a request asks for. */
+type Write = (registry: Registry) => Promise<RegisteredNode>
 
 // Each start of a node makes a new id. These characters need no escaping in a log or a query string.
 const idSchema = z
@@ -45,11 +50,23 @@ const REPRESENTATION = /^\s*return\s*=\s*("?)representation\1\s*(;|$)/i
 const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
 
 /** Creates the routes that nodes use to register, to renew their lease and to leave. */
-export function createRegistryRoutes({ registries, current }: RegistryParts) {
+export function createRegistryRoutes({ registries, context: { now, log }, current }: RegistryParts) {
+  /** Returns the lease's TTL. A write that outlasts the deadline continues, and still reaches the cache or the log. */
+  async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<number> {
+    const cached = write.then(({ ttlMs, update }) => {
+      if (update !== undefined) cache.put(source, update)
+      return ttlMs
+    })
+    const ttlMs = await waitAtMost(DEADLINE_MS, cached)
+    if (ttlMs !== undefined) return ttlMs
+    cached.catch((err: unknown) => log.error({ topology: cache.topology, err }, 'registry write failed'))
+    throw problem('store_unavailable', `The registry's store did not respond within ${DEADLINE_MS} ms. See the log.`)
+  }
+
   async function change(
     c: RequestContext,
     { caller, cache }: Authorized,
-    apply: (registry: Registry, node: NodeName) => Promise<RegisteredNode>,
+    readRequest: (node: NodeName) => Promise<Write>,
   ): Promise<Reply> {
     const registry = registries.get(cache.topology)
     if (registry === undefined) {
@@ -57,12 +74,14 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
     }
     const node = nodeParam(c)
     authorize(caller, { verb: 'register', node })
-    const { ttlMs, update } = await apply(registry, node)
-    if (update !== undefined) cache.put(registry.id, update)
-    const { snapshot, time, headers } = await current(c, cache)
+    const write = await readRequest(node)
+    const startedAt = now()
+    const ttlMs = await awaitWrite(cache, registry.id, write(registry))
+    // The text has no revision, so it waits for no source.
     if (prefersText(c.req.header('accept'))) {
       return { status: 200, headers: { ...UNCACHED, ...PLAIN }, body: lineOf('ttl', String(ttlMs)) }
     }
+    const { snapshot, time, headers } = await current(c, cache, Math.max(0, now() - startedAt))
     // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
     if (!wantsRepresentation(c.req.header('prefer')) || !caller.verbs.includes('read')) {
       return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
@@ -79,18 +98,18 @@ export function createRegistryRoutes({ registries, current }: RegistryParts) {
 
   return {
     register: (c: RequestContext, authorized: Authorized) =>
-      change(c, authorized, async (registry, node) => {
+      change(c, authorized, async (node) => {
         const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, ...BODY })
         const { name, maxNodes } = authorized.caller
-        return await registry.claim({ ...given, node, by: name }, maxNodes)
+        return (registry) => registry.claim({ ...given, node, by: name }, maxNodes)
       }),
 
     leave: (c: RequestContext, authorized: Authorized) =>
-      change(c, authorized, async (registry, node) => {
+      change(c, authorized, async (node) => {
         const id = idSchema.safeParse(c.req.query('id'))
         if (!id.success)
           throw problem('bad_query', 'Missing or invalid ?id=. Pass the id that the node registered with.')
-        return await registry.release({ node, id: id.data })
+        return (registry) => registry.release({ node, id: id.data })
       }),
   }
 }

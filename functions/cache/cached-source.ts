@@ -14,12 +14,19 @@ import {
   withMember,
 } from '../../core/model/member.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { withDeadline } from '../../runtime/with-timeout.ts'
+import { type DeadlineOptions, withDeadline } from '../../runtime/with-timeout.ts'
 import { withRedaction } from '../../sources/shared/redacted-source.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
 /** Loads a source, by its kind. A host has a loader for each kind that it can query. */
 export type SourceLoaders = Readonly<Record<string, () => Promise<Source<unknown>>>>
+
+/** Runs one lookup of a source within a deadline. `look` uses the source's options unless it gets others. */
+export type RunLookup = (
+  look: (signal: AbortSignal, options?: SourceConfig['options']) => Promise<Observation>,
+  deadline: DeadlineOptions,
+  source: SourceConfig,
+) => Promise<Observation>
 
 /** The options of {@link createCachedSource}. */
 export interface CachedSourceOptions {
@@ -87,6 +94,7 @@ const TIMEOUT_MARGIN_MS = 1_000
 export function createCachedSource(
   source: SourceConfig,
   { topology, config, loaders, context: given, changed }: CachedSourceOptions,
+  runLookup: RunLookup = withDeadline,
 ): CachedSource {
   const { id, kind, options } = source
   const { now, log } = given
@@ -113,16 +121,16 @@ export function createCachedSource(
   async function lookUp(): Promise<Observation> {
     const expected = `source ${id}, which must be reachable from this host`
     try {
-      return await withDeadline(lookUpWith, { ms: limitMs, expected })
+      return await runLookup(lookUpWith, { ms: limitMs, expected }, source)
     } catch (error) {
       return { source: id, at: now(), outcome: 'failed', error: describeError(error) }
     }
   }
 
-  async function lookUpWith(signal: AbortSignal): Promise<Observation> {
+  async function lookUpWith(signal: AbortSignal, lookOptions = options): Promise<Observation> {
     loaded ??= withRedaction(await load(), options)
     if (loaded.look === undefined) throw new TypeError(`source ${kind} cannot be queried on this host`)
-    return await loaded.look(options, { ...context, source: id, signal })
+    return await loaded.look(lookOptions, { ...context, source: id, signal })
   }
 
   async function query(time: number): Promise<void> {

@@ -4,8 +4,14 @@ import type { TopologyConfig } from '../../core/config/config.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
-import { withTimeout } from '../../runtime/with-timeout.ts'
-import { type CachedSource, type CachedSourceOptions, createCachedSource, type MemberInput } from './cached-source.ts'
+import {
+  type CachedSource,
+  type CachedSourceOptions,
+  createCachedSource,
+  type MemberInput,
+  type RunLookup,
+} from './cached-source.ts'
+import { FRESH_WAIT_MS, waitAtMost } from './deadline.ts'
 import { createSnapshot, type MergedMembers, type SourceEntry, type MembersSnapshot } from './snapshot.ts'
 
 /** The options of {@link createTopologyCache}. */
@@ -40,11 +46,8 @@ export interface TopologyCache {
   onAnswer(listener: () => void): void
 }
 
-// Well below the 5 s after which a client gives up.
-const FRESH_WAIT_MS = 1_000
-
 /** Creates the cache of one topology. It queries sources only during `refresh`, never on its own. */
-export function createTopologyCache(options: TopologyCacheOptions): TopologyCache {
+export function createTopologyCache(options: TopologyCacheOptions, runLookup?: RunLookup): TopologyCache {
   const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
   const { now } = options.context
   let merged: MergedMembers | undefined
@@ -57,7 +60,9 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     built = undefined
     for (const listener of listeners) listener()
   }
-  const sources = config.sources.map((each) => createCachedSource(each, { ...options, changed: () => changed() }))
+  const sources = config.sources.map((each) =>
+    createCachedSource(each, { ...options, changed: () => changed() }, runLookup),
+  )
   const responses = () => sources.flatMap((source) => source.answer() ?? [])
 
   function build(): MembersSnapshot | undefined {
@@ -83,20 +88,12 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     sources,
 
     refresh(waitUntil) {
-      // Most calls have nothing to wait for, and need no list.
-      let queries: Promise<void>[] | undefined
-      for (const source of sources) {
-        const query = source.due(waitUntil)
-        if (query !== undefined) queries = [...(queries ?? []), query]
-      }
-      if (queries === undefined) return undefined
+      const queries = sources.flatMap((source) => source.due(waitUntil) ?? [])
+      if (queries.length === 0) return undefined
       const limitMs = Math.max(...sources.map((source) => source.limitMs))
       const ms = responses().length > 0 ? Math.min(freshWaitMs, limitMs) : limitMs
       // A query that died with the request that started it would never end.
-      return withTimeout({ ms }, async (signal) => {
-        const overdue = new Promise((resolve) => signal.addEventListener('abort', resolve))
-        await Promise.race([Promise.all(queries), overdue])
-      })
+      return waitAtMost(ms, Promise.all(queries)).then(() => undefined)
     },
 
     snapshot() {
@@ -140,7 +137,8 @@ function replaced({ members, digest }: MergedMembers, member: Member): MergedMem
   }
 }
 
-const NO_RESPONSE_YET = { code: 'no_answer_yet', message: 'The source has not responded yet.' }
+/** The error of a source whose first query is still running. */
+export const NO_RESPONSE_YET = { code: 'no_answer_yet', message: 'The source has not responded yet.' }
 
 function report(source: CachedSource, time: number, intervalMs: number): SourceEntry {
   const last = source.last()

@@ -3,7 +3,7 @@
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
-import { type AppOptions, createApp } from '../api/app.ts'
+import { type AppOptions, createApp, type HostOptions } from '../api/app.ts'
 import { type Bindings } from '../api/context.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { problem } from '../http/problem.ts'
@@ -14,8 +14,8 @@ export type Env = Record<string, unknown>
 /** The options of {@link createEdgeApp}. */
 export interface EdgeOptions
   extends Pick<
-    AppOptions,
-    'loaders' | 'stores' | 'transports' | 'freshWaitMs' | 'longPoll' | 'ownerOf' | 'routes' | 'compress' | 'basePath'
+    HostOptions,
+    'loaders' | 'stores' | 'transports' | 'freezing' | 'longPoll' | 'ownerOf' | 'routes' | 'compress' | 'basePath'
   > {
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseFunctionConfig>[2]

@@ -16,7 +16,7 @@ import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { MemberInput } from '../cache/cached-source.ts'
-import { withTimeout } from '../../runtime/with-timeout.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
 import { type TokenUse, createQuota } from './quota.ts'
 import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
@@ -94,11 +94,13 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   }
 
   async function list(signal: AbortSignal) {
+    const startedAt = now()
     const refill = quota.recount()
     const { clock, leases } = await (await opened()).read(signal)
-    const time = now()
+    // Judge the leases as of the read. After a slow or frozen one, those that were renewed since would look expired.
+    const time = Math.min(now(), Math.max(startedAt, clock.lastWriteAt))
     const listed = listLeases(leases, { clock, now: time, ttlMs })
-    countedAt = time
+    countedAt = now()
     // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
     for (const lease of leases) recordTimes(lease, clock, time)
@@ -120,7 +122,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   /** Throws `store_unavailable`: the caller cannot use the code of a store's own error. */
   async function countAll(): Promise<void> {
     try {
-      await withTimeout({ ms: timeoutMs }, list)
+      await withDeadline(list, { ms: timeoutMs, expected: 'the store' })
     } catch (cause) {
       const message = "Cannot read the leases from the registry's store. See the log."
       throw new RollcallError('store_unavailable', message, { cause })

@@ -1,5 +1,6 @@
 // The routes that only some hosts have. A host passes the ones it wants as `routes`, so the others stay out of its bundle.
 import type { CallerlessRoute, ExportedRoute } from '../api/app.ts'
+import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
 import type { CustomCache } from '../cache/public-types.ts'
 import { ASSETS } from '../../runtime/page/assets.ts'
 import { problem } from '../http/problem.ts'
@@ -19,7 +20,7 @@ export const description: CallerlessRoute = async (_caches, caller) => {
 
 /** The route /readyz: 200 once every source has responded, 503 before. For a host that keeps running between requests. */
 export const readiness: CallerlessRoute = async (caches) => {
-  await Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
+  await waitAtMost(DEADLINE_MS, Promise.all(caches.flatMap((cache) => cache.refresh() ?? [])))
   const sources = caches.flatMap((cache): CustomCache['sources'] => cache.sources ?? cache.askers)
   const responded = sources.filter((source) => source.hasAnswered()).length
   if (responded === sources.length) return READY

@@ -106,7 +106,14 @@ export function describeContract({ name, start, registry, waits, skip = false }:
     it('queries its source once for a thousand callers, and gives them all the same response', async () => {
       upstream.say('steady.test', ['10.0.0.2', '10.0.0.1'])
       const path = '/v1/topologies/steady/members'
-      const responses = await Promise.all(Array.from({ length: CALLERS }, () => get(path)))
+      // On a busy machine, the query may outlast a caller's deadline.
+      const getServed = async (): Promise<Response> => {
+        const response = await get(path)
+        if (response.status !== 503) return response
+        assert.deepEqual(await refusal(response), [503, 'no_answer_yet'])
+        return await getServed()
+      }
+      const responses = await Promise.all(Array.from({ length: CALLERS }, getServed))
       const documents = await Promise.all(
         responses.map(async (response) => membersDocumentSchema.parse(await response.json())),
       )
@@ -167,6 +174,21 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       const stale = await briskUntil(failsWith('dns_timeout'))
       assert.deepEqual([stale.stale, stale.members.length], [true, 1])
       upstream.say('brisk.test', 'servfail')
+    })
+
+    for (const topology of ['mixed', 'mixedRegistry']) {
+      it(`plans with the healthy sources of ${topology} while another has never responded`, async () => {
+        upstream.say('silent.test', 'silence')
+        const body = JSON.stringify({ self: 'app@10.0.0.1', connected: [] })
+        const text = await (await post(`/v1/topologies/${topology}/plan`, body, { accept: 'text/plain' })).text()
+        assert.match(text, /^formed no\n.*source dns failed no_answer_yet\n.*connect app@10\.0\.0\.2 new\n/s)
+      })
+    }
+
+    it('sends no Retry-After with a 503 to an Erlang client that would repeat the call without end', async () => {
+      const response = await get('/v1/topologies/broken/members', { 'user-agent': 'rollcall-erlang' })
+      assert.equal(response.headers.get('retry-after'), null)
+      assert.deepEqual(await refusal(response), [503, 'no_answer_yet'])
     })
 
     it('responds to waiting callers even if the first caller of the query has gone', async () => {
@@ -252,7 +274,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       const { topologies } = topologiesDocumentSchema.parse(await (await get('/v1/topologies')).json())
       assert.deepEqual(
         topologies.map(({ topology }) => topology),
-        ['steady', 'brisk', 'held', 'broken', 'fixed', 'registered', 'crowded'],
+        ['steady', 'brisk', 'held', 'broken', 'fixed', 'mixed', 'mixedRegistry', 'registered', 'crowded'],
       )
     })
 
@@ -328,6 +350,7 @@ function configFor(server: string, store: object): object {
     sources: [{ dns: { query, server, types: ['A'], basename: 'app', ...options } }],
   })
   const fixed = { interval: '1h', sources: [{ static: { nodes: ['app@10.0.0.1', 'app@10.0.0.2'] } }] }
+  const mixed = [...fixed.sources, ...topology('silent.test', '1h', { timeout: '2m' }).sources]
   const topologies = {
     // The DNS server shares its process with the callers, and may answer late. A query that times out is not repeated for an hour.
     steady: topology('steady.test', '1h', { timeout: '2m' }),
@@ -335,6 +358,9 @@ function configFor(server: string, store: object): object {
     held: topology('held.test', '1h'),
     broken: topology('broken.test', '1h'),
     fixed,
+    mixed: { interval: '1h', sources: mixed },
+    // On Workers, a Durable Object serves this one.
+    mixedRegistry: { interval: '1h', sources: [...mixed, { registry }] },
     registered: { interval: '1h', sources: [{ registry }] },
     crowded: { interval: '1h', sources: [{ registry }], policy: { maxMembers: 2 } },
     hidden: { interval: '1h', sources: [{ registry }] },

@@ -182,6 +182,14 @@ describe('the client of a discovery function', () => {
     })
   }
 
+  it("honours Retry-After on a platform's own 429, which has no problem details", async (t) => {
+    const { client, requests } = await setUp(t, [
+      (_request, response) => void response.writeHead(429, { 'Retry-After': '60' }).end('{"Message":"Rate Exceeded."}'),
+    ])
+    await assert.rejects(client.members(), { code: 'http_429', retryAfterMs: 60_000 })
+    assert.equal(requests.length, 1)
+  })
+
   it('gives up after its retries, and at once if it would have to wait for long', async (t) => {
     const { client, requests } = await setUp(t, [problem(429, 'too_many_requests', { 'Retry-After': '60' })])
     await assert.rejects(client.members(), { code: 'too_many_requests', retryAfterMs: 60_000 })

@@ -15,11 +15,11 @@ const OTHERS = ['b@h', 'c@h', 'd@h', 'e@h']
 
 function setUp(topology: object = {}) {
   const clock = createClock()
-  const { source, say } = createScripted(complete('a@h', ...OTHERS))
+  const scripted = createScripted(complete('a@h', ...OTHERS))
   const app = createApp({
     topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }], ...topology } }),
     auth: 'none',
-    loaders: { static: async () => source },
+    loaders: { static: async () => scripted.source },
     now: clock.now,
     log: createMemoryLog(),
   })
@@ -38,7 +38,7 @@ function setUp(topology: object = {}) {
     state = JSON.parse(wordsOf('state')?.join(' ') ?? '')
     return { wordsOf, peers: wordsOf('peers')?.toSorted(), state }
   }
-  return { say, plan }
+  return { say: scripted.say.bind(scripted), plan }
 }
 
 describe('the peers of a text plan', () => {

@@ -190,8 +190,7 @@ interface Result {
   readonly isBase64Encoded: boolean
 }
 
-/** The HTTP response that a front makes of a handler's result. */
-export function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Response {
+function responseOf({ statusCode, headers, body, isBase64Encoded }: Result): Response {
   const bytes = isBase64Encoded ? Buffer.from(body, 'base64') : body
   return new Response(statusCode === 304 ? null : bytes, { status: statusCode, headers })
 }

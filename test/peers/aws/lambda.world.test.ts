@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { gunzipSync } from 'node:zlib'
 import { describeContract, type Host, refusal } from '../../contract/contract.ts'
 import { createTable, CREDENTIALS } from './dynamodb-table.ts'
 import { type Front, missingLambda, startLambda } from './lambda.ts'
@@ -53,6 +54,18 @@ describe('the Lambda handler', { skip }, () => {
     const isLogged = () => /^(?=.*JSON).*ROLLCALL_CONFIG/m.test(lambda.logs())
     await until('the log line', isLogged, { hint: lambda.logs })
     assert.doesNotMatch(lambda.logs(), /hunter2/)
+  })
+
+  it('sends a compressed list intact', async (t) => {
+    const nodes = Array.from({ length: 200 }, (_, index) => `app${index}@h`)
+    const config = { auth: 'none', topologies: { web: { interval: '1h', sources: [{ static: { nodes } }] } } }
+    const lambda = await startLambda({ ROLLCALL_CONFIG: JSON.stringify(config) })
+    t.after(lambda.close)
+    const get = () => lambda.fetch('/v1/topologies/web/members', { headers: { 'accept-encoding': 'gzip' } })
+    // A list is compressed from its third request on.
+    await Promise.all([get(), get()])
+    const body = await (await get()).arrayBuffer()
+    assert.match(gunzipSync(body).toString(), /app199@h/)
   })
 
   it('takes secrets from the environment', async (t) => {
