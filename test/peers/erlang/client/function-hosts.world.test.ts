@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict'
+import { readdir } from 'node:fs/promises'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { createHandler } from '../../../../functions/lambda-host.ts'
+import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { serveLoopback } from '../../../support/loopback.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+import { eventOf } from '../../aws/lambda.ts'
+import { startEpmd, startErl } from '../erlang.ts'
+import { compile, compileClient, meshOf, startClient } from './erlang-client.ts'
+
+type Handler = Awaited<ReturnType<typeof createHandler>>
+
+const RELEASED = fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url))
+const A = 'a@127.0.0.1'
+const B = 'b@127.0.0.1'
+// Enough for a state that the client compresses.
+const STOPPED = Array.from({ length: 20 }, (_, index) => `stopped${index}@127.0.0.1`)
+
+function configOf(...sources: object[]): object {
+  return { auth: 'none', log: { level: 'silent' }, topologies: { web: { interval: '1s', sources } } }
+}
+
+/** Serves a function URL. As on Lambda, an instance handles one request at a time, and more start when needed. */
+async function serveLambda(t: TestContext, first: object) {
+  let deployed = { config: first, idle: [] as Handler[] }
+  const calls: { status: number; isGzip: boolean }[] = []
+
+  async function invoke(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+    const { config, idle } = deployed
+    const body = await buffer(incoming)
+    const request = new Request(`https://lambda.test${incoming.url}`, {
+      method: incoming.method ?? 'GET',
+      headers: incoming.headers as Record<string, string>,
+      ...(body.length > 0 && { body }),
+    })
+    const handler = idle.pop() ?? (await createHandler({ ROLLCALL_CONFIG: JSON.stringify(config) }))
+    const result = await handler((await eventOf(request, 'function-url')) as Parameters<Handler>[0])
+    idle.push(handler)
+    calls.push({ status: result.statusCode, isGzip: request.headers.has('content-encoding') })
+    outgoing.writeHead(result.statusCode, result.headers)
+    outgoing.end(Buffer.from(result.body, result.isBase64Encoded ? 'base64' : 'utf8'))
+  }
+
+  const { url } = await serveLoopback(t, (incoming, outgoing) => {
+    invoke(incoming, outgoing).catch(() => outgoing.destroy())
+  })
+  return {
+    calls,
+    clientOptions: `url => "${url}", topology => web`,
+    deploy(config: object) {
+      deployed = { config, idle: [] }
+    },
+  }
+}
+
+async function compileReleased(otp: string) {
+  const directory = await temporaryDirectory({})
+  const names = (await readdir(RELEASED)).filter((name) => name.endsWith('.erl'))
+  await compile(otp, directory.path, ...names.map((name) => join(RELEASED, name)))
+  return { flags: ['-pa', directory.path], remove: () => directory.remove() }
+}
+
+/** Starts the nodes A and B, which have the client's code but do not run it yet. */
+async function startNodes(t: TestContext, otp: string, client: 'current' | 'released') {
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+  const { flags, remove } = await (client === 'current' ? compileClient(otp) : compileReleased(otp))
+  t.after(remove)
+  async function start(name: string) {
+    const peer = await startErl({ name, cookie: 'hosts', epmdPort: epmd.port, flags, otp })
+    t.after(() => peer.kill())
+    return peer
+  }
+  return await Promise.all([start(A), start(B)])
+}
+
+for (const otp of releases) {
+  describe(`behind a Lambda function URL, on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
+    it('the client connects the members of one source while another hangs', async (t) => {
+      const nodes = await startNodes(t, otp, 'current')
+      const { url } = await serveLoopback(t, () => undefined)
+      const lambda = await serveLambda(t, configOf({ static: { nodes: [A, B] } }, { http: { url, node: '{node}' } }))
+      await Promise.all(nodes.map((node) => startClient(node, lambda.clientOptions)))
+      await meshOf(nodes)
+      const hasFailed = async () => /"http">> => <<"failed"/.test(await nodes[0].evaluate('rollcall:status()'))
+      await until('the failed source in the status', hasFailed)
+    })
+
+    for (const [client, gzipStatus] of [
+      ['current', 200],
+      ['released', 400],
+    ] as const) {
+      it(`the ${client} client connects a new member after it has begun to compress its requests`, async (t) => {
+        const [a, b] = await startNodes(t, otp, client)
+        const lambda = await serveLambda(t, configOf({ static: { nodes: [A, ...STOPPED] } }))
+        await startClient(a, lambda.clientOptions)
+        const compressed = () => lambda.calls.find(({ isGzip }) => isGzip)
+        await until('a compressed request', () => compressed() !== undefined)
+        assert.equal(compressed()?.status, gzipStatus)
+        lambda.deploy(configOf({ static: { nodes: [A, B, ...STOPPED] } }))
+        await meshOf([a, b])
+      })
+    }
+  })
+}
+
+// httpc has changed how it repeats a 503, so this also runs on a release between the oldest and the newest.
+for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
+  const options = { skip: missingReleases([otp]) }
+  it(`the released client shows a 503 after one request, and recovers, on OTP ${otp}`, options, async (t) => {
+    const [a, b] = await startNodes(t, otp, 'released')
+    const config = configOf({ static: { nodes: [A, B] } })
+    const lambda = await serveLambda(t, { ...config, auth: undefined })
+    // A running client has retries of its own, so count the requests of a single call.
+    const call = a.evaluate(
+      `begin
+      {ok, Options} = rollcall_options:check(#{${lambda.clientOptions}}),
+      {ok, Http} = rollcall_http:open(Options),
+      rollcall_http:call(Http, {register, "1", true})
+    end`.replaceAll('\n', ' '),
+    )
+    let hasEnded = false
+    const ended = call.catch(String).finally(() => (hasEnded = true))
+    await until('the end of the call, or its repetition', () => hasEnded || lambda.calls.length > 1)
+    assert.equal(lambda.calls.length, 1)
+    assert.match(await ended, /auth_not_configured/)
+
+    await startClient(a, lambda.clientOptions)
+    const isShown = async () => (await a.evaluate('rollcall:status()')).includes('auth_not_configured')
+    await until('the error in the status', isShown)
+    lambda.deploy(config)
+    await meshOf([a, b])
+  })
+}
