@@ -82,7 +82,7 @@ async function openSite(t: TestContext, project: Readonly<Record<string, string>
   await writeAll(directory, files)
   const config = Object.keys(files).find((path) => path.endsWith('rollcall.yaml')) ?? assert.fail()
 
-  const release = await buildRelease(APP, [], project['rel/env.sh.eex'])
+  const release = await buildRelease(APP, [], { envScript: project['rel/env.sh.eex'] })
   const network = createNetwork(4, family)
   t.after(() => Promise.all([release.remove(), temporary.remove()]).finally(() => network.remove()))
   const [own = assert.fail(), ...hosts] = network.hosts

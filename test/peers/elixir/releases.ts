@@ -1,7 +1,7 @@
 // Builds and runs a real `mix release` of a single-file application.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -27,6 +27,8 @@ export interface RunningRelease {
   readonly lines: readonly string[]
   /** Resolves with its exit code. */
   readonly ended: Promise<number | null>
+  /** Sends SIGTERM, as a deploy does, and waits for the end of the graceful shutdown. */
+  stop(): Promise<void>
   kill(): Promise<void>
 }
 
@@ -39,23 +41,34 @@ export interface BuiltRelease {
   remove(): Promise<void>
 }
 
-const MIX = `
+// The client needs `crypto`. The one that .ci/otp installs finds its OpenSSL by a relative path, so a copy cannot load.
+const WITH_CLIENT = '[deps: [{:rollcall, path: "rollcall"}], releases: [app: [include_erts: false]]]'
+
+const mixWith = (settings: string) => `
   defmodule App.MixProject do
     use Mix.Project
-    def project, do: [app: :app, version: "1.0.0", elixirc_paths: ["app.ex"]]
+    def project, do: [app: :app, version: "1.0.0", elixirc_paths: ["app.ex"]] ++ ${settings}
     def application, do: [mod: {App, []}, extra_applications: [:logger, :mnesia]]
   end`
 
-/** Builds the release `app`. `source` defines the application `App`, `vmArgs` are the lines of `rel/vm.args.eex`, and `envScript` is `rel/env.sh.eex`. */
+interface BuildOptions {
+  /** The content of `rel/env.sh.eex`. */
+  readonly envScript?: string
+  /** The directory of the Erlang client's `mix.exs`, if the application depends on the client. */
+  readonly client?: string
+}
+
+/** Builds the release `app`. `source` defines the application `App`. `vmArgs` are the lines of `rel/vm.args.eex`. */
 export async function buildRelease(
   source: string,
   vmArgs: readonly string[] = [],
-  envScript = '',
+  { envScript = '', client }: BuildOptions = {},
 ): Promise<BuiltRelease> {
   const cwd = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
   await mkdir(join(cwd, 'rel'))
+  if (client !== undefined) await cp(client, join(cwd, 'rollcall'), { recursive: true })
   const files = {
-    'mix.exs': MIX,
+    'mix.exs': mixWith(client === undefined ? '[]' : WITH_CLIENT),
     'app.ex': source,
     'rel/vm.args.eex': `${vmArgs.join('\n')}\n`,
     'rel/env.sh.eex': envScript,
@@ -78,7 +91,14 @@ export async function buildRelease(
       const lines: string[] = []
       for (const output of [child.stdout, child.stderr]) createInterface(output).on('line', (line) => lines.push(line))
       const ended = once(child, 'close').then(([code]) => code as number | null)
-      const running = { node, pid: child.pid ?? 0, lines, ended, kill: () => kill(child) }
+      const running = {
+        node,
+        pid: child.pid ?? 0,
+        lines,
+        ended,
+        stop: () => end(child, 'SIGTERM'),
+        kill: () => end(child, 'SIGKILL'),
+      }
       all.push(running)
       return running
     },
@@ -90,9 +110,9 @@ export async function buildRelease(
   }
 }
 
-async function kill(child: ChildProcess): Promise<void> {
+async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const exited = once(child, 'exit')
-  child.kill('SIGKILL')
+  child.kill(signal)
   await exited
 }
