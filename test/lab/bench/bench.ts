@@ -2,6 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
+import { clientJoinFigures } from './client-joins.ts'
+import { clientMeshFigures } from './client-mesh.ts'
+import { clientRestFigures } from './client-rest.ts'
 import { coldFigures, edgeFigures } from './edge.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
@@ -24,14 +27,25 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   writes: writeFigures,
   fleet: fleetFigures,
   mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
-  joins: joinFigures,
+  'controller-joins': joinFigures,
+  'client-joins': clientJoinFigures,
+  'client-rest': clientRestFigures,
+  'client-mesh': clientMeshFigures,
   start: startFigures,
 }
+
+const CLIENT_PARTS = ['client-joins', 'client-rest', 'client-mesh']
+const GROUPS = new Map([
+  ['client', CLIENT_PARTS],
+  ['joins', ['controller-joins', ...CLIENT_PARTS]],
+])
 
 const USAGE = `usage: npm run bench -- [--json] [PART ...]
 
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
+client runs the three client-* parts, and joins adds controller-joins to them.
+The variable ROUNDS sets the number of rounds in client-joins and client-mesh.
 Ends with 1 when a part failed; an aim that was not met is no failure.
 `
 
@@ -80,9 +94,10 @@ function readArguments(): { json: boolean; help: boolean; chosen: readonly strin
       options: { json: { type: 'boolean', default: false }, help: { type: 'boolean', short: 'h', default: false } },
       allowPositionals: true,
     })
-    const unknown = positionals.find((name) => !Object.hasOwn(parts, name))
+    const names = positionals.flatMap((name) => GROUPS.get(name) ?? name)
+    const unknown = names.find((name) => !Object.hasOwn(parts, name))
     if (unknown !== undefined) return new Error(`expected one of ${Object.keys(parts).join(', ')}, got ${unknown}`)
-    return { ...values, chosen: positionals.length === 0 ? Object.keys(parts) : positionals }
+    return { ...values, chosen: names.length === 0 ? Object.keys(parts) : names }
   } catch (error) {
     return error instanceof Error ? error : new Error(String(error))
   }
@@ -122,6 +137,7 @@ function rowOf(figure: Figure): string[] {
 
 function inUnit({ unit, value }: Figure, amount = value): string {
   if (unit === 'x') return `${amount.toFixed(2)}x`
+  if (unit === 'requests') return String(amount)
   const sign = amount < 0 ? '' : '+'
   if (unit === 'ms') return `${sign}${amount.toFixed(0)} ms`
   return unit === 'MB' ? `${sign}${amount.toFixed(1)} MB` : `${amount.toFixed(0)} bytes`

@@ -4,10 +4,10 @@ import { promisify } from 'node:util'
 import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
 import { type Peer, startErl } from '../../peers/erlang/erlang.ts'
-import { compileClient, startClient } from '../../peers/erlang/client/erlang-client.ts'
+import { compileClient } from '../../peers/erlang/client/erlang-client.ts'
 import { defaultRelease, environmentOf } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
-import { NODES, untilConnected, withNodes } from './erlang-nodes.ts'
+import { clientStart, NODES, untilConnected, withNodes } from './erlang-nodes.ts'
 import { compareMs, elapsedMs, type Figure, formatMs, median, type Skipped } from './figure.ts'
 import { libclusterFigure } from './libcluster.ts'
 
@@ -56,7 +56,7 @@ async function startFigure(
 }
 
 /** Makes the boot script of a release with the client in this directory. With its flags, a node loads all modules at boot, as in production. */
-async function makeRelease(directory: string): Promise<readonly string[]> {
+export async function makeRelease(directory: string): Promise<readonly string[]> {
   const make = `
     Modules = [list_to_atom(filename:basename(File, ".beam")) || File <- filelib:wildcard("*.beam")],
     Keys = [{description, ""}, {vsn, "1"}, {modules, Modules}, {registered, []}, {applications, [kernel, stdlib, inets, ssl]}],
@@ -83,7 +83,7 @@ async function withFunction(work: (options: string) => Promise<void>): Promise<v
 
 function formFromStart(flags: readonly string[]): Promise<void> {
   return withFunction(async (options) => {
-    const start = `{ok, _} = supervisor:start_child(kernel_safe_sup, rollcall:child_spec(#{${options}})).`
+    const start = `${clientStart(options)}.`
     await withNodes([...flags, '-eval', start], async ({ peers }) => {
       await Promise.all((await peers).map((peer) => peer.evaluate(untilConnected(NODES - 1))))
     })
@@ -111,7 +111,7 @@ async function runningFigures(flags: readonly string[]): Promise<Figure[]> {
         await Promise.all(nodes.map(({ evaluate }) => evaluate('global:disconnect()')))
         await withFunction(async (options) => {
           const join = async (peer: Peer, count: number) => {
-            await startClient(peer, options)
+            await peer.evaluate(clientStart(options))
             await full(peer, count)
           }
           const formedMs = await elapsedMs(() => Promise.all(nodes.map((peer) => join(peer, NODES - 1))))
@@ -126,8 +126,8 @@ async function runningFigures(flags: readonly string[]): Promise<Figure[]> {
             joined.push(joinedMs)
           }
           for (const { evaluate } of all) {
-            await evaluate('supervisor:terminate_child(kernel_safe_sup, rollcall)')
-            await evaluate('{supervisor:delete_child(kernel_safe_sup, rollcall), global:disconnect()}')
+            await evaluate('supervisor:terminate_child(kernel_sup, rollcall)')
+            await evaluate('{supervisor:delete_child(kernel_sup, rollcall), global:disconnect()}')
           }
         })
       }

@@ -11,17 +11,25 @@ export interface Round {
 }
 
 /** Starts the nodes with these flags, and kills them after `work`. */
-export async function withNodes(flags: readonly string[], work: (round: Round) => Promise<void>): Promise<void> {
+export async function withNodes<Result>(
+  flags: readonly string[],
+  work: (round: Round) => Promise<Result>,
+  count = NODES,
+): Promise<Result> {
   const epmd = await startEpmd()
-  const names = Array.from({ length: NODES }, (_, index) => `n${index}@127.0.0.1`)
+  const names = Array.from({ length: count }, (_, index) => `n${index}@127.0.0.1`)
   const peers = Promise.all(names.map((name) => startErl({ name, cookie: 'bench', epmdPort: epmd.port, flags })))
   try {
-    await work({ names, epmd, peers })
-    await peers
+    return await work({ names, epmd, peers })
   } finally {
     await Promise.all((await peers).map((peer) => peer.kill()))
     await epmd.stop()
   }
+}
+
+/** Erlang code that starts the client. `options` are the entries of a map. */
+export function clientStart(options: string): string {
+  return `{ok, _} = supervisor:start_child(kernel_sup, rollcall:child_spec(#{${options}}))`
 }
 
 /** Erlang code that returns when the node has so many connections. */

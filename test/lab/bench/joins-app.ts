@@ -5,6 +5,7 @@ import type { RunningRelease } from '../../peers/elixir/releases.ts'
  * An application that prints when things happen, in ms of the system's clock. Its epmd module notes when the distribution starts, so that no
  * figure has the start of the VM in it. With `DIAL`, it resolves that name and dials each address in `start/2`, as libcluster does.
  * With `POLLS` it repeats that every 5 s, as libcluster does by default.
+ * With `ROLLCALL_URL` it starts the Erlang client, which registers if `REGISTER` is `true`.
  */
 export const TIMED_APP = `
   defmodule App.Epmd do
@@ -23,17 +24,24 @@ export const TIMED_APP = `
     use Application
 
     def start(_type, _args) do
+      entered_at = :os.system_time(:microsecond)
+
       if name = System.get_env("DIAL") do
         dial(name)
         if System.get_env("POLLS"), do: spawn(fn -> Enum.each(Stream.interval(5000), fn _ -> dial(name) end) end)
       end
 
+      supervisor = Supervisor.start_link(children(System.get_env("ROLLCALL_URL")), strategy: :one_for_one)
       tell("application")
       parent = self()
       spawn(fn -> :net_kernel.monitor_nodes(true); Enum.each(Node.list(), &tell("nodeup #{&1}")); send(parent, :watching); watch() end)
-      receive do: (:watching -> tell("distribution", :persistent_term.get(:distribution_at)))
-      Supervisor.start_link([], strategy: :one_for_one)
+      receive do: (:watching -> tell("distribution", :persistent_term.get(:distribution_at, 0)))
+      tell("entered", entered_at)
+      supervisor
     end
+
+    defp children(nil), do: []
+    defp children(url), do: [{:rollcall, url: url, topology: "web", register: System.get_env("REGISTER") == "true"}]
 
     defp dial(name) do
       server = {{127, 0, 0, 1}, String.to_integer(System.fetch_env!("DNS_PORT"))}

@@ -1,0 +1,63 @@
+// What the benchmarks of the Erlang client share: `rollcall serve` as a process, and the two clients to compare.
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { compile } from '../../peers/erlang/client/erlang-client.ts'
+import { freePort } from '../../support/free-ports.ts'
+import { defaultRelease } from '../../support/otp.ts'
+import { until } from '../../support/until.ts'
+import { startNode } from './child.ts'
+import { makeRelease } from './erlang-client.ts'
+
+const CLI = 'dist/agent/cli.js'
+// All nodes share this machine, so a scheduler that busy-waits takes CPU time from the others.
+const SHARED_MACHINE = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
+
+/** A topology with a registry at its defaults. */
+export const REGISTRY = { sources: [{ registry: {} }] }
+
+/** The checkout, and a directory for temporary files. */
+export interface Place {
+  readonly root: string
+  readonly directory: string
+}
+
+/** Whether to skip a benchmark that runs the built command: `false`, or the reason. */
+export function missingBuild({ root }: Place): string | false {
+  return !existsSync(join(root, CLI)) && 'needs npm run build'
+}
+
+/** Runs `work` beside a new `rollcall serve`. `log` is the path of its log. */
+export async function withServe<Result>(
+  { root, directory }: Place,
+  topologies: object,
+  work: (url: string, log: string) => Promise<Result>,
+): Promise<Result> {
+  const home = await mkdtemp(join(directory, 'serve-'))
+  const config = join(home, 'rollcall.json')
+  const log = join(home, 'serve.log')
+  await writeFile(config, JSON.stringify({ topologies }))
+  const port = await freePort()
+  const url = `http://127.0.0.1:${port}`
+  const server = startNode([CLI, 'serve', '--config', config, '--port', String(port)], { root, log })
+  try {
+    await until('rollcall serve to respond', async () => (await fetch(`${url}/healthz`)).ok)
+    return await work(url, log)
+  } finally {
+    await server.end()
+  }
+}
+
+/** The flags with which `erl` boots a release that has the checkout's client, or the released one. */
+export async function buildClients({ root, directory }: Place): Promise<{ current: string[]; released: string[] }> {
+  async function build(sources: string): Promise<string[]> {
+    const output = await mkdtemp(join(directory, 'client-'))
+    const names = (await readdir(join(root, sources))).filter((name) => name.endsWith('.erl'))
+    await compile(defaultRelease, output, ...names.map((name) => join(root, sources, name)))
+    return [...SHARED_MACHINE, ...(await makeRelease(output))]
+  }
+  return {
+    current: await build('clients/erlang/rollcall/src'),
+    released: await build('test/released/0.3.0-9a30122/erlang'),
+  }
+}

@@ -1,0 +1,63 @@
+// The requests of Erlang clients in a cluster in which nothing happens, against the released client. All clusters run
+// side by side. The clients add jitter to their timers, so equal clients can differ by a few requests.
+import { readFile } from 'node:fs/promises'
+import { setTimeout as delay } from 'node:timers/promises'
+import { meshOf } from '../../peers/erlang/client/erlang-client.ts'
+import { missingPrograms } from '../../support/programs.ts'
+import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './client-lab.ts'
+import { clientStart, NODES, withNodes } from './erlang-nodes.ts'
+import type { Figure, Skipped } from './figure.ts'
+
+const NAME = `Erlang client against 0.3.0, ${NODES} nodes at rest: requests in a minute`
+// A new registry is partial for its first 30 s.
+const WARM_UP_MS = 37_000
+const MEASURED_MS = 60_000
+
+type Source = 'static' | 'registry'
+
+/** Counts the requests of clients that register, and of clients that a source lists. */
+export async function clientRestFigures(place: Place): Promise<(Figure | Skipped)[]> {
+  const missing = missingPrograms('erl') || missingBuild(place)
+  if (missing !== false) return [{ name: NAME, skipped: missing }]
+  const { current, released } = await buildClients(place)
+
+  async function figureOf(source: Source): Promise<Figure> {
+    const [subject, floor] = await Promise.all([current, released].map((flags) => measure(place, flags, source)))
+    return {
+      name: `${NAME}, ${source}`,
+      subject: formatMethods(subject),
+      floor: formatMethods(floor),
+      value: subject.length / floor.length,
+      unit: 'x',
+      aim: { atMost: 1 },
+    }
+  }
+  return await Promise.all([figureOf('static'), figureOf('registry')])
+}
+
+/** The method of each request at rest. */
+function measure(place: Place, flags: readonly string[], source: Source): Promise<string[]> {
+  return withNodes(flags, async ({ names, peers }) => {
+    const nodes = await peers
+    const web = source === 'registry' ? REGISTRY : { sources: [{ static: { nodes: names } }] }
+    return await withServe(place, { web }, async (url, log) => {
+      const start = clientStart(`url => "${url}", topology => web, register => ${source === 'registry'}`)
+      await Promise.all(nodes.map(({ evaluate }) => evaluate(start)))
+      await meshOf(nodes)
+      await delay(WARM_UP_MS)
+      const before = await methodsIn(log)
+      await delay(MEASURED_MS)
+      return (await methodsIn(log)).slice(before.length)
+    })
+  })
+}
+
+async function methodsIn(log: string): Promise<string[]> {
+  const text = await readFile(log, 'utf8')
+  return text.match(/(?<="method":")\w+/g) ?? []
+}
+
+function formatMethods(methods: readonly string[]): string {
+  const groups = Map.groupBy(methods.toSorted(), (method) => method)
+  return [...groups].map(([method, { length }]) => `${length} ${method}`).join(', ')
+}
