@@ -100,7 +100,7 @@ matches(Pattern, Host) ->
 -spec call(http(), call()) -> result().
 call(#{table := Table} = Http, Call) ->
     Kind = element(1, Call),
-    try send_authorized(Http, Kind, request(Call)) of
+    try send_compressed(Http, Kind, request(Call)) of
         {Status, Headers, _} = Response ->
             [ets:insert(Table, {{retry_at, Kind}, now_ms() + requested_delay(Headers)}) || Status >= 400],
             result(Response, ets:lookup_element(Table, token, 2))
@@ -127,13 +127,21 @@ member() ->
     ["/members/", uri_string:quote(atom_to_list(node()))].
 
 with_body(Method, Path, Json) ->
-    case iolist_to_binary(Json) of
-        Large when byte_size(Large) > ?LARGE ->
-            %% A Lambda function URL decodes application/json as text, which destroys gzip.
-            Headers = [{"content-type", "application/octet-stream"}, {"content-encoding", "gzip"}],
-            {Method, Path, Headers, zlib:gzip(Large)};
-        Small ->
-            {Method, Path, [{"content-type", "application/json"}], Small}
+    {Method, Path, [{"content-type", "application/json"}], iolist_to_binary(Json)}.
+
+send_compressed(#{table := Table} = Http, Kind, {Method, Path, _, Body} = Request) ->
+    %% A Lambda function URL decodes application/json as text, which destroys gzip.
+    Headers = [{"content-type", "application/octet-stream"}, {"content-encoding", "gzip"}],
+    IsCompressed = byte_size(Body) > ?LARGE andalso not ets:member(Table, gzip_refused),
+    case IsCompressed andalso send_authorized(Http, Kind, {Method, Path, Headers, zlib:gzip(Body)}) of
+        false ->
+            send_authorized(Http, Kind, Request);
+        %% An early function, or a firewall, accepts only JSON.
+        {415, _, _} ->
+            ets:insert(Table, {gzip_refused}),
+            send_authorized(Http, Kind, Request);
+        Response ->
+            Response
     end.
 
 %% Authorization
