@@ -13,11 +13,14 @@
     url := text(),
     %% The topology that this node belongs to.
     topology := text(),
-    %% The token for the function. Pass a fun to keep the token out of supervisor reports.
+    %% The token for the function. A fun keeps it out of supervisor reports, and is called again if the function
+    %% refuses the token.
     token => text() | fun(() -> text()),
     %% Whether this node registers with the function, for a topology with a registry. `ttl' is the lease
     %% duration in ms. By default it does not.
     register => boolean() | #{ttl => pos_integer(), meta => #{text() => text()}},
+    %% How long `start_link/1' waits for the node to join, in ms. The default is 5000, and 0 does not wait.
+    join_timeout => non_neg_integer(),
     %% A PEM file with the CA certificates that sign the function's certificate. The default is the
     %% system's CAs.
     cacertfile => text(),
@@ -27,6 +30,8 @@
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
+    %% The node has had its peers with `global' synced, or was the only one listed, and has not left since.
+    joined := boolean(),
     %% Every source has responded, and enough members are connected.
     formed := boolean(),
     %% This node has left the cluster: the sources no longer list it, or `leave/0' was called.
@@ -42,19 +47,20 @@
 child_spec(Options) ->
     #{id => ?MODULE, start => {?MODULE, start_link, [Options]}}.
 
-%% @doc Starts the client. Returns `ignore' if the node is not distributed or there is no `url', so that the
-%% same code runs in development.
+%% @doc Starts the client, and waits until the node has joined, for `join_timeout' at most. It never fails because of
+%% the function. Returns `ignore' if the node is not distributed or there is no `url', so that the same code runs in
+%% development.
 -spec start_link(options() | [{atom(), term()}]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     rollcall_client:start_link(Options).
 
-%% @doc Returns whether this node is in its cluster, and the current errors.
+%% @doc Returns whether this node is in its cluster, and the current errors. It also works without a running client.
 -spec status() -> status().
 status() ->
-    rollcall_client:call(status).
+    rollcall_client:status().
 
 %% @doc Removes this node from the cluster, for example before it stops. It stays out until the client starts
 %% again.
 -spec leave() -> ok.
 leave() ->
-    rollcall_client:call(leave).
+    rollcall_client:leave().

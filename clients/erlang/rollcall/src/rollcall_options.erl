@@ -1,9 +1,12 @@
 %% @private Checks the options of the client.
 -module(rollcall_options).
 
--export([check/1]).
+-export([check/1, join_timeout/1]).
 
--define(DEFAULTS, #{token => none, register => false, cacertfile => none, proxy => none, on_event => none}).
+-define(JOIN_TIMEOUT, 5000).
+-define(DEFAULTS, #{
+    token => none, register => false, join_timeout => ?JOIN_TIMEOUT, cacertfile => none, proxy => none, on_event => none
+}).
 
 %% Returns the options with defaults filled in and all text converted to strings, or an error message.
 %% Returns `none' without a url.
@@ -12,7 +15,7 @@ check(Options) when is_map(Options) ->
     Unknown = maps:keys(maps:without([url, topology | maps:keys(?DEFAULTS)], Given)),
     case maps:merge(?DEFAULTS, Given) of
         _ when Unknown =/= [] ->
-            Known = "url, topology, token, register, cacertfile, proxy and on_event",
+            Known = "url, topology, token, register, join_timeout, cacertfile, proxy and on_event",
             {error, format("Unknown option ~0p. The options are ~s.", [hd(Unknown), Known])};
         #{url := _, topology := _} = All ->
             check_values(maps:to_list(All), #{});
@@ -27,6 +30,12 @@ check(Options) ->
     catch
         error:_ -> {error, "The options must be a map or a list of {Key, Value}."}
     end.
+
+%% Reads `join_timeout' from options that have passed the check.
+-spec join_timeout(map() | list()) -> non_neg_integer().
+join_timeout(Options) when is_list(Options) -> join_timeout(maps:from_list(Options));
+join_timeout(#{join_timeout := Ms}) when is_integer(Ms) -> Ms;
+join_timeout(_) -> ?JOIN_TIMEOUT.
 
 %% These are what programs get for an unset environment variable, so they count as not given.
 is_unset(Value) ->
@@ -50,6 +59,10 @@ value(token, Given) ->
         {ok, Token} -> {ok, {Token, ReadAgain}};
         error -> "a string, or a fun that returns one"
     end;
+value(join_timeout, Ms) when is_integer(Ms), Ms >= 0, Ms < 1 bsl 32 ->
+    {ok, Ms};
+value(join_timeout, _) ->
+    "an integer of milliseconds, or 0 not to wait";
 value(_, none) ->
     {ok, none};
 value(url, Value) ->

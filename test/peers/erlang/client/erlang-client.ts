@@ -32,7 +32,7 @@ export async function compile(otp: string, directory: string, ...files: readonly
 
 /** Starts the client on a node, in a supervisor. `options` are the entries of an Erlang map. */
 export async function startClient(peer: Peer, options: string): Promise<void> {
-  await peer.evaluate(`{ok, _} = supervisor:start_child(kernel_safe_sup, rollcall:child_spec(#{${options}}))`)
+  await peer.evaluate(`{ok, _} = supervisor:start_child(kernel_sup, rollcall:child_spec(#{${options}}))`)
 }
 
 /** Waits until each node is connected to all others, and to no other node, and until `global` has told all that it knows. */

@@ -332,7 +332,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       spawn(fn -> (${elixir.replace(/\n\n/, ';')}); Process.sleep(:infinity) end)`)
     await two.evaluate(`os:putenv("ROLLCALL_URL", "${url}"),
       {ok, {_, [Spec]}} = begin ${erlang.trim().replace(/\.$/, '')} end,
-      {ok, _} = supervisor:start_child(kernel_safe_sup, Spec)`)
+      {ok, _} = supervisor:start_child(kernel_sup, Spec)`)
     await until('a mesh of both', async () => (await two.evaluate('nodes()')) === "['elixir@127.0.0.1']")
   })
 })

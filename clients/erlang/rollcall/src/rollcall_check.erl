@@ -1,0 +1,161 @@
+%% @private Checks that this node's group can join another, and connects the two.
+%%
+%% One dial merges two groups, because `global' then dials every pair across them. If one of those dials fails, it
+%% disconnects both ends from everyone, and at least one is a healthy member. So a join has four steps:
+%%
+%% 1. Announce the check to all nodes of both groups. They hold back their own dials for this join (rollcall_join).
+%% 2. Probe each pair of running members. One direction is enough. If a pair fails in both, the join is held.
+%% 3. Announce the dials. The replies name the nodes whose own join got this far earlier, and those are probed too.
+%% 4. Dial each pair in the direction that works, before `global' tries the other.
+%%
+%% Invariant: two running members get into one group only after a probe between them has passed. Of two simultaneous
+%% joins, the later one learns of the earlier in step 3, so no lock is needed and a slow check delays no other.
+%%
+%% A node that does not respond in step 1 counts as dead and holds up nothing, even if it is only slow.
+-module(rollcall_check).
+
+-export([run/2]).
+
+%% How long a running node may take to respond over an existing connection.
+-define(RESPONSE, 2000).
+%% How long a probe runs before the opposite direction is tried too.
+-define(HEAD_START, 1000).
+
+-record(member, {node :: node(), group :: rollcall_group:group(), has_client :: boolean()}).
+
+%% `Listed' has the names in the last plan. With `again', the groups have changed or another node makes this check.
+-spec run(rollcall_group:group(), [binary()]) -> dialled | again | {held, binary()}.
+run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
+    #{members := OwnNodes} = Own = rollcall_group:own(),
+    %% The groups overlap while `global' is still connecting them.
+    Ours = [node() | (OwnNodes -- [node(), Contact]) -- OtherNodes],
+    Theirs = [Contact | (OtherNodes -- [node(), Contact]) -- OwnNodes],
+    Check = #{checker => node(), contact => Contact, sides => {Ours, Theirs}, phase => probing},
+    Nodes = lists:sort([{Node, Own} || Node <- Ours] ++ [{Node, Other} || Node <- Theirs]),
+    Replies = lists:append(rollcall_parallel:map(fun(Each) -> enlist(Each, Check, Listed) end, Nodes)),
+    Members = [Member || {Member, _} <- Replies],
+    Sides = lists:partition(fun(#member{group = Group}) -> Group =:= Own end, Members),
+    Result =
+        %% Each node may see two checks in a different order, so the one with the lowest name decides.
+        case [Reply || {#member{has_client = true}, Reply} <- Replies] of
+            [#{is_duplicate := true} | _] -> again;
+            _ -> probe_sides(Sides, Other, Check)
+        end,
+    announce(Members, Check#{phase := final_phase(Result)}),
+    Result.
+
+final_phase({held, _} = Held) -> Held;
+final_phase(_) -> done.
+
+%% Returns the node with its reply if it is a running member. A guest, such as a shell on a laptop, keeps nobody out.
+enlist({Node, Group}, #{contact := Contact} = Check, Listed) ->
+    Member = #member{node = Node, group = Group, has_client = false},
+    case call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) of
+        {ok, Reply} -> [{Member#member{has_client = true}, Reply}];
+        {error, _} when Node =:= node(); Node =:= Contact -> [{Member, none}];
+        {error, exception} -> [{Member, none} || is_member(Member, Listed)];
+        {error, down} -> []
+    end.
+
+is_member(#member{node = Node} = Member, Listed) ->
+    case call(Member, {erlang, whereis, [rollcall_agent]}, ?RESPONSE) of
+        {ok, Agent} -> is_pid(Agent) orelse lists:member(atom_to_binary(Node), Listed);
+        {error, _} -> false
+    end.
+
+probe_sides({Ours, Theirs} = Sides, Other, Check) ->
+    Results = rollcall_parallel:map(fun probe_pair/1, [{A, B} || A <- Ours, B <- Theirs]),
+    case [lists:sort([Forth, Back]) || {failed, Forth, Back} <- Results] of
+        [] -> commit(Sides, [Dial || {ok, Dial} <- Results], Other, Check);
+        Broken -> hold(lists:min(Broken))
+    end.
+
+%% The hidden connection has proved this pair.
+probe_pair({#member{node = Node} = A, #member{node = Contact, group = #{contact := Contact}}}) when Node =:= node() ->
+    {ok, {A, Contact}};
+%% A client makes the better probe.
+probe_pair({#member{has_client = false} = A, #member{has_client = true} = B}) ->
+    probe_pair({B, A});
+probe_pair({A, B}) ->
+    Forth = fun() -> probe({A, B#member.node}) end,
+    Back = fun() -> probe({B, A#member.node}) end,
+    rollcall_parallel:race(Forth, Back, ?HEAD_START).
+
+probe({#member{has_client = HasClient} = From, To} = Dial) ->
+    Call = fun(Module, Function, Arguments) ->
+        case call(From, {Module, Function, Arguments}, net_kernel:connecttime() + ?RESPONSE) of
+            {ok, Value} -> Value;
+            {error, _} -> throw({failed, no_result})
+        end
+    end,
+    try
+        case HasClient of
+            true -> Call(rollcall_handshake, probe, [To]);
+            false -> rollcall_handshake:probe_port(Call, To)
+        end
+    of
+        ok -> {ok, Dial};
+        {failed, Step} -> {From, Step}
+    catch
+        {failed, Step} -> {From, Step}
+    end.
+
+hold([{#member{node = A} = First, Forth}, {#member{node = B} = Second, Back}]) ->
+    IsRunning = fun(Member) -> call(Member, {erlang, node, []}, ?RESPONSE) =/= {error, down} end,
+    case rollcall_parallel:map(IsRunning, [First, Second]) of
+        [true, true] ->
+            Format =
+                "~ts and ~ts cannot reach each other, so their groups stay apart: the first ~s, and the second ~s. "
+                "Check the route and the firewall between them, or stop one of them.",
+            {held, unicode:characters_to_binary(io_lib:format(Format, [A, B, explain(Forth), explain(Back)]))};
+        _ ->
+            again
+    end.
+
+explain(resolution) -> "cannot resolve the other's host";
+explain(epmd) -> "gets no port from the other's epmd";
+explain({port, Port}) -> io_lib:format("cannot open port ~b", [Port]);
+explain({tls, Port}) -> io_lib:format("fails the TLS handshake on port ~b", [Port]);
+explain({_, Port}) -> io_lib:format("opens port ~b but gets no handshake", [Port]);
+explain(_) -> "does not finish its probe".
+
+commit({Ours, Theirs}, Dials, Other, #{sides := {OwnNodes, _}} = Check) ->
+    Dialling = Check#{phase := dialling, sides := {names(Ours), names(Theirs)}},
+    [ToOurs, ToTheirs] = rollcall_parallel:map(fun(Side) -> announce(Side, Dialling) end, [Ours, Theirs]),
+    Known = OwnNodes ++ maps:get(members, Other),
+    %% A join that has ended since shows among the members, so those are read second.
+    case {added(ToOurs ++ nodes(), Known), rollcall_group:members(Other)} of
+        {[], {ok, Members}} ->
+            Late = [{From, To} || From <- Ours, To <- added(ToTheirs ++ Members, Known)],
+            case lists:all(fun({Outcome, _}) -> Outcome =:= ok end, rollcall_parallel:map(fun probe/1, Late)) of
+                true -> connect(Dials, Late, Other);
+                false -> again
+            end;
+        _ ->
+            again
+    end.
+
+%% The join of a late node may still fail, so it is dialled only if it has become a member.
+connect(Dials, Late, Other) ->
+    rollcall_parallel:map(fun dial/1, Dials),
+    Members = [Node || Late =/= [], {ok, Nodes} <- [rollcall_group:members(Other)], Node <- Nodes],
+    rollcall_parallel:map(fun dial/1, [Dial || {_, To} = Dial <- Late, lists:member(To, Members)]),
+    dialled.
+
+dial({From, To}) ->
+    call(From, {net_kernel, connect_node, [To]}, net_kernel:connecttime() + ?RESPONSE).
+
+%% Returns the nodes that other checks are connecting to these members.
+announce(Members, Check) ->
+    Announce = fun(Member) -> call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) end,
+    Replies = rollcall_parallel:map(Announce, [Member || #member{has_client = true} = Member <- Members]),
+    [Node || {ok, #{arriving := Nodes}} <- Replies, Node <- Nodes].
+
+added(Nodes, Known) ->
+    lists:usort(Nodes) -- Known.
+
+names(Members) ->
+    [Node || #member{node = Node} <- Members].
+
+call(#member{node = Node, group = Group}, Call, Timeout) ->
+    rollcall_group:call(Group, Node, Call, Timeout).

@@ -1,0 +1,136 @@
+%% @private Watches a node until it has joined: it has its peers and `global' is synced, or it is the only one listed.
+%%
+%% The client then gets `{Pid, joined}'. Before that it gets `{Pid, {unjoined, Message}}' if the application should not
+%% wait any longer, because the nodes that are missing seem to be dead. A dead node cannot be told from a slow one, so
+%% each wait is a share of `join_timeout'.
+-module(rollcall_start).
+
+-export([start_link/1, stop/1, planned/3]).
+
+%% How often the dials are looked at while the application waits, and afterwards.
+-define(TICK, 25).
+-define(LATE_TICK, 1000).
+%% The longest wait for one node that may be dead, however long `join_timeout' is.
+-define(MAX_WAIT, 5000).
+
+-record(start, {
+    client :: pid(),
+    timeout :: pos_integer(),
+    began_at :: integer(),
+    %% When the plan last changed, or a connection came up.
+    changed_at :: integer(),
+    plan = none :: none | {Listed :: [binary()], IsComplete :: boolean()}
+}).
+
+-spec start_link(pos_integer()) -> pid().
+start_link(Timeout) ->
+    Start = #start{client = self(), timeout = Timeout, began_at = now_ms(), changed_at = now_ms()},
+    spawn_link(fun() ->
+        monitor(process, Start#start.client),
+        ok = net_kernel:monitor_nodes(true),
+        watch(Start)
+    end).
+
+-spec stop(pid()) -> true.
+stop(Pid) ->
+    unlink(Pid),
+    exit(Pid, kill).
+
+%% Passes on a plan whose dials have begun. If it is not complete, other nodes may run although it lists none.
+-spec planned(pid(), [binary()], boolean()) -> ok.
+planned(Pid, Listed, IsComplete) ->
+    Pid ! {plan, {Listed, IsComplete}},
+    ok.
+
+watch(#start{client = Client} = Start) ->
+    case verdict(Start) of
+        joined ->
+            Client ! {self(), joined};
+        alone ->
+            give_up("none of the listed nodes could be connected", Start),
+            wait(Start);
+        waiting ->
+            wait(Start)
+    end.
+
+wait(#start{timeout = Timeout, began_at = BeganAt, plan = Previous} = Start) ->
+    Tick =
+        case now_ms() < BeganAt + Timeout of
+            true -> ?TICK;
+            false -> ?LATE_TICK
+        end,
+    receive
+        {plan, Previous} -> watch(Start);
+        {plan, Plan} -> watch(Start#start{plan = Plan, changed_at = now_ms()});
+        {nodeup, _} -> watch(Start#start{changed_at = now_ms()});
+        {nodedown, _} -> watch(Start);
+        {'DOWN', _, _, _, _} -> ok
+    after Tick -> watch(Start)
+    end.
+
+verdict(#start{plan = Plan} = Start) ->
+    Peers = peers(Start),
+    case {are_dials_over(Peers, Start), Peers, Plan} of
+        {true, [], {[], true}} ->
+            joined;
+        {true, [], {_, true}} ->
+            alone;
+        {true, [_ | _], _} ->
+            IsSynced = sync(nodes(), Start),
+            case IsSynced andalso peers(Start) =:= Peers andalso are_dials_over(Peers, Start) of
+                true -> joined;
+                false -> waiting
+            end;
+        _ ->
+            waiting
+    end.
+
+peers(#start{plan = Plan}) ->
+    Hidden = [Node || {Listed, _} <- [Plan], Node <- nodes(hidden), lists:member(atom_to_binary(Node), Listed)],
+    lists:sort(nodes() ++ Hidden).
+
+are_dials_over(Peers, #start{timeout = Timeout, changed_at = ChangedAt, plan = Plan}) ->
+    Quiet = now_ms() - ChangedAt,
+    case rollcall_join:progress() of
+        joining -> false;
+        _ when Plan =:= none -> Quiet >= Timeout div 5;
+        0 -> true;
+        %% The remaining nodes are too few to be the cluster.
+        Dials when Dials =< length(Peers) -> Quiet >= min(Timeout div 20, ?MAX_WAIT);
+        _ -> Quiet >= Timeout div 2
+    end.
+
+%% Waits for the global names. Returns whether this node has all peers of a peer too, which a plan may not list yet.
+sync([], _) ->
+    true;
+sync([Peer | _], Start) ->
+    case application:get_env(kernel, connect_all, true) andalso running_nodes(Peer, Start) of
+        false ->
+            true;
+        {ok, Running} ->
+            global:sync(),
+            Running -- nodes([this, connected]) =:= [];
+        error ->
+            false
+    end.
+
+%% `global' cannot sync until a silent member has timed out, which takes `net_ticktime'.
+running_nodes(Peer, #start{timeout = Timeout} = Start) ->
+    Wait = min(Timeout div 5, ?MAX_WAIT),
+    Call = fun(Function) -> rollcall_group:call(rollcall_group:own(), Peer, Function, 2 * Wait) end,
+    case Call({rpc, multicall, [erlang, node, [], Wait]}) of
+        {ok, {Running, Failed}} ->
+            %% A node that has just stopped is not connected any more.
+            Connected = [Node || Failed =/= [], {ok, Nodes} <- [Call({erlang, nodes, []})], Node <- Nodes],
+            Silent = [Node || Node <- Failed, lists:member(Node, Connected)],
+            [give_up(io_lib:format("global cannot sync while ~ts does not respond", [Node]), Start) || Node <- Silent],
+            {ok, lists:filter(fun is_atom/1, Running)};
+        {error, _} ->
+            error
+    end.
+
+give_up(Reason, #start{client = Client}) ->
+    Client ! {self(), {unjoined, Reason}}.
+
+now_ms() ->
+    erlang:monotonic_time(millisecond).
