@@ -28,6 +28,7 @@ const SCRIPTS: Record<string, string> = {
   actionlint: 'go install github.com/rhysd/actionlint/cmd/actionlint@latest',
   consul: '.ci/consul, which has go build it',
   'docker-compose': '.ci/compose',
+  gleam: '.ci/gleam',
   'kube-apiserver': '.ci/kubernetes',
   kubectl: '.ci/kubernetes',
   moto_server: "pip install 'moto[server]'",
