@@ -1,0 +1,163 @@
+// Elixir releases with the packed Erlang client go through a cold start and a rolling deploy, against the packed
+// discovery function on each host. Every assertion is about what the application sees.
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { missingLambda } from '../peers/aws/lambda.ts'
+import { CLIENT_APP, printed, stateOf } from '../peers/elixir/client-app.ts'
+import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from '../peers/elixir/releases.ts'
+import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
+import { startEpmd } from '../peers/erlang/erlang.ts'
+import { missingReleases } from '../support/otp.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { soon, until } from '../support/until.ts'
+import { type Deployed, deployLambda, deployServe, deployWorker } from './function-hosts.ts'
+import { installPackage } from './installed.ts'
+
+const SIZE = 5
+const HOSTS = [
+  { name: 'rollcall serve', deploy: deployServe, skip: false },
+  { name: 'workerd', deploy: deployWorker, skip: false },
+  { name: "Lambda's runtime client", deploy: deployLambda, skip: missingLambda() || missingPrograms('moto_server') },
+]
+
+type Cluster = Awaited<ReturnType<typeof openCluster>>
+
+const installed = await installPackage(dirname(process.execPath))
+after(installed.remove)
+
+describe('a rolling deploy with the Erlang client keeps one singleton, all connections and the data in Mnesia', {
+  skip: installed.missing || missingReleases([ELIXIR_OTP], 'elixir'),
+  concurrency: true,
+}, () => {
+  let release: BuiltRelease
+  before(async () => {
+    const client = join(installed.root, 'clients/erlang/rollcall')
+    release = await buildRelease(CLIENT_APP, [`-kernel net_setuptime ${PATIENT_S}`], { client })
+  })
+  after(() => release?.remove())
+
+  for (const { name, deploy, skip } of HOSTS) {
+    it(`against ${name}`, { skip }, async (t) => {
+      const cluster = await openCluster(t, release, await deploy(t, installed))
+      await coldStart(t, cluster)
+      for (let count = 0; count < SIZE; count++) await replaceOldest(cluster)
+    })
+  }
+})
+
+/** Nodes that start together may not find each other at first, so only the end of a cold start is asserted. */
+async function coldStart(t: TestContext, cluster: Cluster): Promise<void> {
+  const nodes = Array.from({ length: SIZE }, cluster.start)
+  await cluster.untilOneSingleton()
+  const ofAll = (key: Parameters<typeof printed>[1]) => nodes.flatMap((each) => printed(each, key))
+  const peers = ofAll('peers').map((list) => list.split(',').filter(Boolean).length)
+  const databases = ofAll('created').length
+  t.diagnostic(`cold start: peers at each start: ${peers.join(', ')}; joined: ${ofAll('joined').join(', ')}`)
+  t.diagnostic(`cold start: singletons started: ${ofAll('singleton').length}`)
+  t.diagnostic(`cold start: nodedown events: ${ofAll('nodedown').length}`)
+  t.diagnostic(`cold start: Mnesia databases created: ${databases}`)
+  if (databases > 1 || ofAll('nodedown').length > 0) {
+    t.diagnostic('cold start: Mnesia does not merge, so it is restarted before the deploy')
+    await cluster.rpc('App.Store.start_over()')
+  }
+  await cluster.untilOneDatabase()
+  cluster.takeOutput()
+}
+
+/** One step of the deploy: starts a release, and then stops the oldest. */
+async function replaceOldest(cluster: Cluster): Promise<void> {
+  const { running, log } = cluster
+  const [oldest] = running
+  const peers = namesOf(running)
+  const hadSingleton = stateOf(oldest, 'runs') === oldest.node
+
+  const added = cluster.start()
+  await cluster.untilOneSingleton()
+  assert.deepEqual(printed(added, 'peers'), [peers], `${added.node} started without all its peers\n${log()}`)
+  assert.deepEqual(printed(added, 'joined'), ['true'], `${added.node} started before it had joined\n${log()}`)
+  await cluster.untilOneDatabase()
+  assertEvents(cluster, { singletons: 0, lost: [] })
+
+  running.shift()
+  await soon(`${oldest.node} to stop`, oldest.stop())
+  await cluster.untilAll('see the nodedown', (each) => printed(each, 'nodedown').includes(oldest.node))
+  await cluster.untilOneSingleton()
+  await cluster.untilOneDatabase()
+  assertEvents(cluster, { singletons: hadSingleton ? 1 : 0, lost: [oldest.node] })
+}
+
+/** Asserts how many singletons the running releases have started since the last call, and which peers they lost. */
+function assertEvents(cluster: Cluster, expected: { singletons: number; lost: readonly string[] }): void {
+  const output = cluster.takeOutput()
+  const actual = {
+    singletons: printed(output, 'singleton').length,
+    lost: [...new Set(printed(output, 'nodedown'))],
+    isInconsistent: printed(output, 'mnesia_event').includes('inconsistent_database'),
+  }
+  const message = `expected ${JSON.stringify(expected)}, got ${JSON.stringify(actual)}\n${cluster.log()}`
+  assert.deepEqual(actual, { ...expected, isInconsistent: false }, message)
+}
+
+async function openCluster(t: TestContext, release: BuiltRelease, { url, token }: Deployed) {
+  const epmd = await startEpmd({ address: '127.0.0.1' })
+  const all: RunningRelease[] = []
+  const running: RunningRelease[] = []
+  const linesTaken = new Map<string, number>()
+  t.after(() => Promise.all([epmd.stop(), ...all.map((each) => each.kill())]))
+  const env = {
+    ROLLCALL_URL: url,
+    ROLLCALL_TOKEN: token,
+    ERL_EPMD_PORT: String(epmd.port),
+    ERL_FLAGS: '-kernel inet_dist_use_interface {127,0,0,1}',
+  }
+  const options = { cookie: 'deploy', env }
+
+  function log(): string {
+    return all.flatMap(({ node, lines }) => lines.map((line) => `${node}: ${line}`)).join('\n')
+  }
+
+  function start(): RunningRelease {
+    const started = release.run({ ...options, node: `app${all.length}@127.0.0.1` })
+    all.push(started)
+    running.push(started)
+    return started
+  }
+
+  async function rpc(expression: string): Promise<void> {
+    const { ended, lines } = release.run({ ...options, node: running[0].node }, ['rpc', expression])
+    assert.equal(await soon(expression, ended), 0, lines.join('\n'))
+  }
+
+  /** What the running releases have printed since the last call. */
+  function takeOutput(): { lines: string[] } {
+    const fresh = running.flatMap(({ node, lines }) => lines.slice(linesTaken.get(node)))
+    for (const { node, lines } of running) linesTaken.set(node, lines.length)
+    return { lines: fresh }
+  }
+
+  function untilAll(what: string, holds: (each: RunningRelease) => boolean): Promise<void> {
+    return until(`${namesOf(running)} to ${what}`, () => running.every(holds), { hint: log })
+  }
+
+  function untilOneSingleton(): Promise<void> {
+    return untilAll('have a full mesh with one singleton', (each) => {
+      const hosts = running.filter((other) => stateOf(other, 'runs') === other.node)
+      const isConnected = stateOf(each, 'mesh') === namesOf(running)
+      return isConnected && hosts.length === 1 && stateOf(each, 'leader') === hosts[0].node
+    })
+  }
+
+  function untilOneDatabase(): Promise<void> {
+    return untilAll('share a database with the row of every release so far', (each) => {
+      return stateOf(each, 'database') === namesOf(running) && stateOf(each, 'rows') === namesOf(all)
+    })
+  }
+
+  return { running, log, start, rpc, takeOutput, untilAll, untilOneSingleton, untilOneDatabase }
+}
+
+function namesOf(releases: readonly RunningRelease[]): string {
+  const names = releases.map(({ node }) => node)
+  return names.toSorted().join()
+}
