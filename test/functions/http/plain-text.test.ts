@@ -126,6 +126,18 @@ describe('a plain-text response', () => {
     assert.deepEqual(await linesAfterMisses('a@h'), ['leave'])
   })
 
+  it('lists the oldest peer first', async () => {
+    const { clock, scripted, plan } = setUp()
+    const listed = ['a@h']
+    for (const node of ['d@h', 'b@h', 'c@h']) {
+      listed.push(node)
+      scripted.say(complete(...listed))
+      clock.pass(5_000)
+      await plan([])
+    }
+    assert.ok((await plan([])).lines.includes('peers d@h b@h c@h'))
+  })
+
   it('names a source in one word, because clients split a line at its spaces', async () => {
     const { plan } = setUp('nodes of the shop')
     assert.deepEqual((await plan([])).lines.slice(0, 2), ['formed yes', 'source nodes_of_the_shop complete'])
