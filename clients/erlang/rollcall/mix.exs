@@ -13,5 +13,5 @@ defmodule Rollcall.MixProject do
     ]
   end
 
-  def application, do: [extra_applications: [:crypto, :inets, :ssl], registered: [:rollcall_agent]]
+  def application, do: [extra_applications: [:crypto, :inets, :ssl], registered: [:rollcall_agent, :rollcall_join]]
 end

@@ -21,7 +21,7 @@
 %% How long a probe runs before the opposite direction is tried too.
 -define(HEAD_START, 1000).
 
--record(member, {node :: node(), group :: rollcall_group:group(), has_client :: boolean()}).
+-record(member, {node :: node(), group :: rollcall_group:group(), has_client = false :: boolean()}).
 
 %% `Listed' has the names in the last plan. With `again', the groups have changed or another node makes this check.
 -spec run(rollcall_group:group(), [binary()]) -> dialled | again | {held, binary()}.
@@ -35,11 +35,12 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
     Replies = lists:append(rollcall_parallel:map(fun(Each) -> enlist(Each, Check, Listed) end, Nodes)),
     Members = [Member || {Member, _} <- Replies],
     Sides = lists:partition(fun(#member{group = Group}) -> Group =:= Own end, Members),
+    %% Each node may see two checks in a different order, so the one with the lowest name decides which is the duplicate.
+    OfClients = [Reply || {#member{has_client = true}, Reply} <- Replies],
     Result =
-        %% Each node may see two checks in a different order, so the one with the lowest name decides.
-        case [Reply || {#member{has_client = true}, Reply} <- Replies] of
-            [#{is_duplicate := true} | _] -> again;
-            _ -> probe_sides(Sides, Other, Check)
+        case has(is_duplicate, lists:sublist(OfClients, 1)) orelse has(has_conflict, OfClients) of
+            true -> again;
+            false -> probe_sides(Sides, Other, Check)
         end,
     announce(Members, Check#{phase := final_phase(Result)}),
     Result.
@@ -49,7 +50,7 @@ final_phase(_) -> done.
 
 %% Returns the node with its reply if it is a running member. A guest, such as a shell on a laptop, keeps nobody out.
 enlist({Node, Group}, #{contact := Contact} = Check, Listed) ->
-    Member = #member{node = Node, group = Group, has_client = false},
+    Member = #member{node = Node, group = Group},
     case call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) of
         {ok, Reply} -> [{Member#member{has_client = true}, Reply}];
         {error, _} when Node =:= node(); Node =:= Contact -> [{Member, none}];
@@ -121,35 +122,47 @@ explain(_) -> "does not finish its probe".
 
 commit({Ours, Theirs}, Dials, Other, #{sides := {OwnNodes, _}} = Check) ->
     Dialling = Check#{phase := dialling, sides := {names(Ours), names(Theirs)}},
-    [ToOurs, ToTheirs] = rollcall_parallel:map(fun(Side) -> announce(Side, Dialling) end, [Ours, Theirs]),
+    Replies = announce(Ours ++ Theirs, Dialling),
     Known = OwnNodes ++ maps:get(members, Other),
     %% A join that has ended since shows among the members, so those are read second.
-    case {added(ToOurs ++ nodes(), Known), rollcall_group:members(Other)} of
-        {[], {ok, Members}} ->
-            Late = [{From, To} || From <- Ours, To <- added(ToTheirs ++ Members, Known)],
-            case lists:all(fun({Outcome, _}) -> Outcome =:= ok end, rollcall_parallel:map(fun probe/1, Late)) of
-                true -> connect(Dials, Late, Other);
-                false -> again
+    case {has(has_conflict, Replies), added(nodes(), Known), rollcall_group:members(Other)} of
+        {false, [], {ok, Members}} ->
+            Late = added([Node || #{arriving := Nodes} <- Replies, Node <- Nodes] ++ Members, Known),
+            Results = rollcall_parallel:map(fun probe/1, [{From, To} || From <- Ours, To <- Late]),
+            case [Failure || {#member{}, _} = Failure <- Results] of
+                [] ->
+                    rollcall_parallel:map(fun dial/1, Dials),
+                    connect_late(Ours, Late, Known, Other),
+                    dialled;
+                _ ->
+                    again
             end;
         _ ->
             again
     end.
 
-%% The join of a late node may still fail, so it is dialled only if it has become a member.
-connect(Dials, Late, Other) ->
-    rollcall_parallel:map(fun dial/1, Dials),
-    Members = [Node || Late =/= [], {ok, Nodes} <- [rollcall_group:members(Other)], Node <- Nodes],
-    rollcall_parallel:map(fun dial/1, [Dial || {_, To} = Dial <- Late, lists:member(To, Members)]),
-    dialled.
+%% A simultaneous join may still fail, so its nodes are dialled only once they are members. If that join is the later
+%% one, the probes were made from its side.
+connect_late(Ours, Probed, Known, Other) ->
+    Joined = [Node || {ok, Members} <- [rollcall_group:members(Other)], Node <- added(Members, Known)],
+    Dial = fun({Member, Node}) ->
+        case lists:member(Node, Probed) of
+            true -> dial({Member, Node});
+            false -> dial({#member{node = Node, group = Other}, Member#member.node})
+        end
+    end,
+    rollcall_parallel:map(Dial, [{Member, Node} || Member <- Ours, Node <- Joined]).
 
 dial({From, To}) ->
     call(From, {net_kernel, connect_node, [To]}, net_kernel:connecttime() + ?RESPONSE).
 
-%% Returns the nodes that other checks are connecting to these members.
 announce(Members, Check) ->
     Announce = fun(Member) -> call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) end,
     Replies = rollcall_parallel:map(Announce, [Member || #member{has_client = true} = Member <- Members]),
-    [Node || {ok, #{arriving := Nodes}} <- Replies, Node <- Nodes].
+    [Reply || {ok, Reply} <- Replies].
+
+has(Flag, Replies) ->
+    lists:any(fun(Reply) -> maps:get(Flag, Reply) end, Replies).
 
 added(Nodes, Known) ->
     lists:usort(Nodes) -- Known.

@@ -36,7 +36,8 @@ open(Node, Refused) ->
         {ok, #{creation := Creation} = Greeting} ->
             case Creation =/= Refused andalso rollcall_handshake:authenticate(Greeting) of
                 true -> describe(Node, start_channel(Greeting));
-                false -> {refused, Creation}
+                false -> {refused, Creation};
+                Failure -> Failure
             end;
         %% The peer may treat a real dial differently. If that fails too, it does no harm.
         {failed, {Step, _}} when Step =:= tls; Step =:= handshake ->

@@ -12,7 +12,11 @@
 %% With `refused', the peer runs but does not accept the alias.
 -type failure() :: {failed, resolution | epmd | refused | {port | tls | handshake | silence, inet:port_number()}}.
 -type greeting() :: #{
-    socket := {gen_tcp | ssl, term()}, alias := binary(), challenge := integer(), creation := integer()
+    socket := {gen_tcp | ssl, term()},
+    port := inet:port_number(),
+    alias := binary(),
+    challenge := integer(),
+    creation := integer()
 }.
 
 %% The hash rings of libring, Cachex and Swarm skip a name that begins with `remsh'.
@@ -77,8 +81,8 @@ greet(Node, Purpose) ->
 
 greet(Node, {_, Port} = Address, [Alias | Others], Deadline) ->
     Socket = secure(open_port(fun erlang:apply/3, Address, Deadline), Node, Port, Deadline),
-    try
-        exchange_names(Socket, Node, iolist_to_binary(Alias), Deadline)
+    try exchange_names(Socket, Node, iolist_to_binary(Alias), Deadline) of
+        Greeting -> Greeting#{port => Port}
     catch
         {failed, Step} ->
             close(Socket),
@@ -169,13 +173,14 @@ exchange_names(Socket, Node, Alias, Deadline) ->
     end.
 
 %% Completes the handshake, which opens a hidden connection. Returns whether both sides have proved the same cookie.
--spec authenticate(greeting()) -> boolean().
-authenticate(#{socket := Socket, challenge := Theirs}) ->
+-spec authenticate(greeting()) -> boolean() | failure().
+authenticate(#{socket := Socket, port := Port, challenge := Theirs}) ->
     <<Own:32>> = crypto:strong_rand_bytes(4),
     send(Socket, <<$r, Own:32, (digest(Theirs))/binary>>),
     try
         recv(Socket, deadline()) =:= <<$a, (digest(Own))/binary>>
     catch
+        {failed, silence} -> {failed, {silence, Port}};
         {failed, _} -> false
     end.
 

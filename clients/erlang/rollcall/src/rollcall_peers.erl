@@ -6,7 +6,7 @@
 
 -record(peers, {
     listed = [] :: [binary()],
-    min_peers = none :: non_neg_integer() | none,
+    min_peers = none :: non_neg_integer() | none | unknown,
     reconnect = false :: boolean(),
     was_formed = false :: boolean()
 }).
@@ -25,7 +25,7 @@ update(#{peers := Listed, policy := {MinPeers, Reconnect}, formed := Formed}, _)
 update(#{connect := Connect, state := State, formed := Formed}, #peers{listed = Before}) ->
     Strings = sets:from_list(binary:split(State, <<"\"">>, [global]), [{version, 2}]),
     Known = [Name || Name <- Before ++ names(nodes(connected)), sets:is_element(Name, Strings)],
-    #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), was_formed = Formed}.
+    #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown, was_formed = Formed}.
 
 -spec listed(peers()) -> [binary()].
 listed(#peers{listed = Listed}) ->
@@ -41,10 +41,13 @@ to_redial(Peers, Intents) ->
 -spec is_formed(peers(), intents()) -> boolean().
 is_formed(#peers{min_peers = MinPeers, was_formed = WasFormed} = Peers, Intents) ->
     Wanted = staying(Peers, Intents),
-    IsMember = fun(Node) -> maps:get(Node, Intents, none) =:= stays orelse lists:member(atom_to_binary(Node), Wanted) end,
+    IsMember = fun(Node) ->
+        maps:get(Node, Intents, none) =:= stays orelse lists:member(atom_to_binary(Node), Wanted)
+    end,
     Connected = length(lists:filter(IsMember, nodes(connected))),
     case MinPeers of
         none -> Connected > 0 orelse (WasFormed andalso Wanted =:= []);
+        unknown -> WasFormed andalso (Connected > 0 orelse Wanted =:= []);
         _ -> Connected >= MinPeers
     end.
 

@@ -8,7 +8,7 @@
 -export([start_link/1, stop/1, planned/3]).
 
 %% How often the dials are looked at while the application waits, and afterwards.
--define(TICK, 25).
+-define(TICK, 100).
 -define(LATE_TICK, 1000).
 %% The longest wait for one node that may be dead, however long `join_timeout' is.
 -define(MAX_WAIT, 5000).
@@ -101,33 +101,37 @@ are_dials_over(Peers, #start{timeout = Timeout, changed_at = ChangedAt, plan = P
     end.
 
 %% Waits for the global names. Returns whether this node has all peers of a peer too, which a plan may not list yet.
+%% It waits only briefly for those, because `global' never connects a guest with `-connect_all false'.
 sync([], _) ->
     true;
-sync([Peer | _], Start) ->
-    case application:get_env(kernel, connect_all, true) andalso running_nodes(Peer, Start) of
+sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
+    case application:get_env(kernel, connect_all, true) of
+        true ->
+            Sync = fun() -> {ok, global:sync()} end,
+            rollcall_parallel:race(Sync, fun() -> find_silent(Peer, Start) end, response_time(Start) div 2),
+            Missing = peers_of(Peer, Start) -- nodes([this, connected]),
+            Missing =:= [] orelse now_ms() - ChangedAt >= response_time(Start);
         false ->
-            true;
-        {ok, Running} ->
-            global:sync(),
-            Running -- nodes([this, connected]) =:= [];
-        error ->
-            false
+            true
     end.
 
 %% `global' cannot sync until a silent member has timed out, which takes `net_ticktime'.
-running_nodes(Peer, #start{timeout = Timeout} = Start) ->
-    Wait = min(Timeout div 5, ?MAX_WAIT),
-    Call = fun(Function) -> rollcall_group:call(rollcall_group:own(), Peer, Function, 2 * Wait) end,
-    case Call({rpc, multicall, [erlang, node, [], Wait]}) of
-        {ok, {Running, Failed}} ->
-            %% A node that has just stopped is not connected any more.
-            Connected = [Node || Failed =/= [], {ok, Nodes} <- [Call({erlang, nodes, []})], Node <- Nodes],
-            Silent = [Node || Node <- Failed, lists:member(Node, Connected)],
-            [give_up(io_lib:format("global cannot sync while ~ts does not respond", [Node]), Start) || Node <- Silent],
-            {ok, lists:filter(fun is_atom/1, Running)};
-        {error, _} ->
-            error
-    end.
+find_silent(Peer, Start) ->
+    Ping = {rpc, multicall, [erlang, node, [], response_time(Start)]},
+    Failed = [Node || {ok, {_, Nodes}} <- [call(Peer, Ping, Start)], Node <- Nodes],
+    %% A node that has just stopped is not connected any more.
+    Connected = peers_of(Peer, Start),
+    Silent = [Node || Node <- Failed, lists:member(Node, Connected)],
+    [give_up(io_lib:format("global cannot sync while ~ts does not respond", [Node]), Start) || Node <- Silent].
+
+peers_of(Peer, Start) ->
+    [Node || {ok, Nodes} <- [call(Peer, {erlang, nodes, []}, Start)], Node <- Nodes].
+
+call(Peer, Function, Start) ->
+    rollcall_group:call(rollcall_group:own(), Peer, Function, 2 * response_time(Start)).
+
+response_time(#start{timeout = Timeout}) ->
+    min(Timeout div 5, ?MAX_WAIT).
 
 give_up(Reason, #start{client = Client}) ->
     Client ! {self(), {unjoined, Reason}}.
