@@ -14,7 +14,11 @@
     owner := pid(),
     read_token := fun(() -> string() | none)
 }.
--type call() :: {plan, map()} | {wait, string()} | {register, string(), true | map()} | {deregister, string()}.
+-type call() ::
+    {plan, map()}
+    | {wait, Revision :: string(), IsLong :: boolean()}
+    | {register, Id :: string(), true | map()}
+    | {deregister, Id :: string()}.
 -type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | {error, binary(), iodata()}.
 
 %% The function responds from its cache within a second.
@@ -116,8 +120,8 @@ retry_after(#{table := Table}, Kind) ->
 
 request({plan, Request}) ->
     with_body("POST", "/plan", rollcall_text:plan_request(Request));
-request({wait, Revision}) ->
-    {"GET", "/members?wait=25s", [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
+request({wait, Revision, IsLong}) ->
+    {"GET", ["/members", ["?wait=25s" || IsLong]], [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
 request({register, Id, Register}) ->
     with_body("PUT", member(), rollcall_text:registration(Id, Register));
 request({deregister, Id}) ->

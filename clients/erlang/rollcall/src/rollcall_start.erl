@@ -15,6 +15,7 @@
 
 -record(start, {
     client :: pid(),
+    watcher :: pid() | undefined,
     timeout :: pos_integer(),
     began_at :: integer(),
     %% When the plan last changed, or a connection came up.
@@ -28,7 +29,7 @@ start_link(Timeout) ->
     spawn_link(fun() ->
         monitor(process, Start#start.client),
         ok = net_kernel:monitor_nodes(true),
-        watch(Start)
+        watch(Start#start{watcher = self()})
     end).
 
 -spec stop(pid()) -> true.
@@ -133,8 +134,8 @@ call(Peer, Function, Start) ->
 response_time(#start{timeout = Timeout}) ->
     min(Timeout div 5, ?MAX_WAIT).
 
-give_up(Reason, #start{client = Client}) ->
-    Client ! {self(), {unjoined, Reason}}.
+give_up(Reason, #start{client = Client, watcher = Watcher}) ->
+    Client ! {Watcher, {unjoined, Reason}}.
 
 now_ms() ->
     erlang:monotonic_time(millisecond).
