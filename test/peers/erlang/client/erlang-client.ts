@@ -8,7 +8,13 @@ import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
-const SOURCES = fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url))
+const SOURCES = {
+  current: fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url)),
+  released: fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url)),
+}
+
+/** Today's client, or that of 9a30122. */
+export type ClientVersion = keyof typeof SOURCES
 
 /** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */
 export interface CompiledClient {
@@ -18,9 +24,10 @@ export interface CompiledClient {
 }
 
 /** Compiles the client with the compiler of an OTP release. */
-export async function compileClient(otp: string): Promise<CompiledClient> {
+export async function compileClient(otp: string, version: ClientVersion = 'current'): Promise<CompiledClient> {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
-  const files = (await readdir(SOURCES)).filter((name) => name.endsWith('.erl')).map((name) => join(SOURCES, name))
+  const sources = SOURCES[version]
+  const files = (await readdir(sources)).filter((name) => name.endsWith('.erl')).map((name) => join(sources, name))
   await compile(otp, directory, ...files)
   return { flags: ['-pa', directory], directory, remove: () => rm(directory, { recursive: true }) }
 }

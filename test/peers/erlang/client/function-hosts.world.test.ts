@@ -1,22 +1,17 @@
 import assert from 'node:assert/strict'
-import { readdir } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { createHandler } from '../../../../functions/lambda-host.ts'
-import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
 import { startEpmd, startErl } from '../erlang.ts'
-import { compile, compileClient, meshOf, startClient } from './erlang-client.ts'
+import { compileClient, meshOf, startClient } from './erlang-client.ts'
 
 type Handler = Awaited<ReturnType<typeof createHandler>>
 
-const RELEASED = fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url))
 const A = 'a@127.0.0.1'
 const B = 'b@127.0.0.1'
 // Enough for a state that the client compresses.
@@ -59,18 +54,11 @@ async function serveLambda(t: TestContext, first: object) {
   }
 }
 
-async function compileReleased(otp: string) {
-  const directory = await temporaryDirectory({})
-  const names = (await readdir(RELEASED)).filter((name) => name.endsWith('.erl'))
-  await compile(otp, directory.path, ...names.map((name) => join(RELEASED, name)))
-  return { flags: ['-pa', directory.path], remove: () => directory.remove() }
-}
-
 /** Starts the nodes A and B, which have the client's code but do not run it yet. */
 async function startNodes(t: TestContext, otp: string, client: 'current' | 'released') {
   const epmd = await startEpmd()
   t.after(() => epmd.stop())
-  const { flags, remove } = await (client === 'current' ? compileClient(otp) : compileReleased(otp))
+  const { flags, remove } = await compileClient(otp, client)
   t.after(remove)
   async function start(name: string) {
     const peer = await startErl({ name, cookie: 'hosts', epmdPort: epmd.port, flags, otp })

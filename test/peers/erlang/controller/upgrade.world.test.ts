@@ -1,42 +1,21 @@
 // During an upgrade, a released controller and today's run side by side.
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
-import { symlink } from 'node:fs/promises'
-import { join } from 'node:path'
-import { suite, type TestContext, test } from 'node:test'
-import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { suite, test } from 'node:test'
 import { missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { joined, openBootLab } from '../boot/boot-lab.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer } from '../erlang.ts'
 
 const RELEASED = '65c6550'
-const ROOT = join(import.meta.dirname, '../../../..')
-
-const hasHistory = () => spawnSync('git', ['cat-file', '-e', RELEASED], { cwd: ROOT }).status === 0
-const skip =
-  missingPrograms('erl', 'epmd', 'git', 'tar') ||
-  missingNamespaces() ||
-  (!hasHistory() && `needs the commit ${RELEASED}: run git fetch --unshallow`)
-
-/** Unpacks the released source beside today's packages, and returns its entry. */
-async function unpackReleased(t: TestContext): Promise<string> {
-  const directory = await temporaryDirectory()
-  t.after(() => directory.remove())
-  const { path } = directory
-  const archive = join(path, 'released.tar')
-  execFileSync('git', ['archive', '--output', archive, RELEASED, '--', '.', ':!test', ':!docs'], { cwd: ROOT })
-  execFileSync('tar', ['-xf', archive], { cwd: path })
-  await symlink(join(ROOT, 'node_modules'), join(path, 'node_modules'))
-  return join(path, 'cli/main.ts')
-}
+const skip = missingPrograms('erl', 'epmd') || missingNamespaces() || missingCommit(RELEASED)
 
 suite(`A controller of ${RELEASED} and one of today`, { skip, timeout: 600_000 }, () => {
   for (const first of ['the released one', "today's"]) {
     test(`join nodes and take over without a nodedown, if ${first} starts first`, async (t) => {
       const lab = await openBootLab(t, { hosts: 7 })
-      const released = { cli: await unpackReleased(t) }
+      const released = { cli: await unpackReleased(t, RELEASED) }
       const [owner, standby] = first === "today's" ? [{}, released] : [released, {}]
       const calls = [lab.bootName(0), lab.bootName(6)]
       const members: Peer[] = []
