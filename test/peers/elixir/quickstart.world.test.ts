@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { runCli, startCli, temporaryDirectory } from '../../support/cli-process.ts'
@@ -19,29 +21,25 @@ interface Language {
   readonly starts: RegExp
   /** Its comment marker, if the guide has an expression to type into the first node. */
   readonly comment?: string
-  /** Replaces a start command that cannot run here. */
-  readonly adapt?: (command: string, page: string) => string
+  /** Writes the files that its nodes need. */
+  readonly prepare?: (directory: string, page: string) => Promise<void>
 }
 
 const LANGUAGES: readonly Language[] = [
   { name: 'elixir', program: 'iex', starts: /^iex /, comment: '#' },
   { name: 'erlang', program: 'erl', starts: /^erl /, comment: '%' },
-  { name: 'gleam', program: 'erl', starts: / gleam run$/, adapt: asErlang },
+  { name: 'gleam', program: 'gleam', starts: / gleam run$/, prepare: createGleamProject },
 ]
 
-/** Gleam is not installed, so Erlang makes the same calls as the guide's program. */
-function asErlang(command: string, page: string): string {
-  const calls = [...page.matchAll(/@external\(erlang, "(\w+)", "(\w+)"\)/g)].map(
-    ([, module, name]) => `${module}:${name}`,
-  )
-  const [nodes, display, sleep] = calls
-  assert.equal(calls.length, 3)
-  const program = `F = fun F() -> ${display}(${nodes}()), ${sleep}(1000), F() end, F().`
-  return command.replace('gleam run', `erl -noshell -eval '${program}'`)
+/** Unlike that of `gleam new`, this project needs no package from Hex. */
+async function createGleamProject(directory: string, page: string): Promise<void> {
+  await mkdir(join(directory, 'src'))
+  await writeFile(join(directory, 'gleam.toml'), 'name = "app"\n')
+  await writeFile(join(directory, 'src/app.gleam'), blocks(page, 'gleam').join(''))
 }
 
 describe('docs/guides/quickstart.md connects two nodes with a controller', () => {
-  for (const { name, program, starts, comment, adapt = (command: string) => command } of LANGUAGES) {
+  for (const { name, program, starts, comment, prepare } of LANGUAGES) {
     test(`in ${name}`, { skip: missingPrograms('erl', program), timeout: 120_000 }, async (t) => {
       const page = await readDocument('docs/guides/quickstart.md')
       const commands = blocks(page, 'sh').flatMap((block) => block.trim().split('\n'))
@@ -55,9 +53,10 @@ describe('docs/guides/quickstart.md connects two nodes with a controller', () =>
       })
       const env = { ERL_EPMD_PORT: String(epmd.port), ERL_AFLAGS: '-start_epmd false' }
 
+      await prepare?.(directory.path, page)
       const printed: string[] = []
       for (const [index, command] of commands.filter((line) => starts.test(line)).entries()) {
-        const child = spawn('sh', ['-c', adapt(command, page)], {
+        const child = spawn('sh', ['-c', command], {
           cwd: directory.path,
           detached: true,
           env: { ...process.env, ...env },
