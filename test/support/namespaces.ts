@@ -21,6 +21,8 @@ export interface Network {
   lose(way: { from?: Host; to?: Host; percent?: number }): () => number
   /** Drops all packets between two groups of hosts. Returns a function that ends this. Needs nft. */
   split(some: readonly Host[], others: readonly Host[]): () => void
+  /** Arguments before a program that run it beside the bridge `br0`. The cable of the nth host is `veth<n>`. */
+  readonly enterBridge: readonly string[]
   /** Removes everything that was created, even after an incomplete start. */
   remove(): void
 }
@@ -69,7 +71,7 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
       const rules = some.flatMap((a) => others.flatMap((b) => [lose({ from: a, to: b }), lose({ from: b, to: a })]))
       return () => rules.forEach((heal) => heal())
     }
-    return { hosts, lose, split, remove }
+    return { hosts, lose, split, enterBridge: ['ip', 'netns', 'exec', name], remove }
   } catch (error) {
     remove()
     throw error

@@ -11,6 +11,8 @@ const PACKAGES: Record<string, string> = {
   openssl: 'openssl',
   ip: 'iproute2',
   nft: 'nftables',
+  vde_switch: 'vde-switch',
+  wirefilter: 'vde-wirefilter',
   getent: 'libc-bin',
   zsh: 'zsh',
   fish: 'fish',

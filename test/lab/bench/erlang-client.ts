@@ -83,7 +83,7 @@ async function withFunction(work: (options: string) => Promise<void>): Promise<v
 
 function formFromStart(flags: readonly string[]): Promise<void> {
   return withFunction(async (options) => {
-    const start = `${clientStart(options)}.`
+    const start = `${clientStart(`${options}, join_timeout => 0`)}.`
     await withNodes([...flags, '-eval', start], async ({ peers }) => {
       await Promise.all((await peers).map((peer) => peer.evaluate(untilConnected(NODES - 1))))
     })
@@ -111,7 +111,8 @@ async function runningFigures(flags: readonly string[]): Promise<Figure[]> {
         await Promise.all(nodes.map(({ evaluate }) => evaluate('global:disconnect()')))
         await withFunction(async (options) => {
           const join = async (peer: Peer, count: number) => {
-            await peer.evaluate(clientStart(options))
+            // These figures end with the last connection, not with the sync of `global`.
+            await peer.evaluate(clientStart(`${options}, join_timeout => 0`))
             await full(peer, count)
           }
           const formedMs = await elapsedMs(() => Promise.all(nodes.map((peer) => join(peer, NODES - 1))))

@@ -4,6 +4,7 @@ import { json } from 'node:stream/consumers'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
+import { startMember } from '../../../../beam/member.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { type CompiledClient, compile, compileClient, meshOf, startClient } from './erlang-client.ts'
@@ -86,6 +87,26 @@ for (const otp of releases) {
       assert.equal(await statusOf(first, 'troubles'), '#{}')
       await meshOf([first, second])
       assert.equal(await bare.evaluate('nodes()'), '[]')
+    })
+
+    it('has a JavaScript node as its peer at the start', async (t) => {
+      const member = await startMember({ name: SECOND, cookie: 'words', epmd: { port: epmd.port } })
+      t.after(() => member.stop())
+      const { plans, client: options } = await servePlans(t)
+      plans.set(FIRST, `connect ${SECOND} new\n`)
+      const first = await start(t, FIRST)
+      await startClient(first, `${options}, join_timeout => 3600000`)
+      assert.equal(await first.evaluate('nodes(hidden)'), `['${SECOND}']`)
+      assert.equal(await statusOf(first, 'joined'), 'true')
+    })
+
+    it('redials without a plan only if the policy allows it', async (t) => {
+      const first = await start(t, FIRST)
+      const redials = (policy: string) =>
+        first.evaluate(`{ok, Plan} = rollcall_text:plan(<<"peers b@h c~@h\n${policy}\nrecheck 1\nstate {}\n">>),
+          rollcall_peers:to_redial(rollcall_peers:update(Plan, rollcall_peers:new()), #{})`)
+      assert.equal(await redials('policy - yes'), '[<<"b@h">>]')
+      assert.equal(await redials('policy - no'), '[]')
     })
 
     // What each module answers is all that OTP asks for.

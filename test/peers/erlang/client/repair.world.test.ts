@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { describe, it } from 'node:test'
+import { releases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+import type { Peer } from '../erlang.ts'
+import { COOKIE, failedDials, labSuite, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
+import { lossesOf, meshOf } from './erlang-client.ts'
+
+const FAST_REMOVAL = { interval: '200ms', policy: { grace: '1s', confirm: '2s' } }
+
+function tokenEntry(name: string, verbs = ['read', 'plan', 'register']) {
+  return { name, sha256: createHash('sha256').update(name).digest('hex'), verbs }
+}
+
+async function untilAll(peers: readonly Peer[], key: string, expected: string | RegExp): Promise<void> {
+  await Promise.all(peers.map((peer) => untilStatus(peer, key, expected)))
+}
+
+for (const otp of releases) {
+  describe(`the client during and after a fault, on OTP ${otp}`, labSuite(otp), () => {
+    it('reconnects a partition and a restarted node while the function is down, and formed follows', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3] })
+      const peers = await lab.cluster([1, 2, 3])
+      const [first, second, third] = peers
+      await untilAll(peers, 'formed', 'true')
+      await lab.stopFunction()
+      const heal = lab.split([3], [1, 2])
+      await third.evaluate('global:disconnect()')
+      await untilStatus(third, 'formed', 'false')
+      await untilDialsFail(third, 2)
+      heal()
+      await meshOf(peers)
+      await untilAll(peers, 'formed', 'true')
+      assert.equal(
+        await third.evaluate('maps:keys(maps:remove(wait, maps:get(troubles, rollcall:status())))'),
+        '[plan]',
+      )
+
+      await third.kill()
+      const restarted = await lab.boot(3)
+      await lab.start(restarted, PATIENT)
+      assert.equal(await restarted.evaluate('length(nodes())'), '2')
+      await meshOf([first, second, restarted])
+    })
+
+    it('redials no node that left or was removed, and keeps minPeers, while the function is down', async (t) => {
+      const web = { ...FAST_REMOVAL, policy: { ...FAST_REMOVAL.policy, minPeers: 2 } }
+      const lab = await openLab(t, otp, { listed: [1, 2, 3, 4, 5], web })
+      const peers = await lab.cluster([1, 2, 3, 4, 5])
+      const [first, second, stopped, leaver, removed] = peers
+      await untilAll(peers, 'formed', 'true')
+      await lab.startFunction({ listed: [1, 2, 3, 4] })
+      await untilStatus(removed, 'left', 'true')
+      await meshOf([first, second, stopped, leaver])
+      await lab.stopFunction()
+      await leaver.evaluate('rollcall:leave()')
+      await stopped.kill()
+      await meshOf([first, second])
+      await untilStatus(first, 'formed', 'false')
+      const before = await lossesOf(peers.slice(3))
+      await untilDialsFail(first, 3)
+      assert.equal(await lossesOf(peers.slice(3)), before)
+      assert.equal(await first.evaluate('nodes()'), `['${second.node}']`)
+    })
+
+    it('registers again when its token gets back the scope whose lack made it leave', async (t) => {
+      const web = { ...FAST_REMOVAL, sources: [{ registry: { ttl: '6s' } }] }
+      const lab = await openLab(t, otp, { web, auth: [tokenEntry('members'), tokenEntry('other')] })
+      const members = await lab.cluster([1, 2, 3], {}, 'token => members')
+      const other = await lab.boot(4)
+      await lab.start(other, 'token => other')
+      await untilStatus(other, 'sources', /complete/)
+      await lab.startFunction({ auth: [tokenEntry('members'), tokenEntry('other', ['read', 'plan'])] })
+      await untilStatus(other, 'left', 'true')
+      assert.match(await statusOf(other, 'troubles'), /verb_forbidden/)
+      assert.deepEqual([await statusOf(other, 'joined'), await statusOf(other, 'formed')], ['false', 'false'])
+      await lab.startFunction()
+      await meshOf([...members, other])
+      await untilStatus(other, 'joined', 'true')
+      await untilAll([...members, other], 'troubles', '#{}')
+    })
+
+    it('drops the error of a dial when the node connects by itself, or is no longer listed', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3, 4], web: FAST_REMOVAL })
+      const [first] = await lab.cluster([1, 2])
+      await untilStatus(first, 'troubles', /(?=.*epmd at 10\.77\.0\.3)(?=.*epmd at 10\.77\.0\.4)/)
+      const outbound = await lab.boot(3, { client: 'none', flags: ['-dist_listen', 'false'] })
+      await outbound.evaluate(`rpc:call('${first.node}', erlang, node, [])`)
+      assert.doesNotMatch(await statusOf(first, 'troubles'), /10\.77\.0\.3/)
+      await lab.startFunction({ listed: [1, 2, 3] })
+      await untilStatus(first, 'troubles', '#{}')
+    })
+
+    it('shows a node with a wrong cookie its alias only once, and connects when the cookie is corrected', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2], web: FAST_REMOVAL })
+      const [first, wrong] = await Promise.all([lab.boot(1), lab.boot(2, { client: 'none', cookie: 'wrong' })])
+      await lab.start(first)
+      const rejected = (name: string) => wrong.output().split(`from node '${name}`).length - 1
+      await until('three dials', async () => rejected('app@') >= 3 && (await failedDials(first)) >= 3)
+      assert.equal(rejected('remsh'), 1)
+      assert.match(await statusOf(first, 'troubles'), /same cookie/)
+      await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
+      await meshOf([first, wrong])
+      assert.equal(await statusOf(first, 'troubles'), '#{}')
+    })
+  })
+}

@@ -1,0 +1,115 @@
+// The check before a join must keep out no node that joins safely without it.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { releases } from '../../../support/otp.ts'
+import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
+import { until } from '../../../support/until.ts'
+import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { lossesOf, meshOf } from './erlang-client.ts'
+
+const RELEASED = '9a30122'
+const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
+const PROBE = '{rollcall_handshake, probe, 1}'
+
+for (const otp of releases) {
+  describe(`the client on OTP ${otp} joins`, labSuite(otp), () => {
+    it('through firewalls that allow only one direction', async (t) => {
+      const lab = await openLab(t, otp)
+      const peers = await lab.cluster([1, 2])
+      filterPackets(lab.host(1), `ip saddr ${lab.host(3).address} ${NEW_CONNECTION} drop`)
+      filterPackets(lab.host(4), `iifname eth0 ${NEW_CONNECTION} drop`)
+      for (const number of [3, 4]) {
+        const added = await lab.boot(number)
+        await lab.start(added, PATIENT)
+        peers.push(added)
+        await meshOf(peers)
+      }
+      assert.equal(await lossesOf(peers), 0)
+    })
+
+    it('with one probe of each member', async (t) => {
+      const lab = await openLab(t, otp)
+      const members = await lab.cluster([1, 2, 3, 4, 5])
+      const added = await lab.boot(6)
+      const all = [...members, added]
+      for (const { evaluate } of all) {
+        await evaluate(`code:ensure_loaded(rollcall_handshake), erlang:trace_pattern(${PROBE}, true, [call_count])`)
+      }
+      await lab.start(added, PATIENT)
+      await meshOf(all)
+      const counts = await Promise.all(
+        all.map(({ evaluate }) => evaluate(`element(2, erlang:trace_info(${PROBE}, call_count))`)),
+      )
+      const probes = counts.reduce((sum, count) => sum + Number(count), 0)
+      // The contact needs none, and a slow probe gets a second one in the opposite direction.
+      assert.ok(probes >= 4 && probes <= 8, `${probes} probes`)
+      for (const { evaluate } of all)
+        await until('no hidden node', async () => (await evaluate('nodes(hidden)')) === '[]')
+    })
+
+    it('nodes that accept only its real name, by an allow list or a cookie for that name', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2] })
+      const rules = [
+        `net_kernel:allow(['${lab.name(1)}'])`,
+        `erlang:set_cookie(other), erlang:set_cookie('${lab.name(1)}', ${COOKIE})`,
+      ]
+      for (const rule of rules) {
+        const [node, strict] = await Promise.all([lab.boot(1), lab.boot(2, { client: 'none' })])
+        await strict.evaluate(rule)
+        await lab.start(node, PATIENT)
+        assert.equal(await node.evaluate('nodes()'), `['${strict.node}']`)
+        await Promise.all([node.kill(), strict.kill()])
+      }
+    })
+
+    it('a hidden node that only some members reach', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3] })
+      const members = await lab.cluster([1, 2])
+      lab.split([3], [1])
+      const hidden = await lab.boot(3, { client: 'none', flags: ['-hidden'] })
+      await until('the dial', async () => (await hidden.evaluate('nodes(hidden)')) === `['${lab.name(2)}']`)
+      assert.equal(await lossesOf(members), 0)
+    })
+
+    it('the members that it reaches, with -connect_all false', async (t) => {
+      const lab = await openLab(t, otp, { flags: ['-connect_all', 'false'] })
+      for (const number of [1, 2]) await lab.start(await lab.boot(number), PATIENT)
+      lab.split([3], [1])
+      const added = await lab.boot(3)
+      await lab.start(added, PATIENT)
+      assert.equal(await added.evaluate('nodes()'), `['${lab.name(2)}']`)
+    })
+
+    it('although it cannot reach a shell that is connected to a member', async (t) => {
+      const lab = await openLab(t, otp)
+      const [member] = await lab.cluster([1])
+      const shell = await lab.boot(2, { client: 'none', flags: ['-connect_all', 'false'] })
+      await shell.evaluate(`net_kernel:connect_node('${member.node}')`)
+      lab.split([3], [2])
+      const added = await lab.boot(3)
+      await lab.start(added, PATIENT)
+      assert.equal(await added.evaluate('nodes()'), `['${member.node}']`)
+    })
+
+    for (const version of ["today's", 'the released']) {
+      it(`the client of ${RELEASED} through ${version} function`, { skip: missingCommit(RELEASED) }, async (t) => {
+        const lab = await openLab(t, otp, version === "today's" ? {} : { cli: await unpackReleased(t, RELEASED) })
+        const peers = await lab.cluster([1, 2], { client: 'released' })
+        for (const number of [3, 4]) {
+          const added = await lab.boot(number)
+          await lab.start(added, PATIENT)
+          assert.equal(await added.evaluate('length(nodes())'), String(peers.length))
+          assert.equal(await statusOf(added, 'joined'), 'true')
+          peers.push(added)
+        }
+        const last = await lab.boot(5, { client: 'released' })
+        await lab.start(last)
+        await meshOf([...peers, last])
+        assert.equal(await lossesOf(peers), 0)
+        for (const leaver of [last, peers.pop()]) await leaver.evaluate('rollcall:leave()')
+        await meshOf(peers)
+        for (const peer of peers) await untilStatus(peer, 'formed', 'true')
+      })
+    }
+  })
+}

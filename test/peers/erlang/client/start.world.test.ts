@@ -1,0 +1,96 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { releases } from '../../../support/otp.ts'
+import { soon } from '../../../support/until.ts'
+import type { Peer } from '../erlang.ts'
+import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { meshOf } from './erlang-client.ts'
+
+const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
+
+/** Starts the client, and returns what the next child of a supervisor would see. */
+async function seenAtStart(lab: Lab, peer: Peer, more = PATIENT) {
+  const start = peer.evaluate(`
+    {ok, _} = supervisor:start_child(kernel_sup, rollcall:child_spec(#{${lab.clientOptions(more)}})),
+    [length(nodes()), is_pid(global:whereis_name(leader)), maps:get(joined, rollcall:status())]`)
+  const [peers, hasLeader, joined] = JSON.parse(await soon(`the start of ${peer.node}`, start))
+  return { peers, hasLeader, joined }
+}
+
+for (const otp of releases) {
+  describe(`the start of the client on OTP ${otp}`, labSuite(otp), () => {
+    it('returns at once on the first node, and on each later one with its peers and the global names', async (t) => {
+      const lab = await openLab(t, otp)
+      const first = await lab.boot(1)
+      assert.deepEqual(await seenAtStart(lab, first), { peers: 0, hasLeader: false, joined: true })
+      await first.evaluate(ELECT)
+      for (const peers of [1, 2, 3]) {
+        assert.deepEqual(await seenAtStart(lab, await lab.boot(peers + 1)), { peers, hasLeader: true, joined: true })
+      }
+    })
+
+    it('returns with the peers that no source lists yet, beside a listed host that is dead', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 6] })
+      lab.network.lose({ to: lab.host(6) })
+      const first = await lab.boot(1)
+      assert.deepEqual(await seenAtStart(lab, first), { peers: 0, hasLeader: false, joined: false })
+      await first.evaluate(ELECT)
+      for (const peers of [1, 2]) {
+        assert.deepEqual(await seenAtStart(lab, await lab.boot(peers + 1)), { peers, hasLeader: true, joined: true })
+      }
+      await untilStatus(first, 'joined', 'true')
+    })
+
+    it('returns with the running peers while a member is frozen, and has joined once that is gone', async (t) => {
+      const lab = await openLab(t, otp, { flags: ['-kernel', 'net_ticktime', '3600'] })
+      const [frozen, ...running] = await lab.cluster([1, 2, 3])
+      await frozen.freeze()
+      const added = await lab.boot(4)
+      assert.deepEqual(await seenAtStart(lab, added), { peers: 2, hasLeader: false, joined: false })
+      await frozen.kill()
+      await untilStatus(added, 'joined', 'true')
+      await meshOf([...running, added])
+    })
+
+    it('returns after join_timeout while the function is down, and a longer one waits for the function', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3] })
+      await lab.stopFunction()
+      const nodes = await Promise.all([1, 2, 3].map((number) => lab.boot(number)))
+      const alone = { peers: 0, hasLeader: false, joined: false }
+      assert.deepEqual(await seenAtStart(lab, nodes[0], 'join_timeout => 0'), alone)
+      assert.deepEqual(await seenAtStart(lab, nodes[1], 'join_timeout => 100'), alone)
+      const patient = seenAtStart(lab, nodes[2])
+      await untilStatus(nodes[2], 'troubles', /econnrefused/)
+      await lab.startFunction()
+      assert.deepEqual(await patient, { peers: 2, hasLeader: false, joined: true })
+      for (const node of nodes) await untilStatus(node, 'joined', 'true')
+    })
+
+    it('does not take a failed source for an empty cluster', async (t) => {
+      const sources = [{ http: { url: 'http://127.0.0.1:9000/nodes', node: '{node}' } }]
+      const lab = await openLab(t, otp, { listed: [1], web: { sources } })
+      const [, added] = await Promise.all([lab.boot(1), lab.boot(2)])
+      const start = seenAtStart(lab, added)
+      await untilStatus(added, 'sources', /failed/)
+      await lab.startFunction({ web: {} })
+      assert.deepEqual(await start, { peers: 1, hasLeader: false, joined: true })
+    })
+
+    it('has a status without a client, and joins again after the client was killed', async (t) => {
+      const lab = await openLab(t, otp)
+      const [first] = await lab.cluster([1])
+      const node = await lab.boot(2)
+      assert.deepEqual([await statusOf(node, 'joined'), await statusOf(node, 'formed')], ['false', 'false'])
+      assert.match(await statusOf(node, 'troubles'), /not running/)
+      assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
+      const start = `rollcall:start_link(#{${lab.clientOptions(PATIENT)}})`
+      const joined = await node.evaluate(`process_flag(trap_exit, true),
+        {ok, Killed} = ${start},
+        exit(Killed, kill),
+        receive {'EXIT', Killed, _} -> ok end,
+        {ok, _} = ${start},
+        {nodes(), maps:get(joined, rollcall:status())}`)
+      assert.equal(joined, `{['${first.node}'],true}`)
+    })
+  })
+}
