@@ -17,6 +17,7 @@ for (const otp of releases) {
       const lab = await openLab(t, otp)
       const peers = await lab.cluster([1, 2])
       filterPackets(lab.host(1), `ip saddr ${lab.host(3).address} ${NEW_CONNECTION} drop`)
+      filterPackets(lab.host(3), `ip saddr ${lab.host(2).address} ${NEW_CONNECTION} drop`)
       filterPackets(lab.host(4), `iifname eth0 ${NEW_CONNECTION} drop`)
       for (const number of [3, 4]) {
         const added = await lab.boot(number)
