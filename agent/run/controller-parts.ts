@@ -4,9 +4,9 @@ import { basenamePattern, splitsByBasename } from '../../core/config/controller.
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import { ownEntry, type State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { ControllerSeams } from '../distributions/controller/controller.ts'
-import { createCookies } from '../distributions/controller/cookies.ts'
-import { createSourceOpener, type NamingOptions } from '../distributions/controller/names/named-source.ts'
+import type { ControllerSeams } from '../controller/controller.ts'
+import { createCookies } from '../controller/cookies.ts'
+import { createSourceOpener, type NamingOptions } from '../controller/names/named-source.ts'
 import { addressesIn, membersOf } from '../state/members.ts'
 import type { openSource } from '../plugins/open.ts'
 

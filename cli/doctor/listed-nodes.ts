@@ -5,7 +5,7 @@ import { describeError, type ErrorInfo, RollcallError } from '../../core/common/
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { isLongName } from '../../beam/name-kind.ts'
-import { meshesOf, unlistedPeers } from '../../agent/distributions/controller/cluster-view.ts'
+import { meshesOf, unlistedPeers } from '../../agent/controller/cluster-view.ts'
 import { isCausedByBalancer } from '../../agent/distributions/erlang/balancer.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import type { UnnamedAddress } from '../../agent/state/facts.ts'

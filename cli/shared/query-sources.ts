@@ -38,8 +38,8 @@ async function openerOf({ config, hasCookie, log }: SourceQueryOptions): Promise
   const [beam, self] = [controllerOf(config), findSelf(config, process.env)]
   if (beam === undefined || self === undefined) return openSource
   const [{ createSourceOpener }, { createCookies }] = await Promise.all([
-    import('../../agent/distributions/controller/names/named-source.ts'),
-    import('../../agent/distributions/controller/cookies.ts'),
+    import('../../agent/controller/names/named-source.ts'),
+    import('../../agent/controller/cookies.ts'),
   ])
   return createSourceOpener(config, {
     self,

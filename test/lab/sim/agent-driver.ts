@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import { assembleAgent } from '../../../agent/agent.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { createController } from '../../../agent/distributions/controller/controller.ts'
+import { createController } from '../../../agent/controller/controller.ts'
 import { driverOf } from '../../../agent/distributions/adapter.ts'
 import type { Driver } from '../../../agent/distributions/driver.ts'
 import { NODE_ROLE } from '../../../agent/state/role.ts'

@@ -1,6 +1,6 @@
 import type { BootCallOptions } from '../../../beam/boot-listener.ts'
-import { type Cookies, createCookies } from '../../../agent/distributions/controller/cookies.ts'
-import type { NodeRecord } from '../../../agent/distributions/controller/node-record.ts'
+import { type Cookies, createCookies } from '../../../agent/controller/cookies.ts'
+import type { NodeRecord } from '../../../agent/controller/node-record.ts'
 import type { BootRules } from '../../../agent/distributions/distribution.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'

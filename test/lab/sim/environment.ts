@@ -1,4 +1,4 @@
-import type { ControllerSeams } from '../../../agent/distributions/controller/controller.ts'
+import type { ControllerSeams } from '../../../agent/controller/controller.ts'
 import type { BootRules, PairProbe } from '../../../agent/distributions/distribution.ts'
 import type { Config } from '../../../core/config/config.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'

@@ -57,7 +57,7 @@ interface Link {
 
 // The nodes do not report at the same moment.
 const REPORT_MS = 20
-// As in watcher.ts: how long a node keeps a silent connection.
+// As in watcher-process.ts: how long a node keeps a silent connection.
 const SILENCE_MS = [8_000, 10_000] as const
 
 /** Creates the hidden connections of a world that has none yet. */

@@ -1,7 +1,8 @@
-import type { Connector } from '../../../agent/distributions/controller/connector.ts'
+import type { Connector } from '../../../agent/controller/connections/connector.ts'
 import type { LinkType } from '../../../agent/distributions/erlang/link-types.ts'
 import { hashOfCookie } from '../../../agent/distributions/erlang/preflight.ts'
-import type { GlobalSync, WatchedNode, WatchListeners } from '../../../agent/distributions/controller/watched-node.ts'
+import type { GlobalSync, WatchedNode } from '../../../agent/controller/node-handle.ts'
+import type { WatchListeners } from '../../../agent/controller/connections/remote-calls.ts'
 import { AnyCodeError, type RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
@@ -25,7 +26,7 @@ export interface WatchOptions {
   cut: (controller: NodeName, node: NodeName) => void
 }
 
-// As in watched-node.ts, connector.ts, rpc.ts and leave-mesh.ts.
+// As in remote-calls.ts, connector.ts, rpc.ts and leave-mesh.ts.
 const CONNECT_TIMEOUT_MS = 10_000
 const ANSWER_MS = 2_000
 const EPMD_MS = 1_500
@@ -59,7 +60,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     node.joinedAt ??= time.now()
   }
 
-  /** As `SYNC_GLOBAL` in watcher.ts. `global` waits for each connected node that does not respond. Replies with undefined if it fails. */
+  /** As `SYNC_GLOBAL` in watcher-process.ts. `global` waits for each connected node that does not respond. Replies with undefined if it fails. */
   function sync(via: Machine, { caller, members, required }: GlobalSync, reply: (peers?: Set<NodeName>) => void): void {
     const target = machine(caller.name)
     const isThere = () => target.power === 'up' && (target === via || beam.links(via.node).has(caller.name))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import { openDistribution } from '../../../../agent/distributions/open.ts'
+import { openDistribution } from '../../../../agent/run/open-driver.ts'
 import { atom, charlist, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../../beam/member.ts'
 import { type BeamConfig, parseConfig } from '../../../../core/config/config.ts'

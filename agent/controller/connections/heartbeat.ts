@@ -1,0 +1,36 @@
+// Detects dead hosts. A host that loses power closes no connection, and OTP's ticks need a minute to notice. So the controller sends heartbeats, and
+// closes a connection that stays silent: while a host is down, TCP backs off its retransmissions.
+//
+// A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore gets few. TCP keepalives
+// (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset the old connection.
+// The heartbeat is a plain message to the watcher, because a remote call would spawn a process.
+import type { NodeRecord } from '../node-record.ts'
+import type { ClusterContext } from '../node-table.ts'
+
+// For a node that has not responded to the last heartbeat.
+const REPEAT_MS = 1_000
+// A node that has responded gets only one in this many. watcher-process.ts ends a connection after 10 s without any.
+const REPEATS_PER_BEAT = 4
+const MAX_MISSED = 3
+
+/** Sends heartbeats to all nodes until the signal aborts. One timer serves them all, so that the process seldom wakes. */
+export async function sendHeartbeats({ table, clock, signal }: ClusterContext): Promise<void> {
+  for (let repeat = 1; ; repeat++) {
+    await clock.sleep(REPEAT_MS, signal)
+    if (signal.aborted) return
+    for (const record of table.records.values()) {
+      const { watched, missedBeats, hasResponded } = record
+      const isResponding = watched !== undefined && missedBeats === 0
+      if (!hasResponded || (isResponding && repeat % REPEATS_PER_BEAT !== 0)) continue
+      table.noteBeat(record)
+      watched?.sendHeartbeat()
+      if (missedBeats > 0 && missedBeats % MAX_MISSED === 0) void closeIfGone(record)
+    }
+  }
+}
+
+/** A node that only hangs keeps its connection. A new handshake would crash the node if its process table is full. */
+async function closeIfGone(record: NodeRecord): Promise<void> {
+  const { watched } = record
+  if (watched !== undefined && !(await watched.isRegistered()) && record.missedBeats > MAX_MISSED) watched.close()
+}

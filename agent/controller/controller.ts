@@ -1,0 +1,272 @@
+// The controller: one agent that connects all nodes to each other, and is not a node itself. To the agent's loop it is a driver for which
+// "connected" means connected to all other nodes of the group. plan() decides who belongs to the cluster, and planJoins() how a node gets in.
+//
+// This file wires the parts together:
+// - node-table.ts has one record for each node. All other parts read it, and report to it.
+// - hidden-connections.ts keeps a hidden connection to each node, and watcher-process.ts is the process that reports the node's connections over it.
+// - connected-nodes.ts turns these reports into the list that the loop sees.
+// - plan-joins.ts decides joins, and run-joins.ts carries them out. boot-calls.ts joins the nodes that call while they boot.
+// - removals.ts removes nodes.
+//
+// The controller relies on these undocumented OTP internals. Tests cover them on OTP 25 and 29, and the full run adds 27 and 28.
+// - Every remote call: `erpc:execute_call/4`.
+// - The watcher: `gen:reply/2`, `net_kernel:publish_on_node/1`, and that `erl_signal_server` stops before the distribution.
+// - The check that a node responds: `net_kernel`'s `is_auth` request.
+// - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
+// - The probe's fallback: `net_kernel:hidden_connect_node/1`.
+// - Boot calls: `global:sync/1`.
+// - `rollcall doctor`: the `net_sup_dynamic` child of `kernel_sup`.
+import type { BeamConfig } from '../../core/config/config.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { hostOf, type NodeName } from '../../core/model/node-name.ts'
+import type { BootListenerOptions } from '../../beam/boot-listener.ts'
+import type { LocalNode } from '../../beam/channel.ts'
+import type { SocketSeam } from '../../beam/open-socket.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
+import type { Log } from '../../runtime/log.ts'
+import { createStream } from '../../runtime/stream.ts'
+import type { PlannedMembers } from '../state/inputs.ts'
+import type { ClusterDriver } from '../distributions/driver.ts'
+import { epmdOf } from '../distributions/erlang/diagnosis.ts'
+import { createIdentity, wireNames } from '../distributions/erlang/identity.ts'
+import {
+  AGENT_PROCESS,
+  createLeaveNotices,
+  type LeaveNotices,
+  readNotice,
+} from '../distributions/erlang/leave-notices.ts'
+import { type BootCalls, createBootCalls } from './boot/boot-calls.ts'
+import { unlistedPeers } from './cluster-view.ts'
+import { createConnectedNodes } from './connected-nodes.ts'
+import { type Connector, createConnector } from './connections/connector.ts'
+import { type Cookies, createCookies } from './cookies.ts'
+import { sendHeartbeats } from './connections/heartbeat.ts'
+import { createJoinedMarks } from './joins/joined-marks.ts'
+import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
+import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
+import { hasEnded, hasFallenSilent, type NodeAddress, type NodeRecord } from './node-record.ts'
+import { type ClusterContext, createNodeTable, type NodeTable } from './node-table.ts'
+import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
+import { ownedElsewhere, removeNode } from './removals.ts'
+import { followRotation } from './connections/cookie-rotation.ts'
+import type { WatchedGroup } from './node-group.ts'
+import type { WatchedNode } from './node-handle.ts'
+import { createWatching } from './connections/hidden-connections.ts'
+
+/** The controller's dependencies, which a program or a test can replace. */
+export interface ControllerSeams extends SocketSeam {
+  /** The name of this agent. It is not a node of the cluster. */
+  self: NodeName
+  /** Whether the config has no name. The nodes then see `self` with a prefix that hash rings skip. @default false */
+  isDefaultName?: boolean
+  log: Log
+  clock?: Clock
+  /** The nodes that an earlier run listed. */
+  known?: readonly NodeName[]
+  /** Where that run found a node. The host in its name may not be a listed address. */
+  addressOf?: ((node: NodeName) => NodeAddress) | undefined
+  /** Set if the sources list only addresses, and the controller asks the nodes for their names. With `isSplit`, each basename is a group. */
+  naming?: { readonly isSplit: boolean } | undefined
+  /** The `minPeers` of the topology. @default 1 */
+  minPeers?: number | undefined
+  /** @default those of the config */
+  cookies?: Cookies | undefined
+  /** Opens the hidden connections. @default over the Erlang distribution */
+  connector?: Connector
+  /** Accepts the boot calls. @default on a TCP port */
+  listenForBootCalls?: (options: BootListenerOptions) => Promise<number>
+  /** @default process.env */
+  env?: Record<string, string | undefined>
+}
+
+const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses: new Map(), sources: 'pending' }
+
+/** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
+export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
+  const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
+  const { cookies = createCookies(config, log), minPeers = 1, addressOf } = seams
+  const discoversNames = naming !== undefined
+  const ending = new AbortController()
+  const { signal } = ending
+  const subscribers = new Set<() => void>()
+  const noteChange = () => subscribers.forEach((notify) => notify())
+  const leaveNotices = createLeaveNotices(clock.now)
+  const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
+  for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
+  const connector =
+    seams.connector ?? createConnector(config, { ...seams, identity, cookies, discoversNames, clock, env })
+  const table: NodeTable = createNodeTable({
+    clock,
+    signal,
+    rules: { isSplit: naming?.isSplit ?? false, cookies: cookies.all },
+    onChange() {
+      const isInUse = (cookie: string) => isCookieInUse(cookie, records)
+      if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewCookie()
+      noteChange()
+    },
+  })
+  const { views, records } = table
+  let bootCalls: BootCalls | undefined
+  let planned = NO_PLAN
+  const facts = (): ClusterFacts => {
+    const left = leaveNotices.ages()
+    return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
+  }
+  const context: ClusterContext = { table, facts, cookies, clock, signal }
+  const watching = createWatching(context, connector, noteChange)
+  if (config.cookieFile !== undefined) void followRotation(context, watching)
+  void sendHeartbeats(context)
+  const joins = createJoins(context, reportPartitions)
+  const connected = createConnectedNodes(context, { watching, joins, minPeers, known, addressOf })
+  const marks = createJoinedMarks(context)
+
+  function reportPartitions(group: WatchedGroup): void {
+    const { sides, healed } = reviewSides(group, clock.now())
+    for (const [record, side] of sides) table.noteSide(record, side)
+    for (const each of healed)
+      emitEvent(log, { type: 'partition_healed', sides: each.sides, durationMs: each.durationMs }, describeHealed(each))
+  }
+
+  async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
+    const group = table.groupOf(node)
+    const isJoined = () => table.isInMesh(node)
+    await connected.untilListable(node)
+    // Give the node's owner time to join it. Do not rely on the owner: it may hang, or see a different mesh after a netsplit. In a cold start
+    // nobody waits, or each controller would make a cluster of its own nodes.
+    if (!watched.isOwned && group.mesh().size > 1) await table.settle(isJoined, GLOBAL_MS)
+    if (isJoined()) return
+    // In a netsplit, a node that both sides can reach stays on its owner's side.
+    const hasUnseenPeer = [...watched.links.keys()].some(
+      (peer) => group.records.has(peer) && !views.has(peer) && !table.isInMesh(peer),
+    )
+    if (!watched.isOwned && hasUnseenPeer) throw ownedElsewhere(node)
+    await joins.join(node)
+  }
+
+  return {
+    kind: 'cluster',
+    self,
+    canSurvey: true,
+    confirm: connected.confirm,
+    disconnect: (node, options) => removeNode(table, node, options.signal),
+    linksOf: connected.linksOf,
+    creationOf: (node) => views.get(node)?.creation,
+    cookieLabelOf: (node) => cookies.labelOf(table.groupOf(node).cookie),
+
+    async report() {
+      const nodes = await connected.list()
+      table.groups().forEach(reportPartitions)
+      const all = [...records.values()]
+      const namesWhere = (holds: (record: NodeRecord) => unknown) => all.filter(holds).map(({ node }) => node)
+      const silent = all.filter((record) => hasFallenSilent(record) && nodes.includes(record.node))
+      return {
+        connected: nodes,
+        stale: connected.staleness(),
+        leaveNotices: leaveNotices.ages(),
+        awake: new Set(namesWhere(({ isAwake }) => isAwake)),
+        silent: new Map(silent.map(({ node, heardAt = clock.now() }) => [node, heardAt])),
+        ended: new Set(namesWhere(hasEnded)),
+        unlisted: [
+          ...unlistedPeers(views.values(), (node) => records.has(node)),
+          ...(bootCalls?.unlisted() ?? []),
+        ].sort(),
+        hidden: namesWhere(({ watched }) => watched?.isHidden).sort(),
+      }
+    },
+
+    async connect(node, { address }) {
+      // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
+      const { removal } = records.get(node) ?? {}
+      if (removal !== undefined) await removal.catch(() => undefined)
+      const watched = await watching.open(node, address).catch(async (error: unknown) => {
+        if (table.isInMesh(node)) return undefined
+        if (!table.groupOf(node).unreachable().has(node)) throw error
+        // The members may reach it. If they cannot, the controller's own error explains the cause best.
+        await joins.join(node).catch(() => Promise.reject(error as Error))
+        return undefined
+      })
+      if (watched !== undefined) await joinWatched(node, watched)
+      // If `list` lacked the node after a successful dial, the loop would count a lost connection.
+      await connected.untilListable(node)
+    },
+
+    track(members) {
+      bootCalls?.notePlan(members)
+      for (const { node, removal, boot } of records.values())
+        if (!members.known.has(node) && removal === undefined && boot?.unlisted === undefined) table.delete(node)
+      for (const [node, watched] of views) watched.setListed(members.listed.has(node))
+      // Apply only addresses that have changed: a boot caller's own address is newer than the one that is still listed.
+      for (const [node, address] of members.addresses)
+        if (address.host !== planned.addresses.get(node)?.host) watching.move(node, address)
+      planned = members
+      if (members.sources === 'pending') return
+      const settled = table.groups().filter((group) => !joins.isConnecting(group) && group.isMeshKnown())
+      for (const group of settled) for (const record of group.records.values()) marks.markIfJoined(record)
+    },
+
+    async answerBootCalls(rules) {
+      const { boot: name, tls, port } = config
+      if (name === undefined) return
+      if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
+      const listenForBootCalls =
+        seams.listenForBootCalls ?? (await import('../../beam/boot-listener.ts')).listenForBootCalls
+      bootCalls = createBootCalls(context, { watching, joins, marks, rules, discoversNames, onChange: noteChange })
+      const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
+      const bound = await listenForBootCalls({
+        name,
+        cookies: cookies.all,
+        tls,
+        port,
+        epmd,
+        challenges: cookies.challenges,
+        hold: bootCalls.hold,
+        onFailure: rules.onStranger,
+        signal,
+        clock,
+        log,
+      })
+      log.info({ boot: name, port: bound }, 'listening for boot calls')
+    },
+
+    async *changes(until) {
+      // Any number of changes collapse into one.
+      const pending: true[] = []
+      const { wake, read } = createStream(() => pending.pop(), until)
+      const notify = () => {
+        pending[0] = true
+        wake()
+      }
+      subscribers.add(notify)
+      try {
+        yield* read()
+      } finally {
+        subscribers.delete(notify)
+      }
+    },
+
+    async close() {
+      // A round of `once` ends right after its last plan.
+      await Promise.all([...records.values()].flatMap(({ marking }) => marking ?? []))
+      ending.abort()
+    },
+  }
+}
+
+/** Records the leave notices that nodes send to `local`. They go to hidden nodes too. erlang/leave-notices.ts explains the protocol. */
+function receiveLeaveNotices(local: LocalNode, leaveNotices: LeaveNotices): void {
+  const mailbox = local.open((signal, { peer }) => {
+    const notice = signal.type === 'message' ? readNotice(signal.term, peer) : undefined
+    if (notice !== undefined) leaveNotices.note(peer, notice.intent)
+  })
+  local.register(AGENT_PROCESS, mailbox)
+}
+
+/** With one name for both, the boot call and the hidden connection would be a simultaneous connect, of which OTP keeps only one. */
+function sameName(name: NodeName): RollcallError {
+  const why = "A node could not tell its boot call from the controller's connection."
+  return new RollcallError(
+    'config',
+    `distribution.beam.boot: ${name} is the controller's name. ${why} Use boot@${hostOf(name)}.`,
+  )
+}

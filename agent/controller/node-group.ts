@@ -1,0 +1,105 @@
+// A group is a set of nodes that a controller connects to each other and to no others: those with one cookie and, if the sources have no basename,
+// one basename (`groupsOf` in cluster-facts.ts). Each group has its own mesh and its own joins. Most controllers have one group.
+//
+// A group follows from the nodes' own names and cookies, so several controllers agree on it. Groups are not topologies, because the end of an old
+// build would then look like an empty response, which is suspect.
+import { isDown } from '../../core/model/dial-errors.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { createClusterView } from './cluster-view.ts'
+import type { Failure, NodeRecord } from './node-record.ts'
+import type { WatchedNode } from './node-handle.ts'
+
+/** The nodes of one group, and the connections that they report. */
+export type WatchedGroup = Omit<GroupState, 'cluster' | 'add' | 'delete' | 'invalidate'>
+
+/** A group with its mutable side, for node-table.ts. */
+export type GroupState = ReturnType<typeof createWatchedGroup>
+
+/** The nodes in the meshes of these groups. */
+export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
+  return groups.flatMap((group) => [...group.mesh()])
+}
+
+/** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
+export function createWatchedGroup(cookie: string, isAnyResponding: () => boolean) {
+  const cluster = createClusterView<WatchedNode>()
+  const { views } = cluster
+  const records = new Map<NodeName, NodeRecord>()
+  /** The cached mesh. */
+  let current: ReadonlySet<NodeName> | undefined
+  let last: ReadonlySet<NodeName> = new Set()
+
+  /** A hidden connection may be a stray one. Only the node at its other end can tell, so the first attempt to reach that node must have ended. */
+  function canBeVouchedFor(node: NodeName): boolean {
+    const { hasResponded, failure } = records.get(node) ?? {}
+    return (
+      hasResponded || failure !== undefined || ![...views.values()].some(({ links }) => links.get(node) === 'hidden')
+    )
+  }
+
+  /** The nodes that are all connected to each other. */
+  function mesh(): ReadonlySet<NodeName> {
+    if (current !== undefined) return current
+    // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
+    const mayRun = (node: NodeName) => records.has(node) && !records.get(node)?.failure?.isRefusal
+    last = isAnyResponding()
+      ? cluster.mesh([...records.keys()].filter(canBeVouchedFor))
+      : new Set([...last].filter(mayRun))
+    return (current = last)
+  }
+
+  return {
+    cookie,
+    /** Its nodes with a hidden connection. */
+    views,
+    records: records as ReadonlyMap<NodeName, NodeRecord>,
+    cluster,
+    mesh,
+    /** Must be called after each change. */
+    invalidate: () => void (current = undefined),
+
+    add(record: NodeRecord): void {
+      records.set(record.node, record)
+      if (record.watched !== undefined) cluster.set(record.node, record.watched)
+      current = undefined
+    },
+
+    delete(node: NodeName): void {
+      records.delete(node)
+      cluster.delete(node)
+      current = undefined
+    },
+
+    /** Whether a hidden connection is being opened, other than to a node that was down or to an early caller. */
+    isOpening: () =>
+      [...records.values()].some(
+        ({ attempt, isRetrying, boot }) => attempt !== undefined && !isRetrying && !boot?.isEarly,
+      ),
+
+    /**
+     * Whether `mesh` is the cluster. It is not while it has at most half of the nodes and a first attempt is pending: the nearest node alone would
+     * look like a full mesh.
+     */
+    isMeshKnown: () =>
+      2 * mesh().size > records.size ||
+      [...records.values()].every(({ hasResponded, failure }) => hasResponded || failure),
+
+    /** The boot callers that the members join while the controller is still dialling them. They are not `unreachable`. */
+    earlyCallers: (): ReadonlySet<NodeName> =>
+      new Set([...records.values()].flatMap(({ node, boot }) => (boot?.isEarly && !views.has(node) ? node : []))),
+
+    /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
+    unreachable(): ReadonlySet<NodeName> {
+      const mayRun = ({ code, isRefusal }: Failure) =>
+        !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
+      const found = [...records].filter(
+        ([node, { failure, hasResponded, boot }]) =>
+          !views.has(node) &&
+          !boot?.isEarly &&
+          (failure === undefined || mayRun(failure)) &&
+          !(hasResponded && mesh().has(node)),
+      )
+      return new Set(found.map(([node]) => node))
+    },
+  }
+}

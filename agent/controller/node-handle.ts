@@ -1,0 +1,65 @@
+// The controller's handle on one node: what the node has reported over the hidden connection, and the calls that the
+// controller can make. connections/remote-calls.ts implements it, and the simulator has its own.
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
+import type { FailedStep, HandshakeRules } from '../distributions/erlang/preflight.ts'
+import type { JoinView } from './cluster-view.ts'
+
+/** A node to which the controller has a hidden connection. */
+export interface WatchedNode extends JoinView {
+  /** Whether this controller owns the node. The controller that reached it first does, until its connection ends. */
+  readonly isOwned: boolean
+  /** Whether the node runs with `-hidden`. */
+  readonly isHidden: boolean
+  /** Whether it had `rollcall_joined` when the controller connected. */
+  readonly wasJoined: boolean
+  /** Differs for each incarnation of the node. */
+  readonly creation: number
+  /** Makes the node connect to a peer. Resolves with false if it could not. */
+  connect(peer: NodeName, signal: AbortSignal): Promise<boolean>
+  /** What the node requires in the handshake with a peer. */
+  handshakeRules(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules>
+  /** The hash of the cookie that it would require of the controller now. */
+  cookieHash(signal: AbortSignal): Promise<number | undefined>
+  /** Makes the node check that it can connect to a peer with these rules. Resolves with the step that fails, if one does. */
+  preflight(peer: { node: NodeName; rules: HandshakeRules }, signal: AbortSignal): Promise<FailedStep | undefined>
+  /** Makes the node close its connection to a peer, if that connection is hidden. */
+  disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
+  /** Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which decides for it. */
+  leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
+  /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within `timeoutMs`. */
+  refresh(timeoutMs: number): Promise<void>
+  /** Makes the node ask these peers, to which it is connected, for their connections. */
+  askPeers(
+    peers: readonly NodeName[],
+    limits: { timeoutMs: number; signal: AbortSignal },
+  ): Promise<Map<NodeName, PeerLinks>>
+  /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
+  requireResponse(signal: AbortSignal): Promise<void>
+  /** Tells other controllers whether the sources of this one list the node. */
+  setListed(isListed: boolean): void
+  /** Whether the sources of another controller list the node. The result is correct only for the owner. */
+  isListedElsewhere(signal: AbortSignal): Promise<boolean>
+  /**
+   * Waits until a boot caller, which is this node or one of its peers, has exchanged its `global` names with those of `members` that it is connected
+   * to. Resolves with them. If they include all of `required`, and that is not empty, the caller also gets `rollcall_joined`.
+   */
+  syncGlobal(sync: GlobalSync, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
+  /** Sets the persistent term `rollcall_joined` in the node. Resolves when the node has acknowledged that. */
+  markJoined(): Promise<void>
+  /** Sets the persistent term `rollcall_joined_at_boot`, without waiting. */
+  noteBootJoin(): void
+  /** The response goes to `onHeartbeat`. */
+  sendHeartbeat(): void
+  /** Whether the node's host is up, and its epmd lists the node. Never rejects. */
+  readonly isRegistered: () => Promise<boolean>
+  /** Ends the hidden connection. The node keeps all others. */
+  close(): void
+}
+
+/** See `syncGlobal`. */
+export interface GlobalSync {
+  readonly caller: { readonly name: NodeName; readonly creation: number }
+  readonly members: readonly NodeName[]
+  readonly required: readonly NodeName[]
+}

@@ -1,0 +1,176 @@
+// What a controller knows about one node: what it has observed (`NodeRecord`), and what it is doing with the node (`NodeProgress`). node-table.ts writes
+// the records, and indexes them by group. The pure functions at the end conclude the node's *reach*: it `responds`, `refuses` (it runs, but cannot be
+// connected), has `stopped`, is `silent` (its host does not reply), or is `pending` (no dial has shown any of these).
+//
+// - Silent is not stopped. Only a reply shows that a node has stopped. One that ran and then fell silent may be running on the other side of a
+//   partition. One that was never seen to run is assumed not to, or a stale DNS record would prevent a cold start.
+// - Vouched for is not heard from. Its peers' reports keep a node that fell silent in the mesh, and so safe from removal. They do not make it ready, or
+//   *joined*: connected to the running nodes by its own report. The controller tells a joined node's application so, with the term `rollcall_joined`.
+//
+// The sources' lists and the plan's dials are in the loop's state, and what follows from several records is in cluster-facts.ts. A leave notice outlasts
+// the record (erlang/leave-notices.ts), and the scan of an address precedes it (names/host-scan.ts).
+import { isPersistent } from '../../core/model/dial-errors.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { BootCaller } from '../../beam/boot-listener.ts'
+import type { LocalNode } from '../../beam/channel.ts'
+import type { Reach } from '../state/reach.ts'
+import type { WatchedNode } from './node-handle.ts'
+
+/** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
+export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
+
+/** An observation, and its time in ms since the Unix epoch. */
+export type Seen<Value> = Readonly<Value> & { readonly at: number }
+
+/** What a node showed in its last handshake with the controller. */
+export interface NodeHandshake {
+  /** Differs for each incarnation of the node. */
+  readonly creation: number
+  /** The cookie that it accepted, or has switched to since. Undefined if that is one that the controller does not have. */
+  readonly cookie: string | undefined
+  /** The controller under the name that the node accepts. */
+  readonly self?: LocalNode | undefined
+}
+
+/** A handshake that has just happened. */
+export type ProvenHandshake = NodeHandshake & { readonly cookie: string }
+
+/** A failed attempt to connect to a node. */
+export interface Failure {
+  readonly code: string
+  readonly message: string
+  /** Whether the host itself replied that the node is not running. Then the network between them works. */
+  readonly isRefusal: boolean
+  readonly reach: Reach
+}
+
+/** The state of the probe between two nodes, in the current attempt. */
+export type ProbeState = 'running' | 'passed' | 'failed'
+
+/** A node's place in the queue of run-joins.ts. */
+interface PendingJoin {
+  readonly done: PromiseWithResolvers<void>
+  /** Stands for the group whose joins will end the attempt, even if the node moves to another. */
+  readonly queue: symbol
+  /** Earlier newcomers have lower numbers. */
+  readonly order: number
+  /** Whether it came after the last refresh of the views. It then waits for the next one. */
+  readonly isNew: boolean
+}
+
+/** One side of a partition, or a whole cluster. Nodes are on the same side if they have the same object. See healed-partitions.ts. */
+export interface PartitionSide {
+  readonly since: number
+  /** Whether the controller saw it separate from another side. */
+  readonly wasSeenToSplit: boolean
+}
+
+/** The last boot call of a node. */
+export interface BootProgress {
+  readonly caller: BootCaller
+  /** Whether the call is in progress. The node may be in the mesh and still wait for `global`. */
+  readonly isHeld: boolean
+  /** Whether the members join it, or have joined it, while the controller is still dialling it. */
+  readonly isEarly?: boolean
+  /** When it was released as joined. */
+  readonly releasedAt?: number | undefined
+  /** Set while the plan does not know the node, so that only the call keeps its record. `overdue`: for longer than `grace`. */
+  readonly unlisted?: 'new' | 'overdue' | undefined
+}
+
+/** What the controller is doing with a node. */
+export interface NodeProgress {
+  readonly address: NodeAddress
+  /** The attempt to open a hidden connection that is in progress. */
+  readonly attempt?: Promise<WatchedNode> | undefined
+  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's host or the cookie has changed. */
+  readonly outdated: AbortController
+  /** Whether the node is redialled in the background. */
+  readonly isRetrying?: boolean
+  /** Whether a background dial has reached it since the plan's last dial. */
+  readonly isAwake?: boolean
+  /** Whether the node may not know yet that this controller has ended its last connection. */
+  readonly isGivenUp?: boolean
+  readonly join?: PendingJoin | undefined
+  /** The probes of the current attempt to join it, by peer. Unlike the other fields, run-joins.ts changes it in place. */
+  readonly probes?: Map<NodeName, ProbeState> | undefined
+  /** Whether it once could dial a peer that could not dial it, for example behind a firewall. A restart does not reset it. */
+  readonly isOutboundOnly?: boolean
+  /** Settles when the node has left the cluster, or has failed to. */
+  readonly removal?: Promise<void> | undefined
+  /** Resolves when the attempt to set `rollcall_joined` has ended. */
+  readonly marking?: Promise<void> | undefined
+  readonly boot?: BootProgress | undefined
+}
+
+/** One node that the controller wants to watch. */
+export interface NodeRecord extends NodeProgress {
+  readonly node: NodeName
+  /** Aborts when the record is deleted. */
+  readonly forgotten: AbortSignal
+  /**
+   * The hidden connection, and what the node has reported over it: its current connections, whether it runs with `-hidden`, whether its `global`
+   * prevents overlapping partitions, whether it had `rollcall_joined`, and whether this controller or another one owns it. These end with the connection.
+   */
+  readonly watched?: WatchedNode | undefined
+  /** Kept when the connection ends. A new creation resets the fields in `NEW_INCARNATION`. */
+  readonly handshake?: Seen<NodeHandshake> | undefined
+  /** Whether the controller has ever had a hidden connection to it. */
+  readonly hasResponded: boolean
+  /** When it last responded to the controller. */
+  readonly heardAt?: number | undefined
+  /** The heartbeats since then. A count, not a time: a controller that was suspended must not take its own pause for silence. */
+  readonly missedBeats: number
+  /** When the controller or a peer last found it running. Undefined if neither has, or if it has stopped since. */
+  readonly runningAt?: number | undefined
+  /** When this incarnation was seen to shut down. */
+  readonly stoppingAt?: number | undefined
+  /** When this incarnation acknowledged `rollcall_joined`, or reported that it has the term. */
+  readonly joinedAt?: number | undefined
+  /** Where this incarnation was last seen, once it has joined. */
+  readonly side?: PartitionSide | undefined
+  /** Undefined while it is connected, and until an attempt has ended. */
+  readonly failure?: Seen<Failure> | undefined
+  /** The peers that it could not connect to at the last attempt. Symmetric. */
+  readonly failedPairs: ReadonlyMap<NodeName, Seen<{ cause: string }>>
+  /** The peers whose probe of it passed. They make the dial: the other direction was not tested, or failed. */
+  readonly probedBy: ReadonlySet<NodeName>
+}
+
+/** Resets the fields that describe one incarnation of a node. */
+export const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }
+
+/**
+ * A node counts as silent after this many heartbeats without a response. By then heartbeat.ts has closed the connections to all hosts that are gone,
+ * so a controller that has lost its own network reports that, and not each node.
+ */
+export const SILENT_BEATS = 6
+
+/** What the controller's own connection, or its last attempt to open one, shows about a node. */
+export function reachOfRecord(record: NodeRecord): Reach {
+  const { watched, failure } = record
+  if (watched === undefined) return failure?.reach ?? 'pending'
+  if (watched.isStopping) return 'stopped'
+  return hasFallenSilent(record) ? 'silent' : 'responds'
+}
+
+/** Whether a node responded earlier, and has not for some seconds. One that rejects the controller's cookie or name is not silent. */
+export function hasFallenSilent({ missedBeats, failure }: NodeRecord): boolean {
+  return missedBeats >= SILENT_BEATS && !isPersistent(failure?.code) && failure?.code !== 'name_in_use'
+}
+
+/** Whether a node has shut down in order, and nothing runs in its place. */
+export function hasEnded(record: NodeRecord): boolean {
+  return record.stoppingAt !== undefined && reachOfRecord(record) !== 'refuses'
+}
+
+/** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
+function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
+  const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
+  return runningAt === undefined && watched === undefined && showsNothing
+}
+
+/** Whether a node's applications may be running. Those of a held boot caller have not started. */
+export function mayBeRunning(record: NodeRecord): boolean {
+  return reachOfRecord(record) !== 'stopped' && !isUnseen(record) && !record.boot?.isHeld
+}
