@@ -4,12 +4,12 @@ import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { PlannedMembers } from '../state/inputs.ts'
 import { areLinked, haveStrayLink, type Views } from './cluster-view.ts'
 import { mayBeRunning, type NodeRecord, reachOfRecord } from './node-record.ts'
-import type { WatchedGroup } from './node-group.ts'
+import type { NodeGroup } from './node-group.ts'
 
 /** The table, and what the controller knows from elsewhere. */
 export interface ClusterFacts {
   readonly records: ReadonlyMap<NodeName, NodeRecord>
-  readonly groupOf: (node: NodeName) => WatchedGroup
+  readonly groupOf: (node: NodeName) => NodeGroup
   readonly planned: Pick<PlannedMembers, 'listed' | 'sources'>
   readonly hasLeaveNotice: (node: NodeName) => boolean
 }
@@ -69,7 +69,7 @@ export function groupsOf(records: Iterable<NodeRecord>, views: Views, rules: Gro
 }
 
 /** The nodes of its group that a node itself reports as connected. */
-export function peersOf(node: NodeName, { views, records }: WatchedGroup): NodeName[] {
+export function connectedPeers(node: NodeName, { views, records }: NodeGroup): NodeName[] {
   const peers = [...(views.get(node)?.links.keys() ?? [])]
   return peers.filter((peer) => records.has(peer) && !haveStrayLink(views, node, peer))
 }
@@ -101,6 +101,6 @@ export function isJoined(node: NodeName, facts: ClusterFacts): boolean {
 }
 
 /** Whether a node reports a connection to one that is not a held boot caller. */
-export function hasRunningPeer(node: NodeName, group: WatchedGroup): boolean {
-  return peersOf(node, group).some((peer) => !group.records.get(peer)?.boot?.isHeld)
+export function hasRunningPeer(node: NodeName, group: NodeGroup): boolean {
+  return connectedPeers(node, group).some((peer) => !group.records.get(peer)?.boot?.isHeld)
 }

@@ -10,14 +10,14 @@ import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins/run-joins.ts'
-import { peersOf, runningWithout } from './cluster-facts.ts'
+import { connectedPeers, runningWithout } from './cluster-facts.ts'
 import type { NodeAddress } from './node-record.ts'
 import { type ClusterContext, notResponding } from './node-table.ts'
 import { meshOf } from './node-group.ts'
 import type { HiddenConnections } from './connections/hidden-connections.ts'
 
 interface ConnectedNodesOptions {
-  readonly watching: HiddenConnections
+  readonly connections: HiddenConnections
   readonly joins: Joins
   readonly minPeers: number
   /** The nodes that an earlier run listed. */
@@ -39,7 +39,7 @@ const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
 export function createConnectedNodes({ table, facts, clock }: ClusterContext, options: ConnectedNodesOptions) {
-  const { watching, joins, minPeers, known, addressOf } = options
+  const { connections, joins, minPeers, known, addressOf } = options
   const { views, records } = table
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
@@ -48,7 +48,7 @@ export function createConnectedNodes({ table, facts, clock }: ClusterContext, op
   /** Connects to the nodes in the stored state. Otherwise a node that the sources have dropped since then would never be removed. */
   async function openKnown(): Promise<void> {
     // The plan dials each of them that is not in the mesh, and reports the error then.
-    void Promise.allSettled(known.map((node) => watching.open(node, addressOf?.(node))))
+    void Promise.allSettled(known.map((node) => connections.open(node, addressOf?.(node))))
     await table.settle(() => table.groups().every((group) => group.isMeshKnown()), Infinity, KNOWN_MS)
     connected = new Set(meshOf(table.groups()))
   }
@@ -82,7 +82,7 @@ export function createConnectedNodes({ table, facts, clock }: ClusterContext, op
     if (watched !== undefined) {
       await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
       if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
-      return peersOf(node, group)
+      return connectedPeers(node, group)
     }
     if (hasResponded) throw notResponding(node)
     // The controller has never reached this node. It asks through a peer.

@@ -50,9 +50,9 @@ import { type ClusterContext, createNodeTable, type NodeTable } from './node-tab
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './connections/cookie-rotation.ts'
-import type { WatchedGroup } from './node-group.ts'
-import type { WatchedNode } from './node-handle.ts'
-import { createWatching } from './connections/hidden-connections.ts'
+import type { NodeGroup } from './node-group.ts'
+import type { NodeHandle } from './node-handle.ts'
+import { createHiddenConnections } from './connections/hidden-connections.ts'
 
 /** The controller's dependencies, which a program or a test can replace. */
 export interface ControllerSeams extends SocketSeam {
@@ -114,21 +114,21 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
   const context: ClusterContext = { table, facts, cookies, clock, signal }
-  const watching = createWatching(context, connector, noteChange)
-  if (config.cookieFile !== undefined) void followRotation(context, watching)
+  const connections = createHiddenConnections(context, connector, noteChange)
+  if (config.cookieFile !== undefined) void followRotation(context, connections)
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
-  const connected = createConnectedNodes(context, { watching, joins, minPeers, known, addressOf })
+  const connected = createConnectedNodes(context, { connections, joins, minPeers, known, addressOf })
   const marks = createJoinedMarks(context)
 
-  function reportPartitions(group: WatchedGroup): void {
+  function reportPartitions(group: NodeGroup): void {
     const { sides, healed } = reviewSides(group, clock.now())
     for (const [record, side] of sides) table.noteSide(record, side)
     for (const each of healed)
       emitEvent(log, { type: 'partition_healed', sides: each.sides, durationMs: each.durationMs }, describeHealed(each))
   }
 
-  async function joinWatched(node: NodeName, watched: WatchedNode): Promise<void> {
+  async function joinWatched(node: NodeName, watched: NodeHandle): Promise<void> {
     const group = table.groupOf(node)
     const isJoined = () => table.isInMesh(node)
     await connected.untilListable(node)
@@ -179,7 +179,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
       const { removal } = records.get(node) ?? {}
       if (removal !== undefined) await removal.catch(() => undefined)
-      const watched = await watching.open(node, address).catch(async (error: unknown) => {
+      const watched = await connections.open(node, address).catch(async (error: unknown) => {
         if (table.isInMesh(node)) return undefined
         if (!table.groupOf(node).unreachable().has(node)) throw error
         // The members may reach it. If they cannot, the controller's own error explains the cause best.
@@ -198,7 +198,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       for (const [node, watched] of views) watched.setListed(members.listed.has(node))
       // Apply only addresses that have changed: a boot caller's own address is newer than the one that is still listed.
       for (const [node, address] of members.addresses)
-        if (address.host !== planned.addresses.get(node)?.host) watching.move(node, address)
+        if (address.host !== planned.addresses.get(node)?.host) connections.move(node, address)
       planned = members
       if (members.sources === 'pending') return
       const settled = table.groups().filter((group) => !joins.isConnecting(group) && group.isMeshKnown())
@@ -211,7 +211,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const listenForBootCalls =
         seams.listenForBootCalls ?? (await import('../../beam/boot-listener.ts')).listenForBootCalls
-      bootCalls = createBootCalls(context, { watching, joins, marks, rules, discoversNames, onChange: noteChange })
+      bootCalls = createBootCalls(context, { connections, joins, marks, rules, discoversNames, onChange: noteChange })
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const bound = await listenForBootCalls({
         name,

@@ -7,22 +7,22 @@ import { isDown } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'
 import type { Failure, NodeRecord } from './node-record.ts'
-import type { WatchedNode } from './node-handle.ts'
+import type { NodeHandle } from './node-handle.ts'
 
 /** The nodes of one group, and the connections that they report. */
-export type WatchedGroup = Omit<GroupState, 'cluster' | 'add' | 'delete' | 'invalidate'>
+export type NodeGroup = Omit<GroupState, 'cluster' | 'add' | 'delete' | 'invalidate'>
 
 /** A group with its mutable side, for node-table.ts. */
-export type GroupState = ReturnType<typeof createWatchedGroup>
+export type GroupState = ReturnType<typeof createNodeGroup>
 
 /** The nodes in the meshes of these groups. */
-export function meshOf(groups: readonly WatchedGroup[]): NodeName[] {
+export function meshOf(groups: readonly NodeGroup[]): NodeName[] {
   return groups.flatMap((group) => [...group.mesh()])
 }
 
 /** Creates an empty group. `isAnyResponding` says whether the controller has a connection to a node of any group. */
-export function createWatchedGroup(cookie: string, isAnyResponding: () => boolean) {
-  const cluster = createClusterView<WatchedNode>()
+export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) {
+  const cluster = createClusterView<NodeHandle>()
   const { views } = cluster
   const records = new Map<NodeName, NodeRecord>()
   /** The cached mesh. */
@@ -41,7 +41,7 @@ export function createWatchedGroup(cookie: string, isAnyResponding: () => boolea
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
-    const mayRun = (node: NodeName) => records.has(node) && !records.get(node)?.failure?.isRefusal
+    const mayRun = (node: NodeName) => records.has(node) && !records.get(node)?.failure?.isKnownStopped
     last = isAnyResponding()
       ? cluster.mesh([...records.keys()].filter(canBeVouchedFor))
       : new Set([...last].filter(mayRun))
@@ -90,8 +90,8 @@ export function createWatchedGroup(cookie: string, isAnyResponding: () => boolea
 
     /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
     unreachable(): ReadonlySet<NodeName> {
-      const mayRun = ({ code, isRefusal }: Failure) =>
-        !isRefusal && (isDown(code) || code === 'timeout' || code === 'name_in_use')
+      const mayRun = ({ code, isKnownStopped }: Failure) =>
+        !isKnownStopped && (isDown(code) || code === 'timeout' || code === 'name_in_use')
       const found = [...records].filter(
         ([node, { failure, hasResponded, boot }]) =>
           !views.has(node) &&

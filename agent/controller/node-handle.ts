@@ -6,7 +6,7 @@ import type { FailedStep, HandshakeRules } from '../distributions/erlang/preflig
 import type { JoinView } from './cluster-view.ts'
 
 /** A node to which the controller has a hidden connection. */
-export interface WatchedNode extends JoinView {
+export interface NodeHandle extends JoinView {
   /** Whether this controller owns the node. The controller that reached it first does, until its connection ends. */
   readonly isOwned: boolean
   /** Whether the node runs with `-hidden`. */

@@ -14,7 +14,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { BootCaller } from '../../beam/boot-listener.ts'
 import type { LocalNode } from '../../beam/channel.ts'
 import type { Reach } from '../state/reach.ts'
-import type { WatchedNode } from './node-handle.ts'
+import type { NodeHandle } from './node-handle.ts'
 
 /** Where to dial a node, if not at the host in its name. Without a port, epmd is asked. */
 export type NodeAddress = { readonly host: string; readonly port?: number } | undefined
@@ -40,7 +40,7 @@ export interface Failure {
   readonly code: string
   readonly message: string
   /** Whether the host itself replied that the node is not running. Then the network between them works. */
-  readonly isRefusal: boolean
+  readonly isKnownStopped: boolean
   readonly reach: Reach
 }
 
@@ -82,7 +82,7 @@ export interface BootProgress {
 export interface NodeProgress {
   readonly address: NodeAddress
   /** The attempt to open a hidden connection that is in progress. */
-  readonly attempt?: Promise<WatchedNode> | undefined
+  readonly attempt?: Promise<NodeHandle> | undefined
   /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's host or the cookie has changed. */
   readonly outdated: AbortController
   /** Whether the node is redialled in the background. */
@@ -112,7 +112,7 @@ export interface NodeRecord extends NodeProgress {
    * The hidden connection, and what the node has reported over it: its current connections, whether it runs with `-hidden`, whether its `global`
    * prevents overlapping partitions, whether it had `rollcall_joined`, and whether this controller or another one owns it. These end with the connection.
    */
-  readonly watched?: WatchedNode | undefined
+  readonly watched?: NodeHandle | undefined
   /** Kept when the connection ends. A new creation resets the fields in `NEW_INCARNATION`. */
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */

@@ -21,8 +21,8 @@ import {
   type Seen,
   SILENT_BEATS,
 } from './node-record.ts'
-import { createWatchedGroup, type GroupState, type WatchedGroup } from './node-group.ts'
-import type { WatchedNode } from './node-handle.ts'
+import { createNodeGroup, type GroupState, type NodeGroup } from './node-group.ts'
+import type { NodeHandle } from './node-handle.ts'
 
 /** The records of one controller. A report about a deleted record is ignored. */
 export type NodeTable = ReturnType<typeof createNodeTable>
@@ -61,7 +61,7 @@ const DEBOUNCE_MS = 10
 /** Creates an empty table. */
 export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions) {
   const records = new Map<NodeName, StoredRecord>()
-  const views = new Map<NodeName, WatchedNode>()
+  const views = new Map<NodeName, NodeHandle>()
   const groups = new Map<string, GroupState>()
   let changedAt = clock.now()
   let lostAt = -Infinity
@@ -89,7 +89,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 
   function groupFor({ basename, cookie }: GroupIdentity): GroupState {
     const key = `${basename}@${cookie}`
-    const group = groups.get(key) ?? createWatchedGroup(cookie, () => views.size > 0)
+    const group = groups.get(key) ?? createNodeGroup(cookie, () => views.size > 0)
     groups.set(key, group)
     return group
   }
@@ -111,7 +111,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
   }
 
   /** Takes over what a node has said about itself. */
-  function readFlags(record: StoredRecord, { isStopping, wasJoined }: WatchedNode): void {
+  function readFlags(record: StoredRecord, { isStopping, wasJoined }: NodeHandle): void {
     if (wasJoined) record.joinedAt ??= clock.now()
     if (isStopping) record.stoppingAt ??= clock.now()
     record.runningAt = isStopping ? undefined : clock.now()
@@ -160,7 +160,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
   return {
     records: records as ReadonlyMap<NodeName, NodeRecord>,
     /** The nodes with a hidden connection. */
-    views: views as Views<WatchedNode>,
+    views: views as Views<NodeHandle>,
     /** Returns the record of a node, and creates it if there is none. */
     add: (node: NodeName, address?: NodeAddress): NodeRecord => records.get(node) ?? add(node, address),
     delete: remove,
@@ -173,10 +173,10 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
       // The failure stays until the watcher has started, but it no longer shows that nothing runs there.
       if (record.failure?.reach === 'stopped')
-        record.failure = { ...record.failure, reach: 'pending', isRefusal: false }
+        record.failure = { ...record.failure, reach: 'pending', isKnownStopped: false }
     }),
 
-    noteConnected: writer((record, watched: WatchedNode) => {
+    noteConnected: writer((record, watched: NodeHandle) => {
       Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
       readFlags(record, watched)
@@ -225,7 +225,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       const before = record.failure
       record.failure = { ...failure, at: clock.now() }
       if (failure.reach === 'stopped') record.runningAt = undefined
-      if (before?.isRefusal !== failure.isRefusal || before.reach !== failure.reach) noteChange()
+      if (before?.isKnownStopped !== failure.isKnownStopped || before.reach !== failure.reach) noteChange()
     }),
 
     /** Another node has reached it. */
@@ -270,9 +270,9 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     noteNewCookie: () => noteChange(),
 
     /** The group of a node. It changes with the node's cookie, so ask again after each wait. */
-    groupOf: (node: NodeName): WatchedGroup => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),
+    groupOf: (node: NodeName): NodeGroup => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),
     /** The groups that have a node. */
-    groups: (): WatchedGroup[] => [...groups.values()].filter((group) => group.records.size > 0),
+    groups: (): NodeGroup[] => [...groups.values()].filter((group) => group.records.size > 0),
     /** Whether a node is connected to all others of its group. */
     isInMesh: (node: NodeName) => records.get(node)?.group.mesh().has(node) === true,
     /** Whether any connection has ended within this time. More losses may follow it. */

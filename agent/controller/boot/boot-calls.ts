@@ -25,18 +25,18 @@ import type { BootRules } from '../../distributions/distribution.ts'
 import type { PlannedMembers } from '../../state/inputs.ts'
 import { type JoinedMarks, notWithOthers } from '../joins/joined-marks.ts'
 import type { Joins } from '../joins/run-joins.ts'
-import { hasRunningPeer, peersOf, runningWithout } from '../cluster-facts.ts'
+import { hasRunningPeer, connectedPeers, runningWithout } from '../cluster-facts.ts'
 import { type BootProgress, mayBeRunning, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
-import type { WatchedGroup } from '../node-group.ts'
-import type { WatchedNode } from '../node-handle.ts'
+import type { NodeGroup } from '../node-group.ts'
+import type { NodeHandle } from '../node-handle.ts'
 import type { HiddenConnections } from '../connections/hidden-connections.ts'
 
 /** The calls of booting nodes, and the callers that no source lists yet. */
 export type BootCalls = ReturnType<typeof createBootCalls>
 
 interface BootCallsOptions {
-  readonly watching: HiddenConnections
+  readonly connections: HiddenConnections
   readonly joins: Joins
   readonly marks: JoinedMarks
   readonly rules: BootRules
@@ -64,7 +64,7 @@ const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall be
 
 /** Creates the boot calls of one controller. */
 export function createBootCalls({ table, facts, clock, signal }: ClusterContext, options: BootCallsOptions) {
-  const { watching, joins, marks, rules, discoversNames, onChange } = options
+  const { connections, joins, marks, rules, discoversNames, onChange } = options
   const { views, records } = table
   /** When every source had first responded. */
   let respondedAt: number | undefined
@@ -75,7 +75,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     return watched === undefined ? boot?.isEarly === true && table.isInMesh(node) : !watched.isStopping
   }
 
-  const hasRunningMember = (group: WatchedGroup) => [...group.mesh()].some(isRunning)
+  const hasRunningMember = (group: NodeGroup) => [...group.mesh()].some(isRunning)
   const isRecent = ({ boot }: NodeRecord) => clock.now() - (boot?.releasedAt ?? -Infinity) <= RECENT_MS
 
   /** Changes the progress of a node's last call. With `caller`, only if that call is still the last one. */
@@ -86,7 +86,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** The nodes that a caller of this group must be connected to. */
-  function runningNodes(group: WatchedGroup): NodeName[] {
+  function runningNodes(group: NodeGroup): NodeName[] {
     const isPeer = (node: NodeName) => group.records.has(node) && isRunning(node)
     const released = [...group.records.values()].filter(isRecent).map(({ node }) => node)
     const members = [...new Set([...group.mesh(), ...released])].filter(isPeer)
@@ -107,7 +107,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** A controller that has just started must not take a caller for the first node of the cluster. */
-  function knowsCluster(group: WatchedGroup): boolean {
+  function knowsCluster(group: NodeGroup): boolean {
     // The nodes of the state file can show where the cluster is, even if no source responds.
     if (respondedAt === undefined) return hasRunningMember(group) && !group.isOpening()
     const isTried = (node: NodeName) => records.get(node)?.hasResponded || records.get(node)?.failure !== undefined
@@ -132,24 +132,24 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
     if (record.watched?.creation !== creation) record.watched?.close()
-    if (record.watched === undefined) watching.noteHandshake(record, { creation, cookie })
+    if (record.watched === undefined) connections.noteHandshake(record, { creation, cookie })
     return record
   }
 
-  async function watch(call: BootCall): Promise<WatchedNode> {
+  async function watch(call: BootCall): Promise<NodeHandle> {
     const { name, address } = call
     const listedAt = recordOf(call).address
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
     const dialsCaller =
       discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
     // The first attempt may also be one that began before the node ran.
-    return await watching
+    return await connections
       .open(name, dialsCaller ? { host: address } : listedAt)
-      .catch(() => watching.open(name, listedAt))
+      .catch(() => connections.open(name, listedAt))
   }
 
   /** Brings the caller and the running nodes into one mesh. A running node that cannot join is skipped, unless the mesh has no other running node. */
-  async function connect(node: NodeName, group: WatchedGroup): Promise<void> {
+  async function connect(node: NodeName, group: NodeGroup): Promise<void> {
     if (!table.isInMesh(node)) await joins.join(node)
     const outside = runningNodes(group).filter((other) => !table.isInMesh(other))
     const attempts = outside.map((other) =>
@@ -170,7 +170,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** Makes the caller sync `global`, through its own watcher or a member's. Resolves with its peers. */
-  async function sync(call: BootCall, via: WatchedNode, callSignal: AbortSignal): Promise<ReadonlySet<NodeName>> {
+  async function sync(call: BootCall, via: NodeHandle, callSignal: AbortSignal): Promise<ReadonlySet<NodeName>> {
     call.waitsFor = 'global:sync. Check whether a member is dead or hangs'
     const record = records.get(call.name)
     const members = [...records.values()].filter(hasGlobal).map(({ node }) => node)
@@ -191,7 +191,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   /** Resolves with the number of the caller's peers, or with undefined if the cluster has changed meanwhile. */
   async function joinWatched(
     call: BootCall,
-    watched: WatchedNode,
+    watched: NodeHandle,
     callSignal: AbortSignal,
   ): Promise<number | undefined> {
     const { name } = call
@@ -203,7 +203,8 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     if (table.groupOf(name) !== group) return undefined
     call.waitsFor = WAITS_FOR_MEMBERS
     await connect(name, group).catch(unlessNotJoined)
-    const synced = peersOf(name, group).length === 0 ? new Set<NodeName>() : await sync(call, watched, callSignal)
+    const synced =
+      connectedPeers(name, group).length === 0 ? new Set<NodeName>() : await sync(call, watched, callSignal)
     const record = group.records.get(name)
     if (record?.watched !== watched) return undefined
     if (table.isInMesh(name) && requiredPeers(name).length === 0 && !hasRunningPeer(name, group)) {
@@ -217,7 +218,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** The member that relays the sync of an early join. Undefined if the caller cannot join early. */
-  function relayFor({ node, watched, isOutboundOnly }: NodeRecord): WatchedNode | undefined {
+  function relayFor({ node, watched, isOutboundOnly }: NodeRecord): NodeHandle | undefined {
     const group = table.groupOf(node)
     // Each pair needs a node that the controller can ask to probe it.
     const canProbeAll = [...group.mesh(), ...group.earlyCallers()].every((other) => other === node || views.has(other))
@@ -226,7 +227,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** Has the members join a caller. If that fails, the usual join takes over, which knows more about the caller and reports the error. */
-  async function joinEarly(call: BootCall, relay: WatchedNode, callSignal: AbortSignal) {
+  async function joinEarly(call: BootCall, relay: NodeHandle, callSignal: AbortSignal) {
     const { name } = call
     update(name, { isEarly: true }, call)
     call.waitsFor = WAITS_FOR_MEMBERS

@@ -22,7 +22,7 @@ import type { Identity } from '../../distributions/erlang/identity.ts'
 import { retryAfterCollision } from './collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
 import type { NodeRecord, ProvenHandshake } from '../node-record.ts'
-import type { WatchedNode } from '../node-handle.ts'
+import type { NodeHandle } from '../node-handle.ts'
 import { type WatchListeners, watchNode } from './remote-calls.ts'
 
 /** The limits and listeners of one attempt to connect to a node. */
@@ -38,7 +38,7 @@ interface AttemptOptions extends WatchListeners {
 /** Opens hidden connections. The simulator has its own. */
 export interface Connector {
   /** Connects to a node and starts the watcher there. Rejects with the errors of `dial` and `watchNode`, and with `name_in_use`. */
-  watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode>
+  watch(record: NodeRecord, options: AttemptOptions): Promise<NodeHandle>
 }
 
 interface ConnectorOptions extends SocketSeam {
@@ -98,7 +98,7 @@ export function createConnector(
     } catch (error) {
       if (!discoversNames) throw error
       const isOtherNode = await hasReachedOtherNode(error, node, target)
-      if (!(isOtherNode || isRefusal(error))) throw error
+      if (!(isOtherNode || isKnownStopped(error))) throw error
       if (target.port !== config.port) return await dial(record, { ...target, port: config.port })
       const message = isCausedByBalancer(error)
         ? describeError(error).message
@@ -107,7 +107,7 @@ export function createConnector(
     }
   }
 
-  async function watch(record: NodeRecord, options: AttemptOptions): Promise<WatchedNode> {
+  async function watch(record: NodeRecord, options: AttemptOptions): Promise<NodeHandle> {
     const { node, address } = record
     const { signal, stepTimeoutMs } = options
     const limits = { signal, ...(stepTimeoutMs !== undefined && { stepTimeoutMs }) }
@@ -142,7 +142,7 @@ function withKeepalive(openSocket: OpenSocket = openTcp): OpenSocket {
 }
 
 /** Whether the host itself replied that a node is not running. */
-export function isRefusal(error: unknown): boolean {
+export function isKnownStopped(error: unknown): boolean {
   if (!(error instanceof RollcallError)) return false
   return error.code === 'not_registered' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 }

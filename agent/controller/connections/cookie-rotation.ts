@@ -13,11 +13,11 @@ const POLL_MS = 1_000
 const RESPONSE_MS = 1_000
 
 /** Polls the cookie file, and the nodes that have another cookie, until the signal aborts. */
-export async function followRotation(context: ClusterContext, watching: HiddenConnections): Promise<void> {
+export async function followRotation(context: ClusterContext, connections: HiddenConnections): Promise<void> {
   const { table, cookies, clock, signal } = context
   for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
     if (cookies.reload((cookie) => isCookieInUse(cookie, table.records))) {
-      watching.retryRejected()
+      connections.retryRejected()
       table.noteNewCookie()
     }
     void refreshCookies(context)

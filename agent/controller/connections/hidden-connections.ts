@@ -4,14 +4,14 @@ import { describeError, RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import { reachOf } from '../../state/reach.ts'
-import { type Connector, isRefusal } from './connector.ts'
+import { type Connector, isKnownStopped } from './connector.ts'
 import { isCookieInUse } from '../cluster-facts.ts'
 import type { NodeAddress, NodeRecord, ProvenHandshake } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
-import type { WatchedNode } from '../node-handle.ts'
+import type { NodeHandle } from '../node-handle.ts'
 
 /** Connects the controller to its nodes. */
-export type HiddenConnections = ReturnType<typeof createWatching>
+export type HiddenConnections = ReturnType<typeof createHiddenConnections>
 
 // A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
 const FAST_RETRY = { everyMs: 50, forMs: 10_000 }
@@ -30,7 +30,7 @@ const OPEN_TIMEOUT_MS = 60_000
 const RETRIED: ReadonlySet<string> = new Set(['timeout', 'handshake_timeout', 'name_in_use'])
 
 /** Creates the hidden connections for the records of a table. `onAwake` is called when a node that was down responds. */
-export function createWatching(context: ClusterContext, connector: Connector, onAwake: () => void) {
+export function createHiddenConnections(context: ClusterContext, connector: Connector, onAwake: () => void) {
   const { table, cookies, clock, signal } = context
   const { records, views } = table
 
@@ -55,7 +55,7 @@ export function createWatching(context: ClusterContext, connector: Connector, on
     if (cookies.all().length > 1) table.noteNewCookie()
   }
 
-  async function connect(record: NodeRecord, callSignal: AbortSignal, stepTimeoutMs?: number): Promise<WatchedNode> {
+  async function connect(record: NodeRecord, callSignal: AbortSignal, stepTimeoutMs?: number): Promise<NodeHandle> {
     try {
       const watched = await connector.watch(record, {
         signal: callSignal,
@@ -82,13 +82,13 @@ export function createWatching(context: ClusterContext, connector: Connector, on
         ? new RollcallError('timeout', `${record.node} did not respond in time.`)
         : thrown
       const reach = isTimedOut(callSignal) ? 'silent' : reachOf(error)
-      table.noteFailure(record, { ...describeError(error), isRefusal: isRefusal(error), reach })
+      table.noteFailure(record, { ...describeError(error), isKnownStopped: isKnownStopped(error), reach })
       throw error
     }
   }
 
-  function attempt(record: NodeRecord, stepTimeoutMs?: number): Promise<WatchedNode> {
-    async function run(): Promise<WatchedNode> {
+  function attempt(record: NodeRecord, stepTimeoutMs?: number): Promise<NodeHandle> {
+    async function run(): Promise<NodeHandle> {
       for (;;) {
         const { signal: outdated } = record.outdated
         try {
@@ -131,7 +131,7 @@ export function createWatching(context: ClusterContext, connector: Connector, on
      * Adds a node to the table and connects to it. If the node is down or hangs, it is redialled in the background until its record is deleted. Rejects with
      * the error of this attempt.
      */
-    async open(node: NodeName, address?: NodeAddress): Promise<WatchedNode> {
+    async open(node: NodeName, address?: NodeAddress): Promise<NodeHandle> {
       signal.throwIfAborted()
       const record = table.add(node, address)
       move(node, address)

@@ -10,7 +10,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { leaveMesh, refuseIfHasAgent } from '../../distributions/erlang/leave-mesh.ts'
 import { askForLinks, namesOf } from '../../distributions/erlang/peer-links.ts'
 import { failedStepOf, rulesOf, termOfRules } from '../../distributions/erlang/preflight.ts'
-import type { WatchedNode } from '../node-handle.ts'
+import type { NodeHandle } from '../node-handle.ts'
 import { startWatcher, type WatcherListeners } from './watcher-process.ts'
 
 /** The controller's listeners for one node. */
@@ -19,7 +19,7 @@ export interface WatchListeners extends WatcherListeners {
   readonly onEnd: () => void
 }
 
-interface WatchOptions extends WatchListeners, Pick<WatchedNode, 'isRegistered'> {
+interface WatchOptions extends WatchListeners, Pick<NodeHandle, 'isRegistered'> {
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -33,7 +33,7 @@ const RESPONSE_TIMEOUT_MS = 2_000
  * Starts the watcher in the node of a new connection. Resolves when the node has listed its connections. Rejects with `rpc_failed` if it is not an
  * Erlang node, and closes the connection then.
  */
-export async function watchNode(connection: Connection, options: WatchOptions): Promise<WatchedNode> {
+export async function watchNode(connection: Connection, options: WatchOptions): Promise<NodeHandle> {
   const { clock, signal, onChange, onHeartbeat, onEnd, isRegistered } = options
   const node = connection.peer
   const [, watcher] = await Promise.all([
@@ -49,7 +49,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
   const limitsOf = (callSignal: AbortSignal) => ({ timeoutMs: CONNECT_TIMEOUT_MS, signal: callSignal })
   const ask = (request: Term, timeoutMs: number, callSignal?: AbortSignal) =>
     callServer(connection, watcher.pid, request, { timeoutMs, signal: callSignal })
-  const handshakeRules: WatchedNode['handshakeRules'] = async (peer, callSignal) =>
+  const handshakeRules: NodeHandle['handshakeRules'] = async (peer, callSignal) =>
     rulesOf(await ask(tuple(atom('rules'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal))
   let isListed = false
 

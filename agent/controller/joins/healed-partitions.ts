@@ -9,7 +9,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { areLinked } from '../cluster-view.ts'
 import { type NodeRecord, type PartitionSide, reachOfRecord } from '../node-record.ts'
-import type { WatchedGroup } from '../node-group.ts'
+import type { NodeGroup } from '../node-group.ts'
 
 /** Parts of a cluster that ran apart, and are connected again. */
 interface HealedPartition {
@@ -23,7 +23,7 @@ interface HealedPartition {
 
 /** Returns the side that each joined node of a group is on now, and the partitions that have healed since the last call. */
 export function reviewSides(
-  group: WatchedGroup,
+  group: NodeGroup,
   now: number,
 ): { sides: Map<NodeRecord, PartitionSide>; healed: HealedPartition[] } {
   const members = [...group.records.values()].filter(
@@ -62,7 +62,7 @@ export function reviewSides(
 }
 
 /** The sets of nodes that are connected through each other, the largest first. Two nodes that do not respond stay as they were last seen. */
-function componentsOf(members: readonly NodeRecord[], { views }: WatchedGroup): NodeRecord[][] {
+function componentsOf(members: readonly NodeRecord[], { views }: NodeGroup): NodeRecord[][] {
   const areTogether = (a: NodeRecord, b: NodeRecord) =>
     a.watched === undefined && b.watched === undefined ? a.side === b.side : areLinked(views, a.node, b.node)
   const rest = new Set(members)

@@ -11,20 +11,20 @@ import {
 import { areLinked, haveStrayLink } from '../cluster-view.ts'
 import type { NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
-import type { WatchedNode } from '../node-handle.ts'
-import type { WatchedGroup } from '../node-group.ts'
+import type { NodeHandle } from '../node-handle.ts'
+import type { NodeGroup } from '../node-group.ts'
 
 /** `unknown`: one of the two nodes stopped, restarted or stopped responding meanwhile. That says nothing about the pair. */
 type PairOutcome = 'passed' | 'failed' | 'unknown'
 
 /** Resolves with the step that fails, or with undefined. */
-type Attempt = (from: WatchedNode, ends: { from: NodeName; to: NodeName }) => Promise<FailedStep | undefined>
+type Attempt = (from: NodeHandle, ends: { from: NodeName; to: NodeName }) => Promise<FailedStep | undefined>
 
 // The host of an unreachable node is probably off, and a round of `once` waits for this probe.
 const UNREACHABLE_PROBE_MS = 3_000
 
 /** Creates the functions that probe and connect two nodes of a group. They report the outcome to the table, and never reject. */
-export function createPairs(group: WatchedGroup, { table, clock, signal }: ClusterContext) {
+export function createPairs(group: NodeGroup, { table, clock, signal }: ClusterContext) {
   const { views, records } = group
 
   /** Makes an attempt from one node to the other, and if that fails the other way round. */

@@ -3,12 +3,12 @@ import { RollcallError } from '../../../core/common/error.ts'
 import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { areLinked } from '../cluster-view.ts'
-import { peersOf } from '../cluster-facts.ts'
+import { connectedPeers } from '../cluster-facts.ts'
 import type { NodeRecord, ProbeState } from '../node-record.ts'
 import { type ClusterContext, notListed } from '../node-table.ts'
 import { createPairs } from './pair-dials.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type Refusal } from './plan-joins.ts'
-import type { WatchedGroup } from '../node-group.ts'
+import type { NodeGroup } from '../node-group.ts'
 
 /** Connects nodes to the mesh of their group. */
 export type Joins = ReturnType<typeof createJoins>
@@ -26,8 +26,8 @@ const START_MS = 5_000
 const SHARED_DIALS = 16
 
 /** Creates the joins of the watched nodes. Each group has its own, so that none waits for another. `onAdmit` is called before a join's first dial. */
-export function createJoins(context: ClusterContext, onAdmit: (group: WatchedGroup) => void) {
-  const byGroup = new WeakMap<WatchedGroup, ReturnType<typeof createGroupJoins>>()
+export function createJoins(context: ClusterContext, onAdmit: (group: NodeGroup) => void) {
+  const byGroup = new WeakMap<NodeGroup, ReturnType<typeof createGroupJoins>>()
 
   return {
     /**
@@ -42,11 +42,11 @@ export function createJoins(context: ClusterContext, onAdmit: (group: WatchedGro
     },
 
     /** Whether nodes are dialling each other. Until they have finished, the mesh changes from moment to moment. */
-    isConnecting: (group: WatchedGroup) => byGroup.get(group)?.isConnecting() === true,
+    isConnecting: (group: NodeGroup) => byGroup.get(group)?.isConnecting() === true,
   }
 }
 
-function createGroupJoins(group: WatchedGroup, context: ClusterContext, onAdmit: () => void) {
+function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: () => void) {
   const { table, clock, signal } = context
   const { views } = group
   const { records } = table
@@ -158,7 +158,7 @@ function createGroupJoins(group: WatchedGroup, context: ClusterContext, onAdmit:
     const admission = [...admit, ...mesh]
     onAdmit()
     admissions.add(admission)
-    const alone = admit.filter((node) => peersOf(node, group).length === 0)
+    const alone = admit.filter((node) => connectedPeers(node, group).length === 0)
     const failed = new Set<NodeName>()
     await forEachPair(connect, async ([a, b]) => {
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)

@@ -22,7 +22,7 @@ import { balancerHint } from '../../../beam/name-kind.ts'
 import type { SocketSeam } from '../../../beam/open-socket.ts'
 import { type Reach, reachOf } from '../../state/reach.ts'
 import type { BalancerCheck } from '../../distributions/erlang/balancer.ts'
-import { isRefusal } from '../connections/connector.ts'
+import { isKnownStopped } from '../connections/connector.ts'
 import { type NameProbe, PROBE_TIMEOUT_MS } from './name-probe.ts'
 
 /** A visible node that was seen at an address. */
@@ -154,13 +154,13 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
     if (before.nodes.some((each) => each.port === port && each.state !== 'stopped' && isConnected(each))) return
     if (failure !== undefined && isWaiting(failure)) return void failed.set(port, failure)
     await ask(port).catch(async (error: unknown) => {
-      if (isRefusal(error)) portStates.set(port, 'closed')
+      if (isKnownStopped(error)) portStates.set(port, 'closed')
       const basename = registered?.find((each) => each.port === port)?.name
       const cause = problemOf(basename === undefined ? error : markRegistered(error))
       const problem = {
         ...cause,
         basename,
-        closedPort: isRefusal(error) ? port : undefined,
+        closedPort: isKnownStopped(error) ? port : undefined,
         message: `The node on port ${port} of ${host} did not send its name. ${cause.message}`,
       }
       if (cause.code !== 'port_unreachable') failed.set(port, { ...nextBackoff(failure), problem })

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { describe, it } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
 import { createSocketOpener, type NetworkBinding } from '../../../agent/cloudflare/sockets.ts'
-import { isRefusal } from '../../../agent/controller/connections/connector.ts'
+import { isKnownStopped } from '../../../agent/controller/connections/connector.ts'
 import { portUnreachable } from '../../../beam/dial.ts'
 import { createFakeNetwork } from '../../support/fake-network.ts'
 import { soon } from '../../support/until.ts'
@@ -104,7 +104,7 @@ describe('opening sockets through a binding', () => {
       })
       await assert.rejects(open(), (error: Error) => {
         assert.match(error.message, new RegExp(`${code} \\(from the binding NETWORK\\)`))
-        assert.equal(isRefusal(error), code === 'connection_refused')
+        assert.equal(isKnownStopped(error), code === 'connection_refused')
         return true
       })
     }

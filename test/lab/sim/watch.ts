@@ -1,7 +1,7 @@
 import type { Connector } from '../../../agent/controller/connections/connector.ts'
 import type { LinkType } from '../../../agent/distributions/erlang/link-types.ts'
 import { hashOfCookie } from '../../../agent/distributions/erlang/preflight.ts'
-import type { GlobalSync, WatchedNode } from '../../../agent/controller/node-handle.ts'
+import type { GlobalSync, NodeHandle } from '../../../agent/controller/node-handle.ts'
 import type { WatchListeners } from '../../../agent/controller/connections/remote-calls.ts'
 import { AnyCodeError, type RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -78,7 +78,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     time.after(SYNC_MS, finish)
   }
 
-  function watched(node: Machine, { onChange, onHeartbeat, onEnd }: WatchListeners): WatchedNode {
+  function watched(node: Machine, { onChange, onHeartbeat, onEnd }: WatchListeners): NodeHandle {
     const self = node.node
     // Simulated nodes have no hidden connections to each other.
     const links = new Map<NodeName, LinkType>(Array.from(beam.links(self), (peer) => [peer, 'visible']))
@@ -156,7 +156,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     const name = record.node
     if (host.dialled.get(name)?.record !== record) host.dialled.set(name, { record })
     if (record.forgotten.aborted && !signal.aborted) throw new Error(`${name} is dialled after it was forgotten`)
-    const { promise, resolve, reject } = Promise.withResolvers<WatchedNode>()
+    const { promise, resolve, reject } = Promise.withResolvers<NodeHandle>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
     let isOver = false
