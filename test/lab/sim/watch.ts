@@ -78,6 +78,23 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     time.after(SYNC_MS, finish)
   }
 
+  /**
+   * Replies with the peers that respond over their existing connections. There is no stale connection to reset: a
+   * simulated one ends at both nodes at once.
+   */
+  function pingPeers(
+    self: NodeName,
+    { peers, timeoutMs }: { peers: readonly NodeName[]; timeoutMs: number },
+    reply: (responding: ReadonlySet<NodeName>) => void,
+  ): void {
+    const roundTripMs = 2 * network.latencyMs()
+    const connected = peers.filter((peer) => beam.links(self).has(peer))
+    const responds = (peer: NodeName) => answers(machine(peer)) && network.isReachable(self, peer)
+    const responding = new Set(roundTripMs > timeoutMs ? [] : connected.filter(responds))
+    const waitMs = responding.size < connected.length ? timeoutMs : roundTripMs
+    time.after(waitMs, () => reply(responding))
+  }
+
   function watched(node: Machine, { onChange, onHeartbeat, onEnd }: WatchListeners): NodeHandle {
     const self = node.node
     // Simulated nodes have no hidden connections to each other.
@@ -125,6 +142,8 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
           leave(self, LEAVES.times, reply)
         }),
       refresh: (timeoutMs) => ping(timeoutMs, NEVER),
+      pingPeers: (peers, timeoutMs, signal) =>
+        link.ask({ timeoutMs: timeoutMs + ANSWER_MS, signal }, (reply) => pingPeers(self, { peers, timeoutMs }, reply)),
       askPeers: () => Promise.reject(new Error('The simulator makes no survey.')),
       requireResponse: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
       setListed: link.setListed,
