@@ -1,6 +1,6 @@
 // Encodes and decodes the messages of the handshake. handshake.ts explains their order.
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { type ErrorCode, RollcallError } from '../core/common/error.ts'
+import { type DialErrorCode, RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 
 /** What each node sends about itself in the handshake. */
@@ -167,6 +167,6 @@ export function garbled(expected: string, got: Buffer | string): RollcallError {
 }
 
 /** Creates the error for a failed handshake. */
-export function failure(code: ErrorCode, message: string, cause?: unknown): RollcallError {
+export function failure(code: DialErrorCode, message: string, cause?: unknown): RollcallError {
   return new RollcallError(code, message, { cause })
 }

@@ -3,6 +3,7 @@
 import type { BeamConfig } from '../../core/config/config.ts'
 import { AnyCodeError, describeError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 
 /** The options that tell where a cookie came from. */
 export type CookieOrigin = Pick<BeamConfig, 'cookieFile' | 'cookieOrigin'>
@@ -15,6 +16,6 @@ export function describeCookieOrigin({ cookieFile, cookieOrigin }: CookieOrigin)
 /** Adds the origin to an error about a cookie mismatch. Any other error stays as it is. */
 export function withCookieOrigin(error: unknown, origin: CookieOrigin): unknown {
   const { code, message } = describeError(error)
-  if (code !== 'cookie_rejected' && code !== 'digest_wrong') return error
+  if (traitsOf(code).cause !== 'cookie') return error
   return new AnyCodeError(code, joinMessages([message, describeCookieOrigin(origin)]), { cause: error })
 }

@@ -3,7 +3,7 @@
 //
 // A group follows from the nodes' own names and cookies, so several controllers agree on it. Groups are not topologies, because the end of an old
 // build would then look like an empty response, which is suspect.
-import { isDown } from '../../core/model/dial-errors.ts'
+import { isDown, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'
 import type { Failure, NodeRecord } from './node-record.ts'
@@ -91,7 +91,7 @@ export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) 
     /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
     unreachable(): ReadonlySet<NodeName> {
       const mayRun = ({ code, isKnownStopped }: Failure) =>
-        !isKnownStopped && (isDown(code) || code === 'timeout' || code === 'name_in_use')
+        !isKnownStopped && (isDown(code) || traitsOf(code).cause === 'caller')
       const found = [...records].filter(
         ([node, { failure, hasResponded, boot }]) =>
           !views.has(node) &&

@@ -1,6 +1,5 @@
 // What a failed dial shows about the node. Silent is not stopped: only a reply proves that nothing runs at an address.
-import type { ErrorCode } from '../../core/common/error-code.ts'
-import { isDown, needsOperator } from '../../core/model/dial-errors.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 
 /**
  * - `responds`: it is connected.
@@ -12,17 +11,6 @@ import { isDown, needsOperator } from '../../core/model/dial-errors.ts'
  */
 export type Reach = 'responds' | 'refuses' | 'stopped' | 'silent' | 'pending'
 
-/** The errors, besides those that need an operator, that only a running node can cause. */
-const RUNNING: ReadonlySet<string> = new Set<ErrorCode>([
-  'frame_too_large',
-  'handshake_closed',
-  'handshake_garbled',
-  'handshake_timeout',
-  'pair_apart',
-  'protocol_violated',
-  'rpc_timeout',
-])
-
 interface Evidence {
   readonly code?: string
   readonly cause?: unknown
@@ -33,12 +21,12 @@ interface Evidence {
 /** Classifies the error of a dial. Pass the thrown error itself: its causes tell a closed port from one that does not reply. */
 export function reachOf(error: unknown): Reach {
   const chain = causesOf(error)
-  const code = chain[0]?.code ?? ''
-  if (needsOperator(code) || RUNNING.has(code)) return 'refuses'
-  if (!isDown(code)) return 'pending'
+  const { shows } = traitsOf(chain[0]?.code)
+  if (shows === 'running') return 'refuses'
+  if (shows === 'nothing') return 'pending'
   if (chain.some(({ isRegistered }) => isRegistered)) return 'refuses'
   const isClosed = chain.some((each) => each.code === 'ECONNREFUSED')
-  return isClosed || code === 'not_registered' || code === 'node_stopping' ? 'stopped' : 'silent'
+  return isClosed || shows === 'stopped' ? 'stopped' : 'silent'
 }
 
 /** Whether no node is known to run there. */

@@ -5,6 +5,7 @@ import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 import { meshesOf, unlistedPeers } from '../../agent/controller/cluster-view.ts'
 import type { FailedDial } from '../../agent/state/facts.ts'
 import { reachOf } from '../../agent/state/reach.ts'
@@ -32,8 +33,11 @@ export interface KnownLinks {
 
 type NodeConfig = Config & { readonly node: NodeName }
 
-// These errors do not mean that a real dial would fail: the node is not an Erlang node, it accepts only the agent's name, or there was no time left to ask it.
-const INCONCLUSIVE: ReadonlySet<string> = new Set(['rpc_failed', 'name_in_use', 'timeout'])
+/** Whether an error leaves open if a real dial would fail. */
+function isInconclusive(code: string): boolean {
+  const { cause } = traitsOf(code)
+  return cause === 'caller' || cause === 'not_erlang'
+}
 
 /**
  * Asks the node for its connections, or for a controller all nodes that the sources or the state `before` know. Also finds out which of the
@@ -118,7 +122,7 @@ function failuresOf(errors: readonly (readonly [NodeName, ErrorInfo | undefined]
   const at = Date.now()
   const failures = new Map<NodeName, FailedDial>()
   for (const [node, error] of errors) {
-    if (error === undefined || INCONCLUSIVE.has(error.code)) continue
+    if (error === undefined || isInconclusive(error.code)) continue
     failures.set(node, {
       error: { code: error.code, message: error.message, at, attempt: 1, since: at },
       reach: reachOf(error),

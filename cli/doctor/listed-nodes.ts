@@ -4,6 +4,7 @@ import type { Plan } from '../../core/plan/types.ts'
 import { describeError, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { meshesOf, unlistedPeers } from '../../agent/controller/cluster-view.ts'
 import { isCausedByBalancer } from '../../agent/distributions/erlang/balancer.ts'
@@ -21,12 +22,7 @@ import { startHelpFor, type StartHelp } from './start-help.ts'
 import { describeReachable } from './node.ts'
 
 // A node that runs without a name looks like one that does not run.
-const UNNAMED = new Set(['epmd_unreachable', 'not_registered'])
 const UNNAMED_ADVICE = 'It may also be running without a name, as with RELEASE_DISTRIBUTION=none or iex without --name.'
-
-// Starting the node differently does not fix a firewall, a hung node or a load balancer.
-const HANGING = new Set(['handshake_timeout', 'rpc_timeout'])
-const SLOW = new Set(['port_unreachable', ...HANGING])
 
 /**
  * Checks each node that a controller connects: its epmd, its port, its cookie, and whether it is connected. `start` is set if a node has to be
@@ -56,7 +52,7 @@ export async function checkListedNodes(
   function check(node: NodeName, view: NodeView): CheckResult {
     const { state, lastError } = peers.get(node) ?? {}
     // The agent's connection to a node outlives a node that hangs.
-    const hangs = 'error' in view && HANGING.has(describeError(view.error).code)
+    const hangs = 'error' in view && traitsOf(describeError(view.error).code).cause === 'hang'
     if (state === 'connected' && running?.error === undefined && !hangs) return passed(`${node} is connected`)
     const minority = minorityByGroup.get(groupOf(node))
     if (minority?.names.includes(node)) {
@@ -66,11 +62,12 @@ export async function checkListedNodes(
     const accepts = describeReachable(node, beam)
     if ('error' in view) {
       const { code, message } = describeError(view.error)
-      // It accepted the cookie, but does not implement Erlang's functions.
-      if (code === 'rpc_failed') return passed(`${accepts}. It is not an Erlang node, so it connects itself`)
+      const { cause } = traitsOf(code)
+      if (cause === 'not_erlang') return passed(`${accepts}. It is not an Erlang node, so it connects itself`)
       if (code === 'name_in_use') return passed(`${node} accepts only the controller's name, which is connected`)
       if (code === 'timeout') return warned(`${node} ${message}`, code)
-      if (!SLOW.has(code) && !isCausedByBalancer(view.error)) unready.push(node)
+      // Starting the node differently does not fix a firewall, a hung node or a load balancer.
+      if (cause !== 'port' && cause !== 'hang' && !isCausedByBalancer(view.error)) unready.push(node)
       return describeUnreachable(node, { code, message })
     }
     if (running === undefined) return passed(`${accepts}: OTP ${view.release ?? 'unknown'}`)
@@ -123,7 +120,8 @@ export async function checkListedNodes(
 }
 
 function describeUnreachable(name: string, { code, message }: ErrorInfo): CheckResult {
-  return failedWith({ code, message: UNNAMED.has(code) ? joinMessages([message, UNNAMED_ADVICE]) : message }, name)
+  const mayBeUnnamed = traitsOf(code).cause === 'epmd'
+  return failedWith({ code, message: mayBeUnnamed ? joinMessages([message, UNNAMED_ADVICE]) : message }, name)
 }
 
 /** Whether most names are long, and the nodes with the other kind of name. They cannot connect to the others. */

@@ -1,8 +1,8 @@
 // The error type of rollcall, and its form as plain data. This directory holds the small helpers that every layer uses; it imports no other.
-import type { ErrorCode } from './error-code.ts'
+import type { DialErrorCode, ErrorCode } from './error-code.ts'
 import { hideCredentials } from './excerpt.ts'
 
-export type { ErrorCode }
+export type { DialErrorCode, ErrorCode }
 
 interface Details {
   cause?: unknown

@@ -19,6 +19,7 @@
 import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules } from '../../distributions/distribution.ts'
@@ -318,7 +319,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
 
 /** A JavaScript node fails the controller's first call. It has no `global` to sync with. */
 function hasGlobal({ failure }: NodeRecord): boolean {
-  return failure?.code !== 'rpc_failed'
+  return traitsOf(failure?.code).cause !== 'not_erlang'
 }
 
 /** A member that restarts or stops meanwhile makes a join fail without a broken pair. The caller then tries again. */

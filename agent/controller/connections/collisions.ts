@@ -2,17 +2,10 @@
 // it rejects one of them with `nok`, or closes its socket at any step or just after the last. A socket that closes at the last step looks like a
 // rejected cookie. The next attempt shows the real cause: it succeeds, finds the name in use, or fails in the same way.
 import { describeError } from '../../../core/common/error.ts'
-import type { ErrorCode } from '../../../core/common/error-code.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { spread } from '../../../core/common/backoff.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 
-/** How many attempts may end with each error. A rejected cookie gets the fewest, because the node logs each one. */
-const MAX_ATTEMPTS: ReadonlyMap<string, number> = new Map<ErrorCode, number>([
-  ['handshake_nok', 4],
-  ['handshake_closed', 4],
-  ['connection_lost', 2],
-  ['cookie_rejected', 2],
-])
 // Several times as long as a handshake, so that two attempts with random delays rarely collide again.
 const MAX_DELAY_MS = 150
 
@@ -28,7 +21,7 @@ export async function retryAfterCollision<Result>(
     } catch (error) {
       const { code } = describeError(error)
       const count = (failures.get(code) ?? 0) + 1
-      if (count >= (MAX_ATTEMPTS.get(code) ?? 1)) throw error
+      if (count >= (traitsOf(code).collisionAttempts ?? 1)) throw error
       failures.set(code, count)
     }
     await clock.sleep(spread(MAX_DELAY_MS, clock), signal)

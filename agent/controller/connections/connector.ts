@@ -7,6 +7,7 @@ import { Socket } from 'node:net'
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName, nodeName } from '../../../core/model/node-name.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { identifyAt, markRegistered } from '../../../beam/dial.ts'
 import { lookUpPort } from '../../../beam/epmd/client.ts'
@@ -76,7 +77,7 @@ export function createConnector(
    */
   async function hasReachedOtherNode(error: unknown, node: NodeName, target: NodeEndpoint): Promise<boolean> {
     const { code } = describeError(error)
-    if (code !== 'name_in_use') return code === 'wrong_node' || code === 'name_kind_mismatch'
+    if (code !== 'name_in_use') return traitsOf(code).cause === 'other_node'
     const { host, port: known, ...limits } = target
     const self = createNode(nodeName('remsh-rollcall-identify', hostOf(identity.nodes[0].name)))
     try {

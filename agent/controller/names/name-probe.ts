@@ -3,6 +3,7 @@
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import { identifyAt } from '../../../beam/dial.ts'
 import type { Introduction } from '../../../beam/handshake-message.ts'
 import { createNode } from '../../../beam/node.ts'
@@ -59,8 +60,7 @@ export function createNameProbe(
         return probed ?? peer
       } catch (error) {
         const { code } = describeError(error)
-        if (probed !== undefined && (code === 'cookie_rejected' || code === 'digest_wrong'))
-          return { ...probed, hasCookie: false }
+        if (probed !== undefined && traitsOf(code).cause === 'cookie') return { ...probed, hasCookie: false }
         if (code !== 'not_allowed') throw error
         refusal = error
       }
