@@ -1,10 +1,10 @@
 // Exponential backoff for dials. Each failed dial or lost connection adds 1 to the peer's penalty, and each unit of penalty doubles the delay.
 // A successful dial does not reset the penalty. It decays with time instead, so a peer that connects and drops again still backs off.
 //
-// There are two exceptions. A mass loss of connections adds no penalty (unlinked.ts). A persistent refusal backs off for longer, because each dial adds
-// a line to the peer's log: by default about 35 for each dialling node in the first hour, and then 16 an hour.
+// A mass loss of connections adds no penalty (unlinked.ts). The error of a dial does not matter: `maxWait` bounds every
+// delay, because nothing announces a repair. A peer with a wrong cookie logs each dial, by default about 8 a minute for
+// each dialling node. libcluster's polling causes 12.
 import { hash32 } from '../common/hash.ts'
-import { isPersistent } from '../model/dial-errors.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Policy } from '../model/policy.ts'
 import { notAfter, type PeerState } from './state.ts'
@@ -17,37 +17,36 @@ const MAX_PENALTY = 8
 const NEGLIGIBLE = 0.05
 // The first delay as a share of maxWait: 250 ms of 10 s. It is shorter than an interval, and longer than a dial.
 const FIRST_DELAY = 1 / 40
+// The share of maxWait that is left as the longest delay, however long the dial itself took.
+const DELAY_AFTER_SLOW_DIAL = 1 / 4
 
 /** Returns the peer's state after its dial has ended or timed out. A dial that left no connection raises the backoff, whatever its result. */
 export function finishDial(node: NodeName, before: PeerState, policy: Policy, context: PlanContext): PeerState {
   const { now } = context.input
+  const { refusedAt: _obsolete, ...peer } = before
   // If the clock was set back, a dial must not stay in flight forever, and no delay may exceed the maximum.
-  const peer = notAfter(now, ['dialledAt', 'turnAt', 'refusedAt', 'penaltyAt'], { ...before })
-  notAfter(now + (peer.refusedAt === undefined ? policy.maxWait : maxRefusalBackoff(policy)), ['retryAt'], peer)
+  notAfter(now, ['dialledAt', 'turnAt', 'penaltyAt'], peer)
+  notAfter(now + policy.maxWait, ['retryAt'], peer)
   const outcome = context.outcomes.get(node)
-  if (peer.dialledAt === undefined || (outcome === undefined && now - peer.dialledAt < policy.dialTimeout)) return peer
-  const { dialledAt: _ended, refusedAt = now, ...rest } = peer
+  const { dialledAt, ...rest } = peer
+  if (dialledAt === undefined || (outcome === undefined && now - dialledAt < policy.dialTimeout)) return peer
   // The dial succeeded, but the connection was lost before the distribution reported it.
   if (outcome?.ok) return backOff(node, { ...rest, attempt: 0, lost: true }, policy, context)
-  return backOff(node, isPersistent(outcome?.code) ? { ...rest, refusedAt } : rest, policy, context)
+  // A dial that hangs can miss a repair just after its start, so its duration counts toward maxWait.
+  const limitMs = Math.max(policy.maxWait - (now - dialledAt), policy.maxWait * DELAY_AFTER_SLOW_DIAL)
+  return backOff(node, rest, policy, context, limitMs)
 }
 
-/** The longest backoff for a peer that refuses persistently, for example because of its cookie, in ms: 5 min by default. */
-export function maxRefusalBackoff({ maxWait }: Policy): number {
-  return 30 * maxWait
-}
-
-/** Raises the peer's penalty, and sets the time of its next dial. */
+/** Raises the peer's penalty, and sets the time of its next dial, which is at most `limitMs` away. */
 export function backOff(
   node: NodeName,
   peer: PeerState,
   policy: Policy,
   { input: { self, now } }: PlanContext,
+  limitMs = policy.maxWait,
 ): PeerState {
   const penalty = raisedPenalty(decayedPenalty(peer, now, policy.halfLife))
-  // The delay is a third of the time since the first refusal: 40 s after 2 min of refusals, and 5 min after an hour.
-  const minMs = peer.refusedAt === undefined ? 0 : Math.min(maxRefusalBackoff(policy), (now - peer.refusedAt) / 3)
-  const delayMs = backoffDelay(penalty, policy.maxWait, { self, peer: node, attempt: peer.attempt, minMs })
+  const delayMs = backoffDelay(penalty, policy.maxWait, { self, peer: node, attempt: peer.attempt, limitMs })
   return { ...peer, penalty, penaltyAt: now, retryAt: now + delayMs }
 }
 
@@ -67,15 +66,15 @@ export function raisedPenalty(before: number): number {
 }
 
 /**
- * Returns how long to wait before the next dial, in ms. The delay doubles with each unit of penalty up to `maxWaitMs`, and is at least
- * `minMs`. Jitter then shortens it by up to half. The jitter follows from `self`, `peer` and `attempt`, so that a recorded run can be
- * replayed.
+ * Returns how long to wait before the next dial, in ms. The delay doubles with each unit of penalty, up to `limitMs`.
+ * Jitter then shortens it by up to half. The jitter follows from `self`, `peer` and `attempt`, so that a recorded run
+ * can be replayed.
  */
 export function backoffDelay(
   penalty: number,
   maxWaitMs: number,
-  { self, peer, attempt, minMs = 0 }: { self: NodeName; peer: NodeName; attempt: number; minMs?: number },
+  { self, peer, attempt, limitMs = maxWaitMs }: { self: NodeName; peer: NodeName; attempt: number; limitMs?: number },
 ): number {
-  const full = Math.max(minMs, Math.min(maxWaitMs, maxWaitMs * FIRST_DELAY * (2 ** penalty - 1)))
+  const full = Math.min(limitMs, maxWaitMs * FIRST_DELAY * (2 ** penalty - 1))
   return Math.round(full * (1 - hash32(`${self} ${peer} ${attempt}`) / 2 ** 33))
 }

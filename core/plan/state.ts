@@ -105,7 +105,7 @@ export interface PeerState {
   dialledAt?: number
   /** When the peer was last dialled. Before the first dial, when it began to wait. */
   turnAt?: number
-  /** Since when dials are refused for a reason that needs a change of config. */
+  /** Only in a state from before 0.4.0, where it lengthened the backoff. `plan` drops it. */
   refusedAt?: number
   /** When a new id last cleared this state. */
   renewedAt?: number

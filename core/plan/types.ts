@@ -23,7 +23,7 @@ export interface PlanInput {
   leaving?: boolean
   /** The age of each leave notice from another node, in ms. A notice that was withdrawn is not included. */
   farewells?: Readonly<Record<NodeName, number>> | undefined
-  /** The nodes whose last dial failed and that are reachable again. They are dialled without backoff. */
+  /** The nodes to dial without backoff, such as those that are reachable again after a failed dial. */
   awake?: ReadonlySet<NodeName> | undefined
   /** The results, where known, of the dials that ended before `links` was read. */
   outcomes?: readonly { node: NodeName; ok: boolean; code?: string | undefined }[]

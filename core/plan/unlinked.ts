@@ -3,7 +3,7 @@
 import { whyNotDialable } from '../model/allowlist.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { graceOf } from '../model/policy.ts'
-import { backOff, finishDial, maxRefusalBackoff } from './backoff.ts'
+import { backOff, finishDial } from './backoff.ts'
 import { addressOf, type UnlinkedPeer } from './connect.ts'
 import { hasLeft } from './leave-notice.ts'
 import { type Evaluation, forget, forgetAtClock } from './node-status.ts'
@@ -35,11 +35,9 @@ interface Review {
 
 /** Updates the dial state of every known node without a connection, and forgets those that are gone. */
 export function reviewUnlinked(evaluation: Evaluation, before: State, context: PlanContext): UnlinkedReview {
-  const { policy, state, emit, known, knowsSelf } = evaluation
+  const { state, emit, known, knowsSelf } = evaluation
   const nodes = known.filter((node) => !context.linked.has(node))
-  const left = new Set(
-    nodes.filter((node) => hasLeft(node, maxRefusalBackoff(policy), { evaluation, before, context })),
-  )
+  const left = new Set(nodes.filter((node) => hasLeft(node, { evaluation, before, context })))
   const review: Review = { evaluation, before, context, left }
   const skipsBackoff = excuseMassLoss(nodes, review)
 

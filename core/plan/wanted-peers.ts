@@ -2,7 +2,6 @@
 // no next plan also needs to know which of its connections are worth restoring.
 import { whyNotDialable } from '../model/allowlist.ts'
 import type { NodeName } from '../model/node-name.ts'
-import { maxRefusalBackoff } from './backoff.ts'
 import { addressOf } from './connect.ts'
 import { hasLeft } from './leave-notice.ts'
 import { type Evaluation, isDeparting } from './node-status.ts'
@@ -19,14 +18,14 @@ export function wantedPeers(
   before: State,
   context: PlanContext,
 ): NodeName[] {
-  const { known, statuses, policy, dialable, review } = evaluation
+  const { known, statuses, dialable, review } = evaluation
   const connected = known.filter(
     (node) =>
       context.linked.has(node) &&
       node !== context.input.self &&
       review.neighbours?.has(node) !== false &&
       !isDeparting(statuses.get(node)) &&
-      !hasLeft(node, maxRefusalBackoff(policy), { evaluation, before, context }) &&
+      !hasLeft(node, { evaluation, before, context }) &&
       !whyNotDialable({ node, ...addressOf(node, evaluation) }, dialable),
   )
   const unconnected = review.unlinked.flatMap(({ node, wanted }) => (wanted ? node : []))

@@ -108,31 +108,36 @@ describe('more unreachable hosts than dials at once', () => {
   })
 })
 
-describe('a peer that refuses for a lasting reason', () => {
-  for (const code of ['cookie_rejected', 'not_allowed', 'wrong_node', 'name_kind_mismatch', 'tls_failed']) {
-    test(`is not dialled for minutes after a while: ${code}`, () => {
-      const agents = dialler(
-        () => names(2),
-        () => ({ ok: false, code, afterMs: 10 }),
-      )
-      agents.run(60 * MINUTE)
-      const first = agents.dials.length
-      agents.run(60 * MINUTE)
-      assert.ok(agents.dials.length - first <= 24, `${agents.dials.length - first} dials in the second hour`)
-    })
+describe('a peer whose dials fail for an hour', () => {
+  function gapsBetweenDials(outcome: Outcome) {
+    const agents = dialler(
+      () => names(2),
+      () => outcome,
+    )
+    agents.run(60 * MINUTE)
+    return agents.dials.slice(1).map(({ at }, index) => at - agents.dials[index].at)
   }
 
-  test('is dialled within 45 s after a fault of 2 min is repaired', () => {
-    for (const self of names(10)) {
-      const begin = 1_700_000_000_000
-      const agents = dialler(
-        () => [self, 'n1@h', 'peer@h'],
-        (_node, now) => (now - begin < 2 * MINUTE ? { ok: false, code: 'cookie_rejected', afterMs: 10 } : connected),
-      )
-      agents.run(2 * MINUTE + 45 * SECOND)
-      assert.ok(agents.links.has('peer@h'))
-    }
+  test('is dialled within maxWait with a wrong cookie, but less often than by polling every 5 s', () => {
+    const gaps = gapsBetweenDials({ ok: false, code: 'cookie_rejected', afterMs: 10 })
+    assert.ok(Math.max(...gaps) <= defaultPolicy.maxWait + 20, `${Math.max(...gaps)} ms between two dials`)
+    assert.ok(gaps.length < 9 * 60, `${gaps.length} dials`)
   })
+
+  test('is dialled within maxWait although each dial hangs', () => {
+    const longest = Math.max(...gapsBetweenDials(unresponded))
+    assert.ok(longest <= defaultPolicy.maxWait + 20, `${longest} ms between two dials`)
+  })
+})
+
+test('the long backoff in a state from before 0.4.0 ends within maxWait', () => {
+  const now = 1_700_000_000_000
+  const observations = [observation('dns', now, names(2))]
+  const web = { sources: ['dns'], intervalMs: 5 * SECOND, policy: defaultPolicy, observations }
+  const input = { self: 'n1@h', now, links: [], topologies: { web } }
+  const peers = { 'n2@h': { attempt: 40, refusedAt: now - 60 * MINUTE, retryAt: now + 5 * MINUTE } }
+  const { state } = plan({ ...plan(undefined, input).state, peers }, input)
+  assert.deepEqual(state.peers, { 'n2@h': { attempt: 40, retryAt: now + defaultPolicy.maxWait } })
 })
 
 test('a successful dial whose connection is gone at once counts as a lost connection', () => {
