@@ -3,7 +3,7 @@
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { PlannedMembers } from '../state/inputs.ts'
 import { areLinked, haveStrayLink, type Views } from './cluster-view.ts'
-import { mayBeRunning, type NodeRecord, reachOfRecord } from './node-record.ts'
+import { handleOf, mayBeRunning, type NodeRecord, reachOfRecord } from './node-record.ts'
 import type { NodeGroup } from './node-group.ts'
 
 /** The table, and what the controller knows from elsewhere. */
@@ -84,7 +84,7 @@ export function expectedPeers(node: NodeName, { groupOf, planned, hasLeaveNotice
 
 /** The expected peers of a node that may be running, and that it is not connected to. A node that was never dialled may be running. */
 export function runningWithout(node: NodeName, facts: ClusterFacts): NodeName[] {
-  const links = facts.records.get(node)?.watched?.links
+  const links = handleOf(facts.records.get(node))?.links
   return expectedPeers(node, facts).filter((other) => {
     const record = facts.records.get(other)
     return !links?.has(other) && (record === undefined || mayBeRunning(record))

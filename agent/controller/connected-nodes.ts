@@ -67,24 +67,24 @@ export function createConnectedNodes({ table, facts, clock }: ClusterContext, op
 
   /** The connections that a watched node has reported, once it has shown that it still responds. */
   async function ownLinksOf(node: NodeName, timeoutMs: number): Promise<PeerLinks> {
-    const watched = views.get(node)
-    if (watched === undefined) return { code: 'not_connected', message: `The controller is not connected to ${node}.` }
-    return await watched.refresh(timeoutMs).then(
-      () => [...watched.links.keys()].filter((peer) => !haveStrayLink(views, node, peer)),
+    const handle = views.get(node)
+    if (handle === undefined) return { code: 'not_connected', message: `The controller is not connected to ${node}.` }
+    return await handle.refresh(timeoutMs).then(
+      () => [...handle.links.keys()].filter((peer) => !haveStrayLink(views, node, peer)),
       () => describeError(notResponding(node)),
     )
   }
 
   /** The peers that a node has now. Rejects if it does not respond, or is shutting down. */
   async function confirmedPeers(node: NodeName): Promise<NodeName[]> {
-    const { watched, hasResponded } = records.get(node) ?? {}
+    const handle = views.get(node)
     const group = table.groupOf(node)
-    if (watched !== undefined) {
-      await watched.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
-      if (watched.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
+    if (handle !== undefined) {
+      await handle.refresh(CONFIRM_MS).catch(() => Promise.reject(notResponding(node)))
+      if (handle.isStopping) throw new RollcallError('node_stopping', `${node} is shutting down.`)
       return connectedPeers(node, group)
     }
-    if (hasResponded) throw notResponding(node)
+    if (records.get(node)?.hasResponded) throw notResponding(node)
     // The controller has never reached this node. It asks through a peer.
     const relays = [...group.views].filter(([, { links }]) => links.has(node))
     const [[, relay] = []] = relays

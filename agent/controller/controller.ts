@@ -19,6 +19,7 @@
 import type { BeamConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
+import { defaultPolicy } from '../../core/model/policy.ts'
 import type { BootListenerOptions } from '../../beam/boot-listener.ts'
 import type { LocalNode } from '../../beam/channel.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
@@ -45,7 +46,7 @@ import { sendHeartbeats } from './connections/heartbeat.ts'
 import { createJoinedMarks } from './joins/joined-marks.ts'
 import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
 import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
-import { hasEnded, hasFallenSilent, type NodeAddress, type NodeRecord } from './node-record.ts'
+import { hasEnded, hasFallenSilent, isSameAddress, type NodeAddress, type NodeRecord } from './node-record.ts'
 import { type ClusterContext, createNodeTable, type NodeTable } from './node-table.ts'
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
@@ -70,6 +71,8 @@ export interface ControllerSeams extends SocketSeam {
   naming?: { readonly isSplit: boolean } | undefined
   /** The `minPeers` of the topology. @default 1 */
   minPeers?: number | undefined
+  /** The `maxWait` of the topology. @default that of the default policy */
+  maxWaitMs?: number | undefined
   /** @default those of the config */
   cookies?: Cookies | undefined
   /** Opens the hidden connections. @default over the Erlang distribution */
@@ -85,7 +88,7 @@ const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses
 /** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
   const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
-  const { cookies = createCookies(config, log), minPeers = 1, addressOf } = seams
+  const { cookies = createCookies(config, log), minPeers = 1, maxWaitMs = defaultPolicy.maxWait, addressOf } = seams
   const discoversNames = naming !== undefined
   const ending = new AbortController()
   const { signal } = ending
@@ -114,7 +117,12 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
   const context: ClusterContext = { table, facts, cookies, clock, signal }
-  const connections = createHiddenConnections(context, connector, noteChange)
+  const connections = createHiddenConnections(context, {
+    connector,
+    maxWaitMs,
+    discoversNames,
+    onRestart: (node) => leaveNotices.note(node, 'stays'),
+  })
   if (config.cookieFile !== undefined) void followRotation(context, connections)
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
@@ -128,19 +136,19 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       emitEvent(log, { type: 'partition_healed', sides: each.sides, durationMs: each.durationMs }, describeHealed(each))
   }
 
-  async function joinWatched(node: NodeName, watched: NodeHandle): Promise<void> {
+  async function joinWatched(node: NodeName, handle: NodeHandle): Promise<void> {
     const group = table.groupOf(node)
     const isJoined = () => table.isInMesh(node)
     await connected.untilListable(node)
     // Give the node's owner time to join it. Do not rely on the owner: it may hang, or see a different mesh after a netsplit. In a cold start
     // nobody waits, or each controller would make a cluster of its own nodes.
-    if (!watched.isOwned && group.mesh().size > 1) await table.settle(isJoined, GLOBAL_MS)
+    if (!handle.isOwned && group.mesh().size > 1) await table.settle(isJoined, GLOBAL_MS)
     if (isJoined()) return
     // In a netsplit, a node that both sides can reach stays on its owner's side.
-    const hasUnseenPeer = [...watched.links.keys()].some(
+    const hasUnseenPeer = [...handle.links.keys()].some(
       (peer) => group.records.has(peer) && !views.has(peer) && !table.isInMesh(peer),
     )
-    if (!watched.isOwned && hasUnseenPeer) throw ownedElsewhere(node)
+    if (!handle.isOwned && hasUnseenPeer) throw ownedElsewhere(node)
     await joins.join(node)
   }
 
@@ -171,7 +179,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
           ...unlistedPeers(views.values(), (node) => records.has(node)),
           ...(bootCalls?.unlisted() ?? []),
         ].sort(),
-        hidden: namesWhere(({ watched }) => watched?.isHidden).sort(),
+        hidden: namesWhere(({ node }) => views.get(node)?.isHidden).sort(),
       }
     },
 
@@ -179,14 +187,14 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
       const { removal } = records.get(node) ?? {}
       if (removal !== undefined) await removal.catch(() => undefined)
-      const watched = await connections.open(node, address).catch(async (error: unknown) => {
+      const handle = await connections.open(node, address).catch(async (error: unknown) => {
         if (table.isInMesh(node)) return undefined
         if (!table.groupOf(node).unreachable().has(node)) throw error
         // The members may reach it. If they cannot, the controller's own error explains the cause best.
         await joins.join(node).catch(() => Promise.reject(error as Error))
         return undefined
       })
-      if (watched !== undefined) await joinWatched(node, watched)
+      if (handle !== undefined) await joinWatched(node, handle)
       // If `list` lacked the node after a successful dial, the loop would count a lost connection.
       await connected.untilListable(node)
     },
@@ -195,10 +203,12 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       bootCalls?.notePlan(members)
       for (const { node, removal, boot } of records.values())
         if (!members.known.has(node) && removal === undefined && boot?.unlisted === undefined) table.delete(node)
-      for (const [node, watched] of views) watched.setListed(members.listed.has(node))
+      for (const [node, handle] of views) handle.setListed(members.listed.has(node))
       // Apply only addresses that have changed: a boot caller's own address is newer than the one that is still listed.
-      for (const [node, address] of members.addresses)
-        if (address.host !== planned.addresses.get(node)?.host) connections.move(node, address)
+      for (const record of records.values()) {
+        const address = members.addresses.get(record.node)
+        if (!isSameAddress(address, planned.addresses.get(record.node))) connections.move(record, address)
+      }
       planned = members
       if (members.sources === 'pending') return
       const settled = table.groups().filter((group) => !joins.isConnecting(group) && group.isMeshKnown())

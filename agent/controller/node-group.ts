@@ -60,7 +60,7 @@ export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) 
 
     add(record: NodeRecord): void {
       records.set(record.node, record)
-      if (record.watched !== undefined) cluster.set(record.node, record.watched)
+      if (record.link.phase === 'open') cluster.set(record.node, record.link.handle)
       current = undefined
     },
 
@@ -73,7 +73,7 @@ export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) 
     /** Whether a hidden connection is being opened, other than to a node that was down or to an early caller. */
     isOpening: () =>
       [...records.values()].some(
-        ({ attempt, isRetrying, boot }) => attempt !== undefined && !isRetrying && !boot?.isEarly,
+        ({ link, boot }) => link.phase === 'dialling' && link.reason === 'first' && !boot?.isEarly,
       ),
 
     /**

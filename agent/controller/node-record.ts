@@ -42,6 +42,8 @@ export interface Failure {
   /** Whether the host itself replied that the node is not running. Then the network between them works. */
   readonly isKnownStopped: boolean
   readonly reach: Reach
+  /** How many attempts in a row have failed with this code. */
+  readonly count: number
 }
 
 /** The state of the probe between two nodes, in the current attempt. */
@@ -78,15 +80,38 @@ export interface BootProgress {
   readonly unlisted?: 'new' | 'overdue' | undefined
 }
 
+/**
+ * The controller's hidden connection to a node. Without one, a dial is either in progress or has a time, so no error
+ * can leave a node without its next dial. connections/hidden-connections.ts moves a link from phase to phase.
+ */
+export type Link =
+  | {
+      readonly phase: 'waiting'
+      /** When this wait began, and when it ends. */
+      readonly since: number
+      readonly retryAt: number
+      /** When the outage began. Redials are frequent at first. */
+      readonly downSince: number
+    }
+  | {
+      readonly phase: 'dialling'
+      readonly attempt: Promise<NodeHandle>
+      /** `first`: the record is new. `requested`: the plan or a boot call asks again. `redial`: the wait is over. */
+      readonly reason: 'first' | 'requested' | 'redial'
+      /** Begins the attempt again, with the current address and cookies. Ends it if the record was deleted. */
+      readonly restart: () => void
+    }
+  | {
+      readonly phase: 'open'
+      /** What the node has reported over this connection, and the calls that it carries. */
+      readonly handle: NodeHandle
+      /** The node's address when it was dialled. */
+      readonly address: NodeAddress
+    }
+
 /** What the controller is doing with a node. */
 export interface NodeProgress {
   readonly address: NodeAddress
-  /** The attempt to open a hidden connection that is in progress. */
-  readonly attempt?: Promise<NodeHandle> | undefined
-  /** Aborts when the node is forgotten, or when the last attempt is obsolete, because the node's host or the cookie has changed. */
-  readonly outdated: AbortController
-  /** Whether the node is redialled in the background. */
-  readonly isRetrying?: boolean
   /** Whether a background dial has reached it since the plan's last dial. */
   readonly isAwake?: boolean
   /** Whether the node may not know yet that this controller has ended its last connection. */
@@ -108,11 +133,7 @@ export interface NodeRecord extends NodeProgress {
   readonly node: NodeName
   /** Aborts when the record is deleted. */
   readonly forgotten: AbortSignal
-  /**
-   * The hidden connection, and what the node has reported over it: its current connections, whether it runs with `-hidden`, whether its `global`
-   * prevents overlapping partitions, whether it had `rollcall_joined`, and whether this controller or another one owns it. These end with the connection.
-   */
-  readonly watched?: NodeHandle | undefined
+  readonly link: Link
   /** Kept when the connection ends. A new creation resets the fields in `NEW_INCARNATION`. */
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */
@@ -146,11 +167,21 @@ export const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stopp
  */
 export const SILENT_BEATS = 6
 
+/** The handle of a node to which the controller has a hidden connection. */
+export function handleOf(record: NodeRecord | undefined): NodeHandle | undefined {
+  return record?.link.phase === 'open' ? record.link.handle : undefined
+}
+
+/** Whether two addresses have the same host and port. */
+export function isSameAddress(one: NodeAddress, other: NodeAddress): boolean {
+  return one?.host === other?.host && one?.port === other?.port
+}
+
 /** What the controller's own connection, or its last attempt to open one, shows about a node. */
 export function reachOfRecord(record: NodeRecord): Reach {
-  const { watched, failure } = record
-  if (watched === undefined) return failure?.reach ?? 'pending'
-  if (watched.isStopping) return 'stopped'
+  const { link, failure } = record
+  if (link.phase !== 'open') return failure?.reach ?? 'pending'
+  if (link.handle.isStopping) return 'stopped'
   return hasFallenSilent(record) ? 'silent' : 'responds'
 }
 
@@ -165,9 +196,9 @@ export function hasEnded(record: NodeRecord): boolean {
 }
 
 /** Whether there is no sign yet that a node runs: its host does not reply, or another node does in its place. */
-function isUnseen({ runningAt, watched, failure }: NodeRecord): boolean {
+function isUnseen({ runningAt, link, failure }: NodeRecord): boolean {
   const showsNothing = failure === undefined || failure.reach === 'silent' || failure.code === 'wrong_node'
-  return runningAt === undefined && watched === undefined && showsNothing
+  return runningAt === undefined && link.phase !== 'open' && showsNothing
 }
 
 /** Whether a node's applications may be running. Those of a held boot caller have not started. */

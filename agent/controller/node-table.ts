@@ -10,7 +10,9 @@ import type { Cookies } from './cookies.ts'
 import { type ClusterFacts, type GroupIdentity, type GroupRules, groupsOf, ownGroupOf } from './cluster-facts.ts'
 import {
   type Failure,
+  handleOf,
   hasFallenSilent,
+  type Link,
   NEW_INCARNATION,
   type NodeAddress,
   type NodeHandshake,
@@ -57,6 +59,8 @@ type StoredRecord = { -readonly [Field in keyof NodeRecord]: NodeRecord[Field] }
 
 // When many nodes connect, each pair is a change. One check of the mesh is enough for all changes that arrive together.
 const DEBOUNCE_MS = 10
+// A new record waits this long for its first dial, unless one is requested. Its creator does that sooner.
+const FIRST_WAIT_MS = 1_000
 
 /** Creates an empty table. */
 export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOptions) {
@@ -69,6 +73,8 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
   let hasSeveralCookies = false
   /** Wakes those that wait for a change. */
   let changed: AbortController | undefined
+  /** Wakes the timer of the redials. */
+  let waitBegan: AbortController | undefined
 
   function noteChange({ mayRegroup = true } = {}): void {
     if (mayRegroup) regroup()
@@ -85,6 +91,11 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       const stored = records.get(record.node)
       if (stored === record) write(stored, ...args)
     }
+  }
+
+  function waitingLink(waitMs: number, downSince = clock.now()): Link {
+    waitBegan?.abort()
+    return { phase: 'waiting', since: clock.now(), retryAt: clock.now() + waitMs, downSince }
   }
 
   function groupFor({ basename, cookie }: GroupIdentity): GroupState {
@@ -124,7 +135,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       address,
       deletion,
       forgotten: deletion.signal,
-      outdated: new AbortController(),
+      link: waitingLink(FIRST_WAIT_MS),
       group: groupFor(ownGroupOf({ node }, rules)),
       hasResponded: false,
       missedBeats: 0,
@@ -144,8 +155,8 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     records.delete(node)
     record.join?.done.reject(reason)
     record.deletion.abort(reason)
-    record.outdated.abort(reason)
-    record.watched?.close()
+    if (record.link.phase === 'dialling') record.link.restart()
+    handleOf(record)?.close()
     views.delete(node)
     record.group.delete(node)
     for (const other of records.values()) {
@@ -157,6 +168,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
   }
 
   signal.addEventListener('abort', () => [...records.keys()].forEach(remove), { once: true })
+  signal.addEventListener('abort', () => waitBegan?.abort(), { once: true })
   return {
     records: records as ReadonlyMap<NodeName, NodeRecord>,
     /** The nodes with a hidden connection. */
@@ -176,27 +188,38 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
         record.failure = { ...record.failure, reach: 'pending', isKnownStopped: false }
     }),
 
-    noteConnected: writer((record, watched: NodeHandle) => {
-      Object.assign(record, { watched, linkCount: watched.links.size, failure: undefined, hasResponded: true })
+    noteDialling: writer((record, link: Extract<Link, { phase: 'dialling' }>) => {
+      record.link = link
+    }),
+
+    /** The node is not connected, and is dialled again after `waitMs`. */
+    noteWaiting: writer((record, waitMs: number, downSince: number) => {
+      record.link = waitingLink(waitMs, downSince)
+    }),
+
+    noteConnected: writer((record, handle: NodeHandle) => {
+      record.link = { phase: 'open', handle, address: record.address }
+      Object.assign(record, { linkCount: handle.links.size, failure: undefined, hasResponded: true })
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
-      readFlags(record, watched)
-      for (const peer of watched.links.keys()) noteRunning(records.get(peer))
-      views.set(record.node, watched)
-      record.group.cluster.set(record.node, watched)
+      readFlags(record, handle)
+      for (const peer of handle.links.keys()) noteRunning(records.get(peer))
+      views.set(record.node, handle)
+      record.group.cluster.set(record.node, handle)
       noteChange()
     }),
 
     /** The node has reported a change of its connection to `peer`, or of something else. */
     noteReport: writer((record, peer: NodeName | undefined) => {
-      const { node, watched, group } = record
-      if (watched === undefined) return
-      if (watched.links.size < record.linkCount) lostAt = clock.now()
-      record.linkCount = watched.links.size
-      readFlags(record, watched)
+      const { node, group } = record
+      const handle = handleOf(record)
+      if (handle === undefined) return
+      if (handle.links.size < record.linkCount) lostAt = clock.now()
+      record.linkCount = handle.links.size
+      readFlags(record, handle)
       // A connection that has just ended also shows that the peer was there, unless it has shut down.
       const other = peer === undefined ? undefined : records.get(peer)
       if (other?.stoppingAt === undefined) noteRunning(other)
-      if (peer === undefined) group.cluster.set(node, watched)
+      if (peer === undefined) group.cluster.set(node, handle)
       else group.cluster.update(node, peer)
       noteChange({ mayRegroup: hasSeveralCookies })
     }),
@@ -214,7 +237,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     }),
 
     noteEnded: writer((record) => {
-      record.watched = undefined
+      record.link = waitingLink(0)
       views.delete(record.node)
       record.group.cluster.delete(record.node)
       lostAt = clock.now()
@@ -277,6 +300,12 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     isInMesh: (node: NodeName) => records.get(node)?.group.mesh().has(node) === true,
     /** Whether any connection has ended within this time. More losses may follow it. */
     hasLostWithin: (ms: number) => clock.now() - lostAt < ms,
+
+    /** Waits for `ms`, or until a link begins to wait. Only one caller at a time may use it. */
+    untilNextWait(ms: number): Promise<void> {
+      waitBegan = new AbortController()
+      return clock.sleep(ms, waitBegan.signal)
+    },
 
     /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
     async settle(isDone: () => boolean, quietMs: number, maxMs = Infinity): Promise<void> {

@@ -14,14 +14,14 @@ const LISTED_ELSEWHERE_MS = 5_000
 /** Makes a node leave the cluster. Rejects with `peer_not_asked` or `disputed` if it must stay for now. */
 export async function removeNode(table: NodeTable, node: NodeName, signal: AbortSignal): Promise<void> {
   const record = table.records.get(node)
-  if (record?.watched === undefined) {
+  if (record?.link.phase !== 'open') {
     if (table.isInMesh(node)) throw notAsked(node)
     return table.delete(node)
   }
-  const { watched } = record
-  if (!watched.isOwned) throw ownedElsewhere(node)
-  if (await watched.isListedElsewhere(signal)) throw listedElsewhere(node)
-  const removal = watched.leave([...table.views.keys()], signal, SYNC_MS)
+  const handle = record.link.handle
+  if (!handle.isOwned) throw ownedElsewhere(node)
+  if (await handle.isListedElsewhere(signal)) throw listedElsewhere(node)
+  const removal = handle.leave([...table.views.keys()], signal, SYNC_MS)
   table.update(record, { removal })
   try {
     await removal

@@ -41,6 +41,7 @@ export function openControllerParts(
       cookies,
       known,
       minPeers: topology?.policy.minPeers,
+      maxWaitMs: topology?.policy.maxWait,
       addressOf: (node) => addresses.get(node),
       naming: sources.some(basenamePattern) ? { isSplit: splitsByBasename(sources) } : undefined,
     },

@@ -71,9 +71,10 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   let respondedAt: number | undefined
 
   function isRunning(node: NodeName): boolean {
-    const { boot, watched } = records.get(node) ?? {}
+    const { boot } = records.get(node) ?? {}
+    const handle = views.get(node)
     if (boot?.isHeld) return false
-    return watched === undefined ? boot?.isEarly === true && table.isInMesh(node) : !watched.isStopping
+    return handle === undefined ? boot?.isEarly === true && table.isInMesh(node) : !handle.isStopping
   }
 
   const hasRunningMember = (group: NodeGroup) => [...group.mesh()].some(isRunning)
@@ -100,7 +101,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     const running = runningNodes(group)
     const reporters = views.get(caller)?.preventsPartitions ? [caller, ...running] : [caller]
     const isUnwatchedMember = (record: NodeRecord) =>
-      record.watched === undefined &&
+      !views.has(record.node) &&
       mayBeRunning(record) &&
       hasGlobal(record) &&
       reporters.some((node) => views.get(node)?.links.get(record.node) === 'visible')
@@ -132,8 +133,9 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     if (record.boot?.caller === call) return record
     table.update(record, { boot: { caller: call, isHeld: true, unlisted: 'new' } })
     // After a power loss, the connection to the node's earlier incarnation still looks alive.
-    if (record.watched?.creation !== creation) record.watched?.close()
-    if (record.watched === undefined) connections.noteHandshake(record, { creation, cookie })
+    const handle = views.get(name)
+    if (handle?.creation !== creation) handle?.close()
+    if (!views.has(name)) connections.noteHandshake(record, { creation, cookie })
     return record
   }
 
@@ -190,11 +192,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** Resolves with the number of the caller's peers, or with undefined if the cluster has changed meanwhile. */
-  async function joinWatched(
-    call: BootCall,
-    watched: NodeHandle,
-    callSignal: AbortSignal,
-  ): Promise<number | undefined> {
+  async function joinWatched(call: BootCall, handle: NodeHandle, callSignal: AbortSignal): Promise<number | undefined> {
     const { name } = call
     const group = table.groupOf(name)
     call.waitsFor = 'the first response of the sources'
@@ -204,10 +202,9 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     if (table.groupOf(name) !== group) return undefined
     call.waitsFor = WAITS_FOR_MEMBERS
     await connect(name, group).catch(unlessNotJoined)
-    const synced =
-      connectedPeers(name, group).length === 0 ? new Set<NodeName>() : await sync(call, watched, callSignal)
+    const synced = connectedPeers(name, group).length === 0 ? new Set<NodeName>() : await sync(call, handle, callSignal)
     const record = group.records.get(name)
-    if (record?.watched !== watched) return undefined
+    if (record === undefined || views.get(name) !== handle) return undefined
     if (table.isInMesh(name) && requiredPeers(name).length === 0 && !hasRunningPeer(name, group)) {
       if (!isAlone) return undefined
       const others = runningWithout(name, facts())
@@ -219,11 +216,11 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   }
 
   /** The member that relays the sync of an early join. Undefined if the caller cannot join early. */
-  function relayFor({ node, watched, isOutboundOnly }: NodeRecord): NodeHandle | undefined {
+  function relayFor({ node, isOutboundOnly }: NodeRecord): NodeHandle | undefined {
     const group = table.groupOf(node)
     // Each pair needs a node that the controller can ask to probe it.
     const canProbeAll = [...group.mesh(), ...group.earlyCallers()].every((other) => other === node || views.has(other))
-    if (watched !== undefined || isOutboundOnly || !canProbeAll || !knowsCluster(group)) return undefined
+    if (views.has(node) || isOutboundOnly || !canProbeAll || !knowsCluster(group)) return undefined
     return runningNodes(group).flatMap((other) => views.get(other) ?? [])[0]
   }
 
@@ -253,7 +250,7 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
     }
     // Only `doctor` reads this, so the caller does not wait for it.
     dial.then(
-      (watched) => watched.noteBootJoin(),
+      (handle) => handle.noteBootJoin(),
       () => undefined,
     )
     return peers

@@ -9,10 +9,13 @@ import { traitsOf } from '../../../core/model/dial-errors.ts'
 // Several times as long as a handshake, so that two attempts with random delays rarely collide again.
 const MAX_DELAY_MS = 150
 
-/** Runs a handshake, and repeats it after an error that a collision with another handshake can cause. Rejects with the last error. */
+/**
+ * Runs a handshake, and repeats it after an error that a collision with another handshake can cause. Rejects with the
+ * last error. `knownCode` is the error of the previous call for this node. It is not repeated: the node may log it.
+ */
 export async function retryAfterCollision<Result>(
   handshake: () => Promise<Result>,
-  { clock, signal }: { clock: Clock; signal: AbortSignal },
+  { clock, signal, knownCode }: { clock: Clock; signal: AbortSignal; knownCode: string | undefined },
 ): Promise<Result> {
   const failures = new Map<string, number>()
   for (;;) {
@@ -21,7 +24,7 @@ export async function retryAfterCollision<Result>(
     } catch (error) {
       const { code } = describeError(error)
       const count = (failures.get(code) ?? 0) + 1
-      if (count >= (traitsOf(code).collisionAttempts ?? 1)) throw error
+      if (code === knownCode || count >= (traitsOf(code).collisionAttempts ?? 1)) throw error
       failures.set(code, count)
     }
     await clock.sleep(spread(MAX_DELAY_MS, clock), signal)

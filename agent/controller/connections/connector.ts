@@ -60,6 +60,9 @@ interface NodeEndpoint extends Pick<AttemptOptions, 'signal' | 'stepTimeoutMs'> 
 const EPMD_TIMEOUT_MS = 1_500
 // heartbeat.ts says why.
 const TCP_KEEPALIVE_MS = 1_000
+// A node can have a cookie for just the controller's second name. That is rare, and the node logs each name that it
+// rejects, so only one in this many attempts tries both.
+const ATTEMPTS_PER_SECOND_NAME = 3
 
 /** Creates the connector of one controller. */
 export function createConnector(
@@ -90,10 +93,11 @@ export function createConnector(
   }
 
   async function dial(record: NodeRecord, target: NodeEndpoint): Promise<{ connection: Connection; cookie: string }> {
-    const { node, handshake, isGivenUp = false } = record
+    const { node, handshake, failure, isGivenUp = false } = record
+    const stopsAtCookie = failure?.code === 'cookie_rejected' && failure.count % ATTEMPTS_PER_SECOND_NAME !== 0
     try {
       return await withEachCookie(cookies.all(), async (cookie) => {
-        const options = { ...target, ...transport, cookie, origin: config, replaces: isGivenUp }
+        const options = { ...target, ...transport, cookie, origin: config, replaces: isGivenUp, stopsAtCookie }
         return { connection: await identity.redial(node, handshake?.self, options), cookie }
       })
     } catch (error) {
@@ -125,13 +129,18 @@ export function createConnector(
     })
     options.onHandshake({ creation: connection.creation, cookie, self: connection.self })
     connection.onEnd(({ code }) => void (code !== 'connection_lost' && options.onGivenUp()))
-    const watched = await watchNode(connection, { ...options, clock, isRegistered })
-    if (watched.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
-    return watched
+    const handle = await watchNode(connection, { ...options, clock, isRegistered })
+    if (handle.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
+    return handle
   }
 
   return {
-    watch: (record, options) => retryAfterCollision(() => watch(record, options), { clock, signal: options.signal }),
+    watch: (record, options) =>
+      retryAfterCollision(() => watch(record, options), {
+        clock,
+        signal: options.signal,
+        knownCode: record.failure?.code,
+      }),
   }
 }
 

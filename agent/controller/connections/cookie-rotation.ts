@@ -3,7 +3,7 @@
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { hashOfCookie } from '../../distributions/erlang/preflight.ts'
 import { isCookieInUse } from '../cluster-facts.ts'
-import type { NodeRecord } from '../node-record.ts'
+import { handleOf, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
 import type { HiddenConnections } from './hidden-connections.ts'
 
@@ -27,12 +27,12 @@ export async function followRotation(context: ClusterContext, connections: Hidde
 /** Asks each node that did not have the current cookie which one it has now. Never rejects. */
 export async function refreshCookies({ table, cookies, clock, signal }: ClusterContext): Promise<void> {
   async function refresh(record: NodeRecord): Promise<void> {
-    const { watched } = record
+    const handle = handleOf(record)
     const limit = { ms: RESPONSE_MS, signal, clock }
-    const hash = await withTimeout(limit, async (callSignal) => await watched?.cookieHash(callSignal)).catch(
+    const hash = await withTimeout(limit, async (callSignal) => await handle?.cookieHash(callSignal)).catch(
       () => undefined,
     )
-    if (hash === undefined || record.watched !== watched) return
+    if (hash === undefined || handleOf(record) !== handle) return
     table.noteCookie(
       record,
       cookies.all().find((cookie) => hashOfCookie(cookie) === hash),
@@ -41,7 +41,7 @@ export async function refreshCookies({ table, cookies, clock, signal }: ClusterC
 
   const [current] = cookies.all()
   const outdated = [...table.records.values()].filter(
-    ({ watched, handshake, missedBeats }) => watched !== undefined && missedBeats < 2 && handshake?.cookie !== current,
+    ({ link, handshake, missedBeats }) => link.phase === 'open' && missedBeats < 2 && handshake?.cookie !== current,
   )
   await Promise.all(outdated.map(refresh))
 }

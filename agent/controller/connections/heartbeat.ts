@@ -4,7 +4,8 @@
 // A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore gets few. TCP keepalives
 // (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset the old connection.
 // The heartbeat is a plain message to the watcher, because a remote call would spawn a process.
-import type { NodeRecord } from '../node-record.ts'
+import { hostOf } from '../../../core/model/node-name.ts'
+import { handleOf, type NodeAddress, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
 
 // For a node that has not responded to the last heartbeat.
@@ -19,11 +20,12 @@ export async function sendHeartbeats({ table, clock, signal }: ClusterContext): 
     await clock.sleep(REPEAT_MS, signal)
     if (signal.aborted) return
     for (const record of table.records.values()) {
-      const { watched, missedBeats, hasResponded } = record
-      const isResponding = watched !== undefined && missedBeats === 0
+      const { missedBeats, hasResponded } = record
+      const handle = handleOf(record)
+      const isResponding = handle !== undefined && missedBeats === 0
       if (!hasResponded || (isResponding && repeat % REPEATS_PER_BEAT !== 0)) continue
       table.noteBeat(record)
-      watched?.sendHeartbeat()
+      handle?.sendHeartbeat()
       if (missedBeats > 0 && missedBeats % MAX_MISSED === 0) void closeIfGone(record)
     }
   }
@@ -31,6 +33,15 @@ export async function sendHeartbeats({ table, clock, signal }: ClusterContext): 
 
 /** A node that only hangs keeps its connection. A new handshake would crash the node if its process table is full. */
 async function closeIfGone(record: NodeRecord): Promise<void> {
-  const { watched } = record
-  if (watched !== undefined && !(await watched.isRegistered()) && record.missedBeats > MAX_MISSED) watched.close()
+  const { link } = record
+  if (link.phase !== 'open') return
+  const isGone = hasMoved(record, link.address) || !(await link.handle.isRegistered())
+  if (isGone && record.missedBeats > MAX_MISSED) link.handle.close()
+}
+
+/** Whether a node is listed elsewhere than where it was dialled. A port that only one address has is no move. */
+function hasMoved({ node, address }: NodeRecord, dialled: NodeAddress): boolean {
+  const { host = hostOf(node), port } = address ?? {}
+  if (host !== (dialled?.host ?? hostOf(node))) return true
+  return port !== undefined && port !== (dialled?.port ?? port)
 }

@@ -1,65 +1,104 @@
-// Opens the hidden connections of a controller: one to each node in its table. A connection that ends is reopened with backoff.
-import { isDown, isPersistent } from '../../../core/model/dial-errors.ts'
+// Keeps a hidden connection to each node in the controller's table. The work follows from each record's `link`:
+//
+//   waiting   →  dialling   at `retryAt`, or when the plan or a boot call needs the node
+//   dialling  →  open       when the node's watcher has reported
+//   dialling  →  waiting    after any error; redial-wait.ts says for how long
+//   open      →  waiting    when the connection ends
+//
+// This cannot be left to the plan, which does not dial a node while the members report a connection to it.
+//
+// Invariant: a node without a connection is dialled within `maxWait`, until its record is deleted. A wait ends early
+// when the node's address or the controller's cookie changes.
 import { describeError, RollcallError } from '../../../core/common/error.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isTimedOut, withTimeout } from '../../../runtime/with-timeout.ts'
 import { reachOf } from '../../state/reach.ts'
-import { type Connector, isKnownStopped } from './connector.ts'
 import { isCookieInUse } from '../cluster-facts.ts'
-import type { NodeAddress, NodeRecord, ProvenHandshake } from '../node-record.ts'
-import type { ClusterContext } from '../node-table.ts'
 import type { NodeHandle } from '../node-handle.ts'
+import { isSameAddress, type Link, type NodeAddress, type NodeRecord, type ProvenHandshake } from '../node-record.ts'
+import type { ClusterContext } from '../node-table.ts'
+import { type Connector, isKnownStopped } from './connector.ts'
+import { redialWaitMs } from './redial-wait.ts'
 
 /** Connects the controller to its nodes. */
 export type HiddenConnections = ReturnType<typeof createHiddenConnections>
 
-// A node that is restarted is usually back within seconds, and should be connected at once. After some minutes nobody waits for it.
-const FAST_RETRY = { everyMs: 50, forMs: 10_000 }
-const MEDIUM_RETRY = { everyMs: 250, forMs: 120_000 }
-const SLOW_RETRY_MS = 5_000
-// Somebody must change a config first, and each attempt writes to the node's log.
-const REFUSED_MS = 300_000
-const NAME_IN_USE_MS = 1_000
-// Caps the total rate of retries: each node that is down adds this much to the shortest wait.
-const WAIT_PER_NODE_MS = 5
+interface HiddenConnectionOptions {
+  readonly connector: Connector
+  /** The topology's `maxWait`. */
+  readonly maxWaitMs: number
+  /** Whether the controller asks the nodes for their names. The connector then finds a node's new port by itself. */
+  readonly discoversNames: boolean
+  /** Called when a handshake shows that a node has restarted. */
+  readonly onRestart: (node: NodeName) => void
+}
+
+type DialReason = Extract<Link, { phase: 'dialling' }>['reason']
+
 // For each step of a redial, so that one to a host that was off ends soon, and one across an ocean still completes.
-const RETRY_STEP_MS = 2_000
+const REDIAL_STEP_MS = 2_000
 // Each step of a dial has its own shorter timeout, with a better error.
 const OPEN_TIMEOUT_MS = 60_000
-// The plan does not dial a hung node again while its peers report a connection to it, so only this module can notice that it has resumed.
-const RETRIED: ReadonlySet<string> = new Set(['timeout', 'handshake_timeout', 'name_in_use'])
 
-/** Creates the hidden connections for the records of a table. `onAwake` is called when a node that was down responds. */
-export function createHiddenConnections(context: ClusterContext, connector: Connector, onAwake: () => void) {
+/** Creates the hidden connections for the records of a table, and redials them until the controller closes. */
+export function createHiddenConnections(context: ClusterContext, options: HiddenConnectionOptions) {
   const { table, cookies, clock, signal } = context
+  const { connector, maxWaitMs, discoversNames, onRestart } = options
   const { records, views } = table
 
-  function outdate(record: NodeRecord): void {
-    record.outdated.abort()
-    table.update(record, { outdated: new AbortController() })
+  async function redialWhenDue(): Promise<void> {
+    while (!signal.aborted) {
+      const now = clock.now()
+      let nextAt = Infinity
+      for (const record of records.values()) {
+        const { link } = record
+        if (link.phase !== 'waiting') continue
+        // A wait that began in the future is over: the clock was set back, and nothing says by how much.
+        const isDue = link.retryAt <= now || now < link.since
+        if (isDue) void dial(record, 'redial')
+        else nextAt = Math.min(nextAt, link.retryAt)
+      }
+      await table.untilNextWait(nextAt - now)
+    }
   }
 
-  /** Dials a node at another address from now on. An attempt at the old one ends, and begins again. */
-  function move(node: NodeName, address: NodeAddress): void {
-    const record = records.get(node)
-    if (record === undefined) return
-    const hasMoved = record.address?.host !== address?.host
-    table.update(record, { address })
-    if (hasMoved) outdate(record)
+  /** Resolves with the node's handle. It starts a dial only if the link is waiting. */
+  function dial(record: NodeRecord, reason: DialReason): Promise<NodeHandle> {
+    const { link } = record
+    if (link.phase === 'open') return Promise.resolve(link.handle)
+    if (link.phase === 'dialling') return link.attempt
+    const downSince = Math.min(link.downSince, clock.now())
+    let obsolete: AbortController
+
+    async function run(): Promise<NodeHandle> {
+      for (;;) {
+        record.forgotten.throwIfAborted()
+        obsolete = new AbortController()
+        const limit = { ms: OPEN_TIMEOUT_MS, signal: obsolete.signal, clock }
+        try {
+          return await withTimeout(limit, (callSignal) => connect(record, reason, callSignal))
+        } catch (error) {
+          if (obsolete.signal.aborted) continue
+          noteFailure(record, error, downSince)
+          throw error
+        }
+      }
+    }
+
+    const attempt = run()
+    // Nobody awaits a redial. Its error is in the record.
+    attempt.catch(() => undefined)
+    table.noteDialling(record, { phase: 'dialling', attempt, reason, restart: () => obsolete.abort() })
+    return attempt
   }
 
-  /** Reports a handshake of a node, such as that of its boot call. */
-  function noteHandshake(record: NodeRecord, handshake: ProvenHandshake): void {
-    table.noteHandshake(record, handshake)
-    cookies.noteAccepted(handshake.cookie, (cookie) => isCookieInUse(cookie, records))
-    if (cookies.all().length > 1) table.noteNewCookie()
-  }
-
-  async function connect(record: NodeRecord, callSignal: AbortSignal, stepTimeoutMs?: number): Promise<NodeHandle> {
-    try {
-      const watched = await connector.watch(record, {
+  async function connect(record: NodeRecord, reason: DialReason, callSignal: AbortSignal): Promise<NodeHandle> {
+    let phase: 'starting' | 'open' | 'ended' = 'starting'
+    const handle = await connector
+      .watch(record, {
         signal: callSignal,
-        ...(stepTimeoutMs !== undefined && { stepTimeoutMs }),
+        ...(reason === 'redial' && { stepTimeoutMs: REDIAL_STEP_MS }),
         onHandshake(handshake) {
           table.update(record, { isGivenUp: false })
           noteHandshake(record, handshake)
@@ -68,100 +107,88 @@ export function createHiddenConnections(context: ClusterContext, connector: Conn
         onChange: (peer) => table.noteReport(record, peer),
         onHeartbeat: () => table.noteHeard(record),
         onEnd() {
-          table.noteEnded(record)
-          void retry(record)
+          if (phase === 'open') table.noteEnded(record)
+          phase = 'ended'
         },
       })
-      if (record.forgotten.aborted) watched.close()
-      record.forgotten.throwIfAborted()
-      table.noteConnected(record, watched)
-      return watched
-    } catch (thrown) {
-      if (callSignal.aborted && !isTimedOut(callSignal)) throw thrown
-      const error = isTimedOut(callSignal)
-        ? new RollcallError('timeout', `${record.node} did not respond in time.`)
-        : thrown
-      const reach = isTimedOut(callSignal) ? 'silent' : reachOf(error)
-      table.noteFailure(record, { ...describeError(error), isKnownStopped: isKnownStopped(error), reach })
-      throw error
-    }
+      .catch((error: unknown) => {
+        throw isTimedOut(callSignal) ? new RollcallError('timeout', `${record.node} did not respond in time.`) : error
+      })
+    if (record.forgotten.aborted) handle.close()
+    record.forgotten.throwIfAborted()
+    if (phase !== 'starting') throw new RollcallError('connection_lost', `${record.node} closed the connection.`)
+    phase = 'open'
+    table.update(record, { isAwake: reason === 'redial' })
+    table.noteConnected(record, handle)
+    return handle
   }
 
-  function attempt(record: NodeRecord, stepTimeoutMs?: number): Promise<NodeHandle> {
-    async function run(): Promise<NodeHandle> {
-      for (;;) {
-        const { signal: outdated } = record.outdated
-        try {
-          return await withTimeout({ ms: OPEN_TIMEOUT_MS, signal: outdated, clock }, (callSignal) =>
-            connect(record, callSignal, stepTimeoutMs),
-          )
-        } catch (error) {
-          if (!outdated.aborted || record.forgotten.aborted) throw error
-        }
-      }
+  function noteFailure(record: NodeRecord, error: unknown, since: number): void {
+    const { code, message } = describeError(error)
+    const failure = {
+      code,
+      message,
+      isKnownStopped: isKnownStopped(error),
+      reach: code === 'timeout' ? 'silent' : reachOf(error),
+      count: record.failure?.code === code ? record.failure.count + 1 : 1,
     }
-    const running = record.attempt ?? run().finally(() => table.update(record, { attempt: undefined }))
-    table.update(record, { attempt: running })
-    return running
+    // A host that replies again, or a refusing node that stops, is about to start a node.
+    const isRestarting = failure.reach === 'stopped' && record.failure?.reach !== 'stopped'
+    const downSince = isRestarting ? clock.now() : since
+    const outage = { downForMs: clock.now() - downSince, nodesDown: records.size - views.size, maxWaitMs }
+    table.noteWaiting(record, redialWaitMs(failure, outage), downSince)
+    table.noteFailure(record, failure)
   }
 
-  /** Tries to reach a node until it responds or is forgotten. */
-  async function retry(record: NodeRecord): Promise<void> {
-    if (record.isRetrying) return
-    table.update(record, { isRetrying: true })
-    const startedAt = clock.now()
-    while (record.watched === undefined && !record.forgotten.aborted) {
-      try {
-        await attempt(record, RETRY_STEP_MS)
-        table.update(record, { isAwake: true })
-        onAwake()
-      } catch (error) {
-        const waitMs = retryWaitMs(describeError(error).code, clock.now() - startedAt)
-        await clock.sleep(Math.max(waitMs, WAIT_PER_NODE_MS * (records.size - views.size)), record.outdated.signal)
-      }
-    }
-    table.update(record, { isRetrying: false })
+  /** What made the last dial fail may have changed, so the next one begins now. */
+  function dialAgain(record: NodeRecord): void {
+    const { link } = record
+    if (link.phase === 'dialling') link.restart()
+    if (link.phase === 'waiting') table.noteWaiting(record, 0, clock.now())
   }
 
+  /** Dials a node at another address from now on. An open connection stays while the node responds (heartbeat.ts). */
+  function move(record: NodeRecord, address: NodeAddress): void {
+    const { link, address: before } = record
+    if (isSameAddress(before, address)) return
+    table.update(record, { address })
+    const isFindingPort = discoversNames && link.phase === 'dialling' && before?.host === address?.host
+    if (!isFindingPort) dialAgain(record)
+  }
+
+  /** Reports a handshake of a node, such as that of its boot call. */
+  function noteHandshake(record: NodeRecord, handshake: ProvenHandshake): void {
+    const { creation } = record.handshake ?? handshake
+    if (creation !== handshake.creation) onRestart(record.node)
+    table.noteHandshake(record, handshake)
+    cookies.noteAccepted(handshake.cookie, (cookie) => isCookieInUse(cookie, records))
+    if (cookies.all().length > 1) table.noteNewCookie()
+  }
+
+  void redialWhenDue()
   return {
     move,
     noteHandshake,
 
-    /**
-     * Adds a node to the table and connects to it. If the node is down or hangs, it is redialled in the background until its record is deleted. Rejects with
-     * the error of this attempt.
-     */
+    /** Adds a node to the table and connects to it now. Rejects with the error of this attempt. */
     async open(node: NodeName, address?: NodeAddress): Promise<NodeHandle> {
       signal.throwIfAborted()
       const record = table.add(node, address)
-      move(node, address)
+      move(record, address)
       table.update(record, { isAwake: false })
-      // A retry has short timeouts and may have begun before the node ran, so ignore its failure and make a full attempt.
-      if (record.isRetrying) await record.attempt?.catch(() => undefined)
+      const { link } = record
+      // A redial has short timeouts and may have begun before the node ran, so its failure does not count.
+      if (link.phase === 'dialling' && link.reason === 'redial') await link.attempt.catch(() => undefined)
       record.forgotten.throwIfAborted()
-      try {
-        return record.watched ?? (await attempt(record))
-      } catch (error) {
-        const { code } = describeError(error)
-        if (isDown(code) || RETRIED.has(code)) void retry(record)
-        throw error
-      }
+      const isFirst = !record.hasResponded && record.failure === undefined
+      return await dial(record, isFirst ? 'first' : 'requested')
     },
 
     /** Dials the nodes that have rejected the cookie. */
     retryRejected(): void {
       for (const record of records.values()) {
-        if (record.failure?.code !== 'cookie_rejected') continue
-        outdate(record)
-        void retry(record)
+        if (traitsOf(record.failure?.code).cause === 'cookie') dialAgain(record)
       }
     },
   }
-}
-
-function retryWaitMs(code: string, downForMs: number): number {
-  if (isPersistent(code) || code === 'rpc_failed') return REFUSED_MS
-  if (downForMs >= MEDIUM_RETRY.forMs) return SLOW_RETRY_MS
-  if (code === 'name_in_use') return NAME_IN_USE_MS
-  return downForMs < FAST_RETRY.forMs ? FAST_RETRY.everyMs : MEDIUM_RETRY.everyMs
 }

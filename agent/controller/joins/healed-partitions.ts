@@ -43,11 +43,11 @@ export function reviewSides(
       const side = taken.has(before) ? { since: now, wasSeenToSplit: true } : before
       taken.add(before)
       for (const node of nodes) sides.set(node, side)
-      return nodes.some(({ watched }) => watched !== undefined) ? [{ side, nodes }] : []
+      return nodes.some(({ link }) => link.phase === 'open') ? [{ side, nodes }] : []
     })
     const [oldest, second] = parts.map(({ side }) => side).sort((one, other) => one.since - other.since)
     const merged = oldest ?? { since: now, wasSeenToSplit: false }
-    const unassigned = component.filter(({ side, watched }) => side === undefined && watched !== undefined)
+    const unassigned = component.filter(({ side, link }) => side === undefined && link.phase === 'open')
     for (const node of [...unassigned, ...parts.flatMap(({ nodes }) => nodes)]) sides.set(node, merged)
     if (second === undefined) continue
     healed.push({
@@ -64,7 +64,7 @@ export function reviewSides(
 /** The sets of nodes that are connected through each other, the largest first. Two nodes that do not respond stay as they were last seen. */
 function componentsOf(members: readonly NodeRecord[], { views }: NodeGroup): NodeRecord[][] {
   const areTogether = (a: NodeRecord, b: NodeRecord) =>
-    a.watched === undefined && b.watched === undefined ? a.side === b.side : areLinked(views, a.node, b.node)
+    !views.has(a.node) && !views.has(b.node) ? a.side === b.side : areLinked(views, a.node, b.node)
   const rest = new Set(members)
   const components: NodeRecord[][] = []
   for (const first of rest) {

@@ -8,7 +8,7 @@ import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
-import { type NodeRecord, reachOfRecord } from '../node-record.ts'
+import { handleOf, type NodeRecord, reachOfRecord } from '../node-record.ts'
 import { type ClusterContext, notResponding } from '../node-table.ts'
 import { refreshCookies } from '../connections/cookie-rotation.ts'
 
@@ -52,19 +52,20 @@ export function createJoinedMarks(context: ClusterContext) {
 
   /** Sets the term. Rejects if the node does not acknowledge that. */
   async function mark(record: NodeRecord): Promise<void> {
-    const { watched, node } = record
-    if (watched === undefined) throw notResponding(node)
-    await watched.markJoined()
-    if (record.watched === watched) table.noteJoined(record)
+    const handle = handleOf(record)
+    if (handle === undefined) throw notResponding(record.node)
+    await handle.markJoined()
+    if (handleOf(record) === handle) table.noteJoined(record)
   }
 
   const isDue = ({ node, joinedAt, boot }: NodeRecord) =>
     joinedAt === undefined && !boot?.isHeld && isJoined(node, facts())
 
   async function markAfterCheck(record: NodeRecord): Promise<void> {
-    const { node, watched } = record
+    const { node } = record
+    const handle = handleOf(record)
     if (!hasRunningPeer(node, table.groupOf(node))) await findPeers(node)
-    if (record.watched === watched && isDue(record)) await mark(record)
+    if (handleOf(record) === handle && isDue(record)) await mark(record)
   }
 
   return {

@@ -85,6 +85,8 @@ export interface ScanOptions extends SocketSeam {
   readonly isConnected: (node: HostedNode) => boolean
   /** Whether a node that has not proven the cookie must do so. */
   readonly needsProof: (node: NodeName, host: string) => boolean
+  /** The longest backoff of a probe. With 0, every port is probed. */
+  readonly maxWaitMs: number
   readonly cookie: () => string | undefined
   readonly now: () => number
   readonly signal: AbortSignal
@@ -94,13 +96,13 @@ export interface ScanOptions extends SocketSeam {
 export const NO_SCAN: HostScan = { nodes: [], problems: [], failed: new Map() }
 
 // An application may set its cookie a moment after its start, so the first waits are short.
-const BACKOFF = { firstMs: 1_000, maxMs: 300_000 }
+const FIRST_WAIT_MS = 1_000
 // An epmd can claim any number of nodes.
 const MAX_NODES = 64
 
 /** Scans an address again. Never rejects. */
 export async function scanHost(host: string, before: HostScan, options: ScanOptions): Promise<HostScan> {
-  const { probe, isWanted, isConnected, needsProof, cookie, now, signal } = options
+  const { probe, isWanted, isConnected, needsProof, cookie, maxWaitMs, now, signal } = options
   const { registered, epmdError } = await listRegistered(host, options)
   let hostError = epmdError
   const found = new Map<NodeName, HostedNode>()
@@ -109,14 +111,19 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
   /** The ports that gave a clear result. */
   const portStates = new Map<number, 'closed' | 'open'>()
 
-  const isWaiting = (backoff?: ProbeBackoff) =>
-    backoff !== undefined && backoff.cookie === cookie() && now() < backoff.retryAt
+  function isWaiting(backoff: ProbeBackoff | undefined): boolean {
+    if (backoff === undefined || backoff.cookie !== cookie()) return false
+    const remainingMs = backoff.retryAt - now()
+    // More than the maximum remains if the clock was set back.
+    return remainingMs > 0 && remainingMs <= maxWaitMs
+  }
+
   const earlier = ({ name, creation }: Introduction) =>
     before.nodes.find((each) => each.node === name && each.creation === creation)
   const isCandidate = ({ name, flags }: Introduction) => isVisible(flags) && isWanted(basenameOf(name))
 
   function nextBackoff(backoff: ProbeBackoff | undefined): ProbeBackoff {
-    const waitMs = backoff === undefined ? BACKOFF.firstMs : Math.min(BACKOFF.maxMs, 2 * backoff.waitMs)
+    const waitMs = Math.min(maxWaitMs, Math.max(FIRST_WAIT_MS, 2 * (backoff?.waitMs ?? 0)))
     return { waitMs, retryAt: now() + waitMs, cookie: cookie() }
   }
 
@@ -132,7 +139,9 @@ export async function scanHost(host: string, before: HostScan, options: ScanOpti
   }
 
   async function ask(port: number): Promise<void> {
-    const peer = await probe({ host, port }, { needsProof: mustProve, signal })
+    const hasRejected = before.nodes.some((each) => each.port === port && each.hasCookie === false)
+    const knownCode = hasRejected ? 'cookie_rejected' : before.failed.get(port)?.problem.code
+    const peer = await probe({ host, port }, { needsProof: mustProve, knownCode, signal })
     portStates.set(port, 'open')
     if (!isCandidate(peer)) return
     const message = whyUnusable(peer.name, host, options.dialable)

@@ -18,7 +18,12 @@ type ProbedNode = Introduction & { readonly hasCookie?: boolean }
 /** Rejects with `port_unreachable`, or with the error of a handshake that ended before the node's name. */
 export type NameProbe = (
   endpoint: Endpoint,
-  options: { readonly needsProof: (peer: Introduction) => boolean; readonly signal: AbortSignal },
+  options: {
+    readonly needsProof: (peer: Introduction) => boolean
+    /** The error of the last probe of this port. */
+    readonly knownCode: string | undefined
+    readonly signal: AbortSignal
+  },
 ) => Promise<ProbedNode>
 
 /** A healthy node responds within milliseconds. */
@@ -36,7 +41,7 @@ export function createNameProbe(
   /** The last probe of each port. Probes are queued, because a node rejects a concurrent handshake under the same name. */
   const queues = new Map<string, Promise<unknown>>()
 
-  async function probe(...[endpoint, { needsProof, signal }]: Parameters<NameProbe>): Promise<ProbedNode> {
+  async function probe(...[endpoint, { needsProof, knownCode, signal }]: Parameters<NameProbe>): Promise<ProbedNode> {
     let refusal: unknown
     for (const self of localNodes) {
       let probed: ProbedNode | undefined
@@ -56,7 +61,7 @@ export function createNameProbe(
         })
       try {
         const ask = () => withEachCookie(cookies?.all() ?? [], askWith)
-        const peer = await retryAfterCollision(ask, { clock: systemClock, signal })
+        const peer = await retryAfterCollision(ask, { clock: systemClock, signal, knownCode })
         return probed ?? peer
       } catch (error) {
         const { code } = describeError(error)

@@ -50,6 +50,8 @@ const PLACEHOLDER = '_'
 const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-/
 // A new address that does not respond delays an observation for this long.
 const NEW_ADDRESS_MS = 300
+// A probe is made by the first scan after its backoff, so that backoff is only this share of maxWait.
+const BACKOFF_SHARE = 0.75
 const MAX_WARNINGS = 5
 
 /** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with full node names, unwrapped. */
@@ -73,6 +75,7 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
       cookieOrigin: describeCookieOrigin(beam),
       ports: beam.port === undefined ? { epmd: epmdOf(beam, process.env).port } : { node: beam.port },
       dialable: { ...topology, names: 'erlang' },
+      maxWaitMs: BACKOFF_SHARE * topology.policy.maxWait,
       cookie: () => cookies?.all()[0],
       isWanted: (basename) => matches(pattern, basename) && !COMMAND_NODE.test(basename),
       isConnected({ node, creation }) {
@@ -125,11 +128,12 @@ async function openNamedSource(
   }
 
   /** Resolves with whether anything at the address has changed. */
-  function scan(host: string, signal: AbortSignal): Promise<boolean> {
+  function scan(host: string, signal: AbortSignal, maxWaitMs = options.maxWaitMs): Promise<boolean> {
     async function run(): Promise<boolean> {
       const before = directory.scans.get(host)
       const result = await scanHost(host, before ?? NO_SCAN, {
         ...options,
+        maxWaitMs,
         needsProof: directory.needsProof,
         isOnlyAddress: addresses.length === 1,
         now,
@@ -246,7 +250,8 @@ async function openNamedSource(
     async look(signal) {
       const given = await source.look(signal)
       updateAddresses(given)
-      await Promise.all(addresses.map(({ host }) => scan(host, signal)))
+      // A lookup on demand ignores all backoff.
+      await Promise.all(addresses.map(({ host }) => scan(host, signal, 0)))
       return observe(given, directory.list(addresses), given.at)
     },
   }

@@ -18,6 +18,8 @@ export type WireNames = readonly [NodeName, ...NodeName[]]
 /** The options of a dial under one of an agent's names. With `origin`, a refused cookie's message says where it came from. */
 export interface IdentityDialOptions extends Omit<DialOptions, 'self'> {
   readonly origin?: CookieOrigin
+  /** Whether a rejected cookie is final, so that no further name is tried. @default false */
+  readonly stopsAtCookie?: boolean
 }
 
 /** The names of an agent, and the one that each node accepts. */
@@ -71,7 +73,9 @@ export function createIdentity([first, ...others]: WireNames, log?: Log) {
       } catch (error) {
         if (!isRefusalOfName(error)) throw await explainByBalancer(explain(error), { ...options, peer, check })
         // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
-        if (refusal === undefined || describeError(error).code === 'cookie_rejected') refusal = error
+        const isCookie = describeError(error).code === 'cookie_rejected'
+        if (refusal === undefined || isCookie) refusal = error
+        if (isCookie && options.stopsAtCookie) break
       }
     }
     throw explain(refusal)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createNodeTable } from '../../../agent/controller/node-table.ts'
-import { createWatching } from '../../../agent/controller/connections/hidden-connections.ts'
+import { createHiddenConnections } from '../../../agent/controller/connections/hidden-connections.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const A = 'a@10.0.0.1'
@@ -20,9 +20,9 @@ for (const [type, whileOpening] of [
     }
     const seams = { clock: createManualClock(), signal: ending.signal }
     const table = createNodeTable({ ...seams, rules: { isSplit: false, cookies: () => ['one'] }, onChange() {} })
-    const watching = createWatching({ ...seams, table }, connector, () => {})
-    const opening = watching.open(B)
-    await watching.open(A)
+    const connections = createHiddenConnections({ ...seams, table }, { connector, maxWaitMs: 10_000 })
+    const opening = connections.open(B)
+    await connections.open(A)
     assert.deepEqual([...table.groupOf(A).mesh()], whileOpening)
     toB.reject(new Error('not an Erlang node'))
     await assert.rejects(opening)
