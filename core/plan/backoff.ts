@@ -33,8 +33,10 @@ export function finishDial(node: NodeName, before: PeerState, policy: Policy, co
   // The dial succeeded, but the connection was lost before the distribution reported it.
   if (outcome?.ok) return backOff(node, { ...rest, attempt: 0, lost: true }, policy, context)
   // A dial that hangs can miss a repair just after its start, so its duration counts toward maxWait.
-  const limitMs = Math.max(policy.maxWait - (now - dialledAt), policy.maxWait * DELAY_AFTER_SLOW_DIAL)
-  return backOff(node, rest, policy, context, limitMs)
+  // Under cron, this plan comes long after the dial has ended, and the backoff may be over already.
+  const endedAt = Math.min(now, dialledAt + policy.dialTimeout)
+  const latestAt = Math.max(dialledAt + policy.maxWait, endedAt + policy.maxWait * DELAY_AFTER_SLOW_DIAL)
+  return backOff(node, rest, policy, context, Math.max(0, latestAt - now))
 }
 
 /** Raises the peer's penalty, and sets the time of its next dial, which is at most `limitMs` away. */

@@ -130,6 +130,12 @@ describe('a peer whose dials fail for an hour', () => {
   })
 })
 
+test('a caller that plans once a minute dials a missing peer each time', () => {
+  const mesh = agent({ intervalMs: MINUTE })
+  for (let round = 0; round < 5; round++) mesh.round(names(2))
+  assert.equal(mesh.dials.length, 5)
+})
+
 test('the long backoff in a state from before 0.4.0 ends within maxWait', () => {
   const now = 1_700_000_000_000
   const observations = [observation('dns', now, names(2))]
