@@ -66,7 +66,7 @@ export async function discover(
     while (!childSignal.aborted && !isPersistent(state.connections.fault?.error.code)) await nextRound()
   }
 
-  runner.post({ type: 'changed' })
+  runner.post({ type: 'discover' })
   try {
     const round = (childSignal: AbortSignal) => Promise.race([settle(childSignal), untilRefused(childSignal)])
     await withDeadline(round, { ms, signal, clock, expected: 'the discovery round to finish' })

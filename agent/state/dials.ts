@@ -13,10 +13,20 @@ export function applyDials(state: AgentState, plan: Plan, turn: Turn): void {
   // A node can be in several topologies. The plan gives up a dial after the shortest of their timeouts, so no dial may take longer.
   const timeoutMs = Math.min(...Object.values(turn.config.topologies).map(({ policy }) => policy.dialTimeout))
   for (const { node, address } of plan.connect) {
+    state.dials.urgent.delete(node)
     // The plan may ask for the next dial just before the deadline of this one. Two dials of one peer would disturb each other.
     if (state.dials.running.has(node)) continue
     state.dials.running.set(node, 'wanted')
     turn.effects.push({ type: 'connect', node, ...(address && { address }), timeoutMs })
+  }
+}
+
+/** Has the next plan dial every missing peer, whatever its backoff. Somebody may have just repaired the cause. */
+export function skipBackoff({ planState, plan, dials }: AgentState): void {
+  for (const [node, { dialledAt }] of Object.entries(planState?.peers ?? {})) {
+    if (!dials.running.has(node)) dials.urgent.add(node)
+    // A dial in a stored state ended with the process that made it.
+    if (dialledAt !== undefined && plan === undefined) dials.outcomes.push({ node, ok: false })
   }
 }
 
@@ -63,11 +73,12 @@ export function isDiallingSince({ plan, connections, dials }: Readonly<AgentStat
 
 /** Forgets the failures of peers that are connected or no longer in the plan. Notes a failure if a successful dial gave no connection. */
 function reviewDials(state: AgentState, plan: Plan, turn: Turn): void {
-  const { failures, unconfirmed } = state.dials
+  const { failures, unconfirmed, urgent } = state.dials
   const known = new Set([...plan.connect, ...plan.hold].map(({ node }) => node))
   const isOver = (node: NodeName) => state.connections.links.has(node) || !known.has(node)
   for (const node of failures.keys()) if (isOver(node)) failures.delete(node)
   for (const node of unconfirmed) if (isOver(node)) unconfirmed.delete(node)
+  for (const node of urgent) if (isOver(node)) urgent.delete(node)
   // The plan holds such a peer as `dialling` until the dial timeout is over. Wait for that.
   const waiting = new Set(plan.hold.flatMap(({ node, reason }) => (reason === 'dialling' ? [node] : [])))
   for (const node of unconfirmed) {

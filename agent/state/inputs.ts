@@ -22,7 +22,7 @@ export type AgentInput =
   | { readonly type: 'changed' }
   | ({ readonly type: 'pair' } & PairVerdict)
   // Commands.
-  | { readonly type: 'pause' | 'resume' }
+  | { readonly type: 'pause' | 'resume' | 'discover' }
   | { readonly type: 'leave'; readonly incarnation: number | undefined }
   // The ends of effects. `failure` is absent after a success.
   | { readonly type: 'listed'; readonly purpose: ListPurpose; readonly result: ConnectionReport | Thrown }

@@ -133,7 +133,7 @@ function planInput(
     topologies: Object.fromEntries(topologies),
     leaving: state.leave.request !== undefined || state.pair.isOut,
     farewells: report.leaveNotices,
-    awake: report.awake,
+    awake: new Set([...report.awake, ...state.dials.urgent]),
   }
 }
 

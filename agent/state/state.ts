@@ -86,6 +86,8 @@ export interface DialState {
   readonly outcomes: NonNullable<PlanInput['outcomes']>[number][]
   /** Peers whose dial succeeded, but which no list of connections has shown since. */
   readonly unconfirmed: Set<NodeName>
+  /** The peers whose next dial waits for no backoff, because the agent has just started or `discover` was called. */
+  readonly urgent: Set<NodeName>
   /** The peers whose last dial failed. */
   readonly failures: Map<NodeName, FailedDial>
   /** How many dials have failed since the start, by error code. */
@@ -207,7 +209,14 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       reportedUp: new Set(),
       reportedSilent: new Set(),
     },
-    dials: { running: new Map(), outcomes: [], unconfirmed: new Set(), failures: new Map(), failureCounts: new Map() },
+    dials: {
+      running: new Map(),
+      outcomes: [],
+      unconfirmed: new Set(),
+      urgent: new Set(),
+      failures: new Map(),
+      failureCounts: new Map(),
+    },
     disconnects: { running: new Map(), results: new Map() },
     leave: {
       request: undefined,

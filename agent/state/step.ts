@@ -9,7 +9,7 @@
 // only on the timer (jobs.ts), so changes that arrive together share one.
 import { recordBootCall } from './boot-rules.ts'
 import { recordList } from './connections.ts'
-import { endDial } from './dials.ts'
+import { endDial, skipBackoff } from './dials.ts'
 import { endDisconnect } from './disconnects.ts'
 import { resetFormed } from './formed-history.ts'
 import type { AgentInput, Effect } from './inputs.ts'
@@ -38,6 +38,7 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       if (state.life === 'new') state.life = 'running'
       state.self = input.self
       state.planState = input.saved
+      skipBackoff(state)
       return resetFormed(state, turn)
     case 'stop':
       state.life = 'stopped'
@@ -50,6 +51,9 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       if (state.life !== 'stopped') state.observations.queued.push(input)
       return requestRound(state)
     case 'changed':
+      return requestRound(state)
+    case 'discover':
+      skipBackoff(state)
       return requestRound(state)
     case 'pair':
       if (input.isOut !== state.pair.isOut) requestRound(state)

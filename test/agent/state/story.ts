@@ -7,8 +7,9 @@
 //                                           `does-nothing`. The calls are list, connect, disconnect, leave and announce.
 //   > plan: fails                           Replaces `plan()` with one that throws, is `due-at TIME`, always `dials NODE`, or `works`.
 //   > drop n2, > link n2, > notice n2       A connection ends or begins from outside. The peers that have a leave notice, or none.
-//   > pause, > resume, > leave              The commands of an operator.
+//   > pause, > resume, > leave, > discover  The commands of an operator.
 //   > restart                               The node starts again next to the same agent.
+//   > restart-agent                         The agent starts again with its stored state.
 //   > apart n2                              The peers for which the protocol for unreachable pairs keeps this node out, or none.
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
@@ -53,7 +54,7 @@ function startAgent(words: readonly string[]) {
   const { interval = '5s', by, ...policy } = Object.fromEntries(words.filter(isSetting).map((word) => word.split('=')))
   const intervalMs = parseDuration(interval)
   const { config } = configOf({ dns: {} }, { intervalMs, policy: policyOf(policy) })
-  const state = createState(config)
+  let state = createState(config)
   const links = new Set<string>()
   let leaveNotices = {}
   const behaviours = new Map<string, string[]>()
@@ -143,6 +144,13 @@ function startAgent(words: readonly string[]) {
     now = until
   }
 
+  function restartAgent(): void {
+    const { self, planState: saved } = state
+    state = createState(config)
+    hanging = []
+    post({ type: 'start', self, saved })
+  }
+
   function act(command: string, given: readonly string[]): void {
     const nodes = given.flatMap(namesOf)
     const [target, behaviour] = [command, ...given].join(' ').split(': ')
@@ -152,9 +160,10 @@ function startAgent(words: readonly string[]) {
     else if (command === 'link') for (const node of nodes) links.add(node)
     else if (command === 'notice') leaveNotices = Object.fromEntries(nodes.map((node) => [node, 0]))
     else if (command === 'restart') incarnation++
+    else if (command === 'restart-agent') restartAgent()
     else if (command === 'apart')
       post({ type: 'pair', isOut: nodes.length > 0, causes: new Map(nodes.map((node) => [node, PAIR_APART])) })
-    else if (['pause', 'resume', 'leave'].includes(command)) post({ type: command, incarnation })
+    else if (['pause', 'resume', 'leave', 'discover'].includes(command)) post({ type: command, incarnation })
     else throw new Error(`Unknown command in a story: ${command}`)
     if (['drop', 'link', 'notice', 'restart'].includes(command)) post({ type: 'changed' })
   }
