@@ -2,6 +2,7 @@
 // has its own timeout and its own error code, so a failed dial says where it stopped.
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
+import { traitsOf } from '../core/model/dial-errors.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { lookUpPort } from './epmd/client.ts'
@@ -88,7 +89,7 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
     })
   } catch (error) {
     socket.destroy()
-    const isOtherNode = error instanceof RollcallError && ['wrong_node', 'name_kind_mismatch'].includes(error.code)
+    const isOtherNode = error instanceof RollcallError && traitsOf(error.code).cause === 'other_node'
     // With the port, the caller can ask again who answers there.
     throw isOtherNode ? Object.assign(error, { answeredOn: port }) : error
   }

@@ -18,6 +18,7 @@
 // This is not consensus: reports can be stale, and until one gets through, `global` still disconnects healthy nodes. A 0.1.0 sidecar that lacks this
 // protocol may reconnect the node that stays out.
 import type { ErrorInfo } from '../../core/common/error.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { backoffMs } from '../../core/common/backoff.ts'
@@ -47,8 +48,6 @@ export interface PairPartition {
 
 type DatedReport = UnreachableReport & { readonly at: number }
 
-// These dial errors say nothing about the network: the peer is not running, has left, or was connected for a moment.
-const UNRELATED_CODES = new Set(['not_registered', 'leaving', 'connection_lost'])
 // Two agents that start together exchange their reports within a second. After that the network may recover at any time, so back off as for a dial.
 const CHECK_BACKOFF = { baseMs: 250, maxMs: 10_000 }
 const CHECK_TIMEOUT_MS = 40_000
@@ -181,7 +180,8 @@ export function createPairPartition({
       members = [...listed].filter((node) => node !== self)
       aloneSince = members.some((node) => links.has(node)) ? undefined : (aloneSince ?? clock.now())
       if (!isOut) {
-        failing = new Set([...failures].flatMap(([node, { error }]) => (UNRELATED_CODES.has(error.code) ? [] : [node])))
+        const related = [...failures].filter(([, { error }]) => !traitsOf(error.code).isUnrelatedToNetwork)
+        failing = new Set(related.map(([node]) => node))
       }
       for (const node of failing) if (!members.includes(node)) failing.delete(node)
       if (failing.size > 0 && !isChecking) void runChecks()

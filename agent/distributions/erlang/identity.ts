@@ -3,6 +3,7 @@
 // libring, Cachex and Swarm put hidden nodes into their hash rings, except those whose names begin with `remsh`. So a default name gets that prefix
 // on the wire. A node may accept only the name without it, by net_kernel:allow/1 or by a cookie for that name, so that one is tried second.
 import { describeError } from '../../../core/common/error.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import { isErlangName, type NodeName } from '../../../core/model/node-name.ts'
 import type { LocalNode } from '../../../beam/channel.ts'
 import type { Connection } from '../../../beam/connection.ts'
@@ -47,7 +48,7 @@ export function wireNames(name: NodeName, { isDefault }: { isDefault: boolean })
 
 /** Whether a node that refused a handshake with this error may accept another name. */
 export function isRefusalOfName(error: unknown): boolean {
-  return ['not_allowed', 'cookie_rejected'].includes(describeError(error).code)
+  return traitsOf(describeError(error).code).dependsOnName === true
 }
 
 /** Creates the identity with these names. `log` gets a warning for each node that refuses the first one. */
@@ -73,7 +74,7 @@ export function createIdentity([first, ...others]: WireNames, log?: Log) {
       } catch (error) {
         if (!isRefusalOfName(error)) throw await explainByBalancer(explain(error), { ...options, peer, check })
         // An allow list is checked before the cookie. So a rejected cookie means that this name was allowed, and is the more useful error.
-        const isCookie = describeError(error).code === 'cookie_rejected'
+        const isCookie = traitsOf(describeError(error).code).cause === 'cookie'
         if (refusal === undefined || isCookie) refusal = error
         if (isCookie && options.stopsAtCookie) break
       }

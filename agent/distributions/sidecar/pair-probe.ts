@@ -2,6 +2,7 @@
 // that is connected to the peer. agent/run/pair-partition.ts explains the protocol and makes the decisions.
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
+import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
@@ -35,8 +36,6 @@ const RESPONSE_TIMEOUT_MS = 2_000
 // One relay is usually enough. More would only cost time when this agent cannot reach any node.
 const MAX_RELAYS = 3
 const MAX_REMEMBERED = 1_000
-/** The step for each error of `requireOpen`. */
-const STEP_BY_CODE: Readonly<Record<string, FailedStep>> = { epmd_unreachable: 'epmd', port_unreachable: 'port' }
 /**
  * Runs on a relay. It forwards the report to the peers' agents, with `noconnect` so that it does not reconnect a peer that has just left. It retries
  * for a second, because a connection may last only 200 ms while `global` is disconnecting nodes.
@@ -85,7 +84,8 @@ export function createPairProbe({ cookie, port, tls }: BeamConfig, options: Pair
       return await runPreflight(await sidecar.connection(), { node: peer, rules }, { signal })
     } catch (error) {
       signal.throwIfAborted()
-      return STEP_BY_CODE[describeError(error).code] ?? 'dial'
+      const { cause } = traitsOf(describeError(error).code)
+      return cause === 'epmd' || cause === 'port' ? cause : 'dial'
     }
   }
 
