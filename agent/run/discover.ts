@@ -9,6 +9,7 @@ import { deliver } from './watch.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import { isDiallingSince } from '../state/dials.ts'
 import { unnamedIn } from '../state/facts.ts'
+import { retiredNodes } from '../state/retired.ts'
 import type { Runner } from './runner.ts'
 
 /** One failure of a round: a lookup failed, a dial failed, a listed address has no member, or the distribution could not be reached. */
@@ -74,8 +75,16 @@ export async function discover(
     const error = describeError(thrown)
     errors.push(error, ...[...pending].map(({ topology, id }) => ({ topology, source: id, ...error })))
   }
-  const { dials, observations, connections } = state
-  for (const [node, { error }] of dials.failures) errors.push({ node, code: error.code, message: error.message })
+  const { plan, dials, observations, connections } = state
+  const retired = retiredNodes({
+    plan,
+    links: connections.links,
+    failures: dials.failures,
+    ended: connections.report?.ended,
+  })
+  for (const [node, { error }] of dials.failures) {
+    if (!retired.has(node)) errors.push({ node, code: error.code, message: error.message })
+  }
   for (const { code, message } of unnamedIn(observations.scanned.values())) errors.push({ code, message })
   if (connections.fault !== undefined) errors.push(connections.fault.error)
   return { connected: [...connections.links], errors }

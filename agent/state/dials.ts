@@ -94,7 +94,8 @@ function recordFailure(
   { node, error, reach }: { node: NodeName; error: ErrorInfo; reach: Reach },
   turn: Turn,
 ): void {
-  const before = dials.failures.get(node)?.error
+  const last = dials.failures.get(node)
+  const before = last?.error
   // An unreachable pair is the better reason, and has been reported already.
   const cause = pair.causes.get(node)
   const { code, message } = cause ?? error
@@ -103,5 +104,6 @@ function recordFailure(
   dials.failures.set(node, {
     error: { code, message, at: turn.now, attempt: (before?.attempt ?? 0) + 1, since: before?.since ?? turn.now },
     reach: cause === undefined ? reach : reachOf(cause),
+    wasStopped: reach !== 'refuses' && (last?.reach === 'stopped' || last?.wasStopped === true),
   })
 }

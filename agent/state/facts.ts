@@ -53,6 +53,8 @@ export type GroupOf = (node: NodeName) => string
 export interface FailedDial {
   readonly error: DialFailure
   readonly reach: Reach
+  /** Whether an earlier dial found it stopped, and none has reached it since. Its host may be off by now. */
+  readonly wasStopped?: boolean
 }
 
 /**

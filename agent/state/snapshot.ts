@@ -4,7 +4,7 @@
 // | Term          | A node or agent is so when                                                                                      |
 // |---------------|-----------------------------------------------------------------------------------------------------------------|
 // | listed        | It is in the last response of a source, and none reports it as leaving (members.ts)                             |
-// | member        | It is or was listed, and the plan has not forgotten it (members.ts)                                             |
+// | member        | It is or was listed, and is not forgotten (members.ts) or retired (retired.ts)                                  |
 // | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
 // | connected     | It is in the last list of connections. At a controller: in its group's mesh, and not silent                     |
 // | formed, ready | See ready.ts                                                                                                    |
@@ -23,6 +23,7 @@ import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './member
 import { describeSilence, isMissing, type PeerReport, peersOf, type Roster } from './peers.ts'
 import type { Reach } from './reach.ts'
 import { type Condition, HAS_LEFT, isNot, judgeReadiness, NO_PLAN, type Readiness, TRUE, unknownIf } from './ready.ts'
+import { excuseRetired, retiredNodes } from './retired.ts'
 import type { Role } from './role.ts'
 
 /** A member other than this node. */
@@ -77,11 +78,13 @@ export function snapshotOf(facts: Facts): Snapshot {
   const { now, self, role, topologies, links = new Set<NodeName>(), unnamed = [], unlisted = [], hidden = [] } = facts
   const connections = unknownIf(facts.linksError ?? (facts.links === undefined ? NO_PLAN : undefined)) ?? TRUE
   const decided = facts.plan && withOutcomes(facts.plan, facts.failures, facts.disputes)
-  const peers = peersOf(decided, links, facts.silent)
+  const retired = retiredNodes(facts)
+  const peers = peersOf(decided, links, facts.silent).filter(({ node }) => !retired.has(node))
   const roster = { peers, unnamed }
   const expected = expectedMembers(peers, facts)
   const members = viewMembers(peers, { expected, connections, facts })
-  const plan = decided && withGroups({ ...decided, ...(facts.isPaused && { paused: true }) }, members, facts)
+  const excused = decided && excuseRetired(decided, retired, { roster, facts })
+  const plan = excused && withGroups({ ...excused, ...(facts.isPaused && { paused: true }) }, members, facts)
   const error = facts.linksError ?? facts.planError
   const readiness = judgeReadiness(plan, roster, facts)
   const outsiders = outsidersOf(members, unnamed)

@@ -78,7 +78,9 @@ export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningA
   }
   const theirs = agent.peers.filter((peer) => !isElsewhere(peer))
   const counted = new Set(theirs.map(({ node }) => node))
-  const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node))
+  // The agent has a step for a retired node, but does not report it as a peer.
+  const isRetired = (node: NodeName) => agent.peers.length > 0 && decided.has(node) && !elsewhere.has(node)
+  const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node) && !isRetired(node))
   const peers = [...theirs, ...ours]
   // The agent may know the node at an address where this lookup could name none.
   const unnamed = roster.unnamed?.filter(
