@@ -6,7 +6,7 @@
 import { isDown, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'
-import type { Failure, NodeRecord } from './node-record.ts'
+import type { NodeRecord } from './node-record.ts'
 import type { NodeHandle } from './node-handle.ts'
 
 /** The nodes of one group, and the connections that they report. */
@@ -88,18 +88,26 @@ export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) 
     earlyCallers: (): ReadonlySet<NodeName> =>
       new Set([...records.values()].flatMap(({ node, boot }) => (boot?.isEarly && !views.has(node) ? node : []))),
 
-    /** The nodes that may run although the controller cannot watch them. A member that responded earlier is not among them: it is dead or hangs. */
+    /**
+     * The nodes that may run although the controller has no connection to them. A member that does not reply to its
+     * peers is not among them: it is dead or hangs.
+     */
     unreachable(): ReadonlySet<NodeName> {
-      const mayRun = ({ code, isKnownStopped }: Failure) =>
-        !isKnownStopped && (isDown(code) || traitsOf(code).cause === 'caller')
-      const found = [...records].filter(
-        ([node, { failure, hasResponded, boot }]) =>
-          !views.has(node) &&
-          !boot?.isEarly &&
-          (failure === undefined || mayRun(failure)) &&
-          !(hasResponded && mesh().has(node)),
-      )
-      return new Set(found.map(([node]) => node))
+      const isDeadMember = (record: NodeRecord) => !repliesToPeers(record) && mesh().has(record.node)
+      const found = [...records.values()].filter((record) => mayBeReachedByPeers(record) && !isDeadMember(record))
+      return new Set(found.map(({ node }) => node))
     },
   }
+}
+
+/** Whether the controller has no connection to a node, for a reason that need not apply to other nodes. */
+function mayBeReachedByPeers({ link, boot, failure }: NodeRecord): boolean {
+  if (link.phase === 'open' || boot?.isEarly) return false
+  if (failure === undefined) return true
+  return !failure.isKnownStopped && (isDown(failure.code) || traitsOf(failure.code).cause === 'caller')
+}
+
+/** Until the first relayed heartbeat has ended, a node whose connection to the controller ended counts as dead. */
+function repliesToPeers({ missedRelays, hasResponded }: NodeRecord): boolean {
+  return missedRelays === undefined ? !hasResponded : missedRelays === 0
 }

@@ -34,6 +34,8 @@ export interface NodeHandle extends JoinView {
     peers: readonly NodeName[],
     limits: { timeoutMs: number; signal: AbortSignal },
   ): Promise<Map<NodeName, PeerLinks>>
+  /** Makes the node ping these peers over the connections that it has. Resolves with those that replied in time. */
+  pingPeers(peers: readonly NodeName[], timeoutMs: number, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
   requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */

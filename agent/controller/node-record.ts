@@ -138,10 +138,15 @@ export interface NodeRecord extends NodeProgress {
   readonly handshake?: Seen<NodeHandshake> | undefined
   /** Whether the controller has ever had a hidden connection to it. */
   readonly hasResponded: boolean
-  /** When it last responded to the controller. */
+  /** When it last responded to the controller or, if it never has, to a relayed heartbeat. */
   readonly heardAt?: number | undefined
   /** The heartbeats since then. A count, not a time: a controller that was suspended must not take its own pause for silence. */
   readonly missedBeats: number
+  /**
+   * How many relayed heartbeats in a row it has missed (connections/relayed-heartbeat.ts). Undefined before the first
+   * one, and after any new connection to it.
+   */
+  readonly missedRelays?: number | undefined
   /** When the controller or a peer last found it running. Undefined if neither has, or if it has stopped since. */
   readonly runningAt?: number | undefined
   /** When this incarnation was seen to shut down. */
@@ -185,9 +190,13 @@ export function reachOfRecord(record: NodeRecord): Reach {
   return hasFallenSilent(record) ? 'silent' : 'responds'
 }
 
-/** Whether a node responded earlier, and has not for some seconds. One that rejects the controller's cookie or name is not silent. */
-export function hasFallenSilent({ missedBeats, failure }: NodeRecord): boolean {
-  return missedBeats >= SILENT_BEATS && !isPersistent(failure?.code) && failure?.code !== 'name_in_use'
+/**
+ * Whether a node has not responded for some seconds: to the controller, which it did earlier, or to its peers.
+ * One that rejects the controller's cookie or name is not silent.
+ */
+export function hasFallenSilent({ missedBeats, missedRelays = 0, failure }: NodeRecord): boolean {
+  const missed = Math.max(missedBeats, missedRelays)
+  return missed >= SILENT_BEATS && !isPersistent(failure?.code) && failure?.code !== 'name_in_use'
 }
 
 /** Whether a node has shut down in order, and nothing runs in its place. */

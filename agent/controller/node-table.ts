@@ -200,7 +200,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     noteConnected: writer((record, handle: NodeHandle) => {
       record.link = { phase: 'open', handle, address: record.address }
       Object.assign(record, { linkCount: handle.links.size, failure: undefined, hasResponded: true })
-      Object.assign(record, { heardAt: clock.now(), missedBeats: 0 })
+      Object.assign(record, { heardAt: clock.now(), missedBeats: 0, missedRelays: undefined })
       readFlags(record, handle)
       for (const peer of handle.links.keys()) noteRunning(records.get(peer))
       views.set(record.node, handle)
@@ -219,6 +219,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       // A connection that has just ended also shows that the peer was there, unless it has shut down.
       const other = peer === undefined ? undefined : records.get(peer)
       if (other?.stoppingAt === undefined) noteRunning(other)
+      if (other !== undefined && handle.links.has(other.node)) other.missedRelays = undefined
       if (peer === undefined) group.cluster.set(node, handle)
       else group.cluster.update(node, peer)
       noteChange({ mayRegroup: hasSeveralCookies })
@@ -234,6 +235,16 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       record.heardAt = clock.now()
       record.missedBeats = 0
       if (wasSilent) noteChange()
+    }),
+
+    /** Its peers have pinged it. */
+    noteRelayedBeat: writer((record, hasReplied: boolean) => {
+      if (record.link.phase === 'open') return
+      const wasSilent = hasFallenSilent(record)
+      record.missedRelays = hasReplied ? 0 : (record.missedRelays ?? 0) + 1
+      // Without any reply, the silence counts from the first heartbeat.
+      if (record.heardAt === undefined || (hasReplied && !record.hasResponded)) record.heardAt = clock.now()
+      if (wasSilent !== hasFallenSilent(record)) noteChange()
     }),
 
     noteEnded: writer((record) => {

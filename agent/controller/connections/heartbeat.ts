@@ -7,6 +7,7 @@
 import { hostOf } from '../../../core/model/node-name.ts'
 import { handleOf, type NodeAddress, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
+import { relayHeartbeats, vouchedMembers } from './relayed-heartbeat.ts'
 
 // For a node that has not responded to the last heartbeat.
 const REPEAT_MS = 1_000
@@ -15,15 +16,21 @@ const REPEATS_PER_BEAT = 4
 const MAX_MISSED = 3
 
 /** Sends heartbeats to all nodes until the signal aborts. One timer serves them all, so that the process seldom wakes. */
-export async function sendHeartbeats({ table, clock, signal }: ClusterContext): Promise<void> {
+export async function sendHeartbeats(context: ClusterContext): Promise<void> {
+  const { table, clock, signal } = context
   for (let repeat = 1; ; repeat++) {
     await clock.sleep(REPEAT_MS, signal)
     if (signal.aborted) return
+    const isForAll = repeat % REPEATS_PER_BEAT === 0
+    for (const group of table.groups()) {
+      const due = vouchedMembers(group).filter(({ missedRelays }) => isForAll || missedRelays !== 0)
+      void relayHeartbeats(due, group, context)
+    }
     for (const record of table.records.values()) {
       const { missedBeats, hasResponded } = record
       const handle = handleOf(record)
       const isResponding = handle !== undefined && missedBeats === 0
-      if (!hasResponded || (isResponding && repeat % REPEATS_PER_BEAT !== 0)) continue
+      if (!hasResponded || (isResponding && !isForAll)) continue
       table.noteBeat(record)
       handle?.sendHeartbeat()
       if (missedBeats > 0 && missedBeats % MAX_MISSED === 0) void closeIfGone(record)

@@ -4,7 +4,8 @@ import { listNames } from '../../../core/common/excerpt.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { areLinked } from '../cluster-view.ts'
 import { connectedPeers } from '../cluster-facts.ts'
-import type { NodeRecord, ProbeState } from '../node-record.ts'
+import { relayHeartbeats, vouchedMembers } from '../connections/relayed-heartbeat.ts'
+import { hasEnded, type NodeRecord, type ProbeState } from '../node-record.ts'
 import { type ClusterContext, notListed } from '../node-table.ts'
 import { createPairs } from './pair-dials.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type Refusal } from './plan-joins.ts'
@@ -92,6 +93,18 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
     const isProbedByAll = newcomers().every(({ node }) => group.earlyCallers().has(node))
     for (const record of newcomers()) table.update(record, { join: record.join && { ...record.join, isNew: false } })
     if (!isProbedByAll) await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
+    // A member that has missed a relayed heartbeat gets one each second anyway.
+    const unchecked = vouchedMembers(group).filter(({ missedRelays = 0 }) => missedRelays === 0)
+    await relayHeartbeats(unchecked, group, context)
+  }
+
+  /** Unreachable nodes join together, so one that has shut down and is delisted must not be among them. */
+  function unreachableNodes(): ReadonlySet<NodeName> {
+    const nodes = new Set(group.unreachable())
+    for (const record of group.records.values()) {
+      if (hasEnded(record) && !context.facts().planned.listed.has(record.node)) nodes.delete(record.node)
+    }
+    return nodes
   }
 
   function step(): void {
@@ -104,7 +117,7 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
       views,
       mesh,
       connecting,
-      unreachable: group.unreachable(),
+      unreachable: unreachableNodes(),
       earlyCallers: group.earlyCallers(),
       failedPairs: new Map(broken.map(({ node, failedPairs }) => [node, failedPairs])),
       probeOf: (a, b) => records.get(a)?.probes?.get(b) ?? records.get(b)?.probes?.get(a),
