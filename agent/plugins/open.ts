@@ -138,7 +138,8 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
       if (source.watch === undefined || isPolled) return poll(look, { intervalMs, ttlMs: () => ttlMs, signal, clock })
       return follow(signal)
     },
-    // A watch gives an observation in every period, and three may be missing. A poll backs off up to 30 s, and its lookup may take `timeoutMs`.
+    // A watch gives an observation in every period, and three may be missing. A throttled poll backs off up to 30 s,
+    // and its lookup may take `timeoutMs`.
     silenceMs:
       intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
     ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),

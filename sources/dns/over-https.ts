@@ -11,6 +11,8 @@ import type { SourceContext } from '../source.ts'
 
 const MAX_RESPONSE_BYTES = 65_535
 const DNS_MESSAGE = 'application/dns-message'
+// The wait after a 429 without Retry-After: three default intervals. The error's code does not show the throttling.
+const THROTTLED_MS = 15_000
 
 /**
  * Sends one query over HTTPS (RFC 8484). The id is 0, so that caches can share responses. `server` may have a query, and credentials for
@@ -73,7 +75,7 @@ function cacheTimeOf({ holdsMs }: DnsResult, headers: Headers): number | undefin
 }
 
 function statusError(server: string, { status, headers }: Response, now: number): RollcallError {
-  const retryAfterMs = retryAfter(headers.get('retry-after'), now)
+  const retryAfterMs = retryAfter(headers.get('retry-after'), now) ?? (status === 429 ? THROTTLED_MS : undefined)
   const part = [401, 403, 407].includes(status) ? 'token or password' : 'path'
   return new RollcallError('dns_http', `${server} returned HTTP ${status}. Check its ${part}.`, { retryAfterMs })
 }

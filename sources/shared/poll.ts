@@ -1,11 +1,12 @@
-// Polling for sources without a watch. `createLookup` wraps `Source.look` in a deadline and validation, and `poll` repeats that with jitter and backoff.
+// Polling for sources without a watch. `createLookup` wraps `Source.look` in a deadline and validation, and `poll`
+// repeats that at the interval.
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { observe, type Source, type SourceContext } from '../source.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { jitter } from '../../core/common/backoff.ts'
-import { failureWaitMs } from './rate-limit.ts'
+import { asksToWait, failureWaitMs } from './rate-limit.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 
 /** Queries a source once. It never throws: an error becomes a `failed` observation. */
@@ -85,7 +86,8 @@ export interface PollOptions {
 }
 
 /**
- * Polls a source: at once, and then every 0.8 to 1.0 of the interval. While the source fails, it backs off by {@link failureWaitMs}.
+ * Polls a source: at once, and then every 0.8 to 1.0 of the interval. A failing source is polled as often, unless its
+ * server asks for a wait: see {@link failureWaitMs}.
  */
 export async function* poll(look: LookupFunction, options: PollOptions): AsyncGenerator<Observation> {
   const { intervalMs, ttlMs = () => Infinity, signal, clock } = options
@@ -102,8 +104,10 @@ export async function* poll(look: LookupFunction, options: PollOptions): AsyncGe
         ? failureWaitMs(observation.error, { failures: failures - 1, intervalMs, clock })
         : Math.min(jitter(intervalMs, clock), Math.max(SHORTEST_TTL_MS, ttlMs()))
     yield observation
+    // A wait that the server asks for counts from its response.
+    const isRequested = observation.outcome === 'failed' && asksToWait(observation.error)
     // The wait must not grow when the clock is set back, nor vanish after a slow lookup.
-    const elapsedMs = failures > 0 ? 0 : Math.max(0, clock.now() - startedAt)
+    const elapsedMs = isRequested ? 0 : Math.max(0, clock.now() - startedAt)
     await clock.sleep(Math.max(waitMs - elapsedMs, waitMs / 10), signal)
   }
 }

@@ -321,19 +321,19 @@ describe('a watch of Consul', () => {
     assert.ok(consul.questions.every(({ query }) => !query.has('index') && !query.has('wait')))
   })
 
-  it('reports a failure with the same words each time, queries again after a wait that doubles, and recovers', async (t) => {
+  it('reports a failure with the same words each time, queries again at its interval, and recovers', async (t) => {
     const { consul, clock, next } = await follow(t)
     await next()
     await consul.holds(1)
     consul.change([], { refuses: { status: 500, body: 'No cluster leader' } })
     const messages: string[] = []
-    for (const waitMs of [5_000, 10_000, 20_000, 30_000, 30_000]) {
+    for (let failures = 0; failures < 4; failures++) {
       const observation = await next()
       assert.equal(codeOf(observation), 'http_500')
       messages.push(errorOf(observation).message)
       const { length } = consul.questions
       while (clock.sleeping() === 0) await settled(consul)
-      await clock.advance(waitMs - 1)
+      await clock.advance(INTERVAL_MS - 1)
       await settled(consul)
       assert.equal(consul.questions.length, length)
       await clock.advance(1)
@@ -342,7 +342,7 @@ describe('a watch of Consul', () => {
     assert.equal(new Set(messages).size, 1)
     await next()
     consul.change(['10.0.0.2'])
-    await clock.advance(30_000)
+    await clock.advance(INTERVAL_MS)
     const recovered = await next()
     assert.equal(recovered.outcome, 'complete')
     assert.deepEqual(nodesOf(recovered), ['app@10.0.0.2'])

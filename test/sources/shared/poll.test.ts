@@ -34,13 +34,13 @@ const responses =
   async () =>
     complete('s', clock.now(), [])
 const fails =
-  (retryAfterMs?: number) =>
+  (retryAfterMs?: number, code = 'down') =>
   (clock: ManualClock): Look =>
   async () => ({
     source: 's',
     at: clock.now(),
     outcome: 'failed',
-    error: { code: 'down', message: '', ...(retryAfterMs !== undefined && { retryAfterMs }) },
+    error: { code, message: '', ...(retryAfterMs !== undefined && { retryAfterMs }) },
   })
 
 test('a poll queries at once and then at every interval', async (t) => {
@@ -70,17 +70,44 @@ test('the interval counts from start to start, and a slow lookup is still follow
   assert.deepEqual(all.looks, [0, 8_500, 17_000])
 })
 
-test('the waits of a failing source double up to 30 s, and start again after it answers', async (t) => {
-  let isDown = true
-  const { clock, looks } = follow(t, (at) => (isDown ? fails()(at) : responses(at)))
-  await clock.advance(95_000)
-  assert.deepEqual(looks, [0, 5_000, 15_000, 35_000, 65_000, 95_000])
-  isDown = false
+test('a failing source is queried at its interval, however long it fails', async (t) => {
+  const { clock, looks } = follow(t, fails())
   await clock.advance(30_000)
-  isDown = true
-  await clock.advance(10_000)
-  assert.deepEqual(looks.slice(6), [125_000, 130_000, 135_000])
+  assert.deepEqual(looks, [0, 5_000, 10_000, 15_000, 20_000, 25_000, 30_000])
 })
+
+test('only the first retry comes early, so a failing server gets no more requests than a healthy one', async (t) => {
+  const { clock, looks } = follow(t, fails(), { random: () => 0 })
+  await clock.advance(10_000)
+  assert.deepEqual(looks, [0, 500, 4_500, 8_500])
+})
+
+test('the time of a failed lookup counts toward the interval, but not toward a Retry-After', async (t) => {
+  const failsSlowly = (retryAfterMs?: number) => (clock: ManualClock) => async (signal: AbortSignal) => {
+    await clock.sleep(10_000, signal)
+    return await fails(retryAfterMs)(clock)(signal)
+  }
+  const silent = follow(t, failsSlowly())
+  await silent.clock.advance(21_000)
+  assert.deepEqual(silent.looks, [0, 10_500, 21_000])
+  const busy = follow(t, failsSlowly(20_000))
+  await busy.clock.advance(35_000)
+  assert.deepEqual(busy.looks, [0, 35_000])
+})
+
+for (const code of ['http_429', 'too_many_requests', 'throttled']) {
+  test(`the waits after ${code} double up to 30 s, and start again after a response`, async (t) => {
+    let isThrottling = true
+    const { clock, looks } = follow(t, (at) => (isThrottling ? fails(undefined, code)(at) : responses(at)))
+    await clock.advance(95_000)
+    assert.deepEqual(looks, [0, 5_000, 15_000, 35_000, 65_000, 95_000])
+    isThrottling = false
+    await clock.advance(30_000)
+    isThrottling = true
+    await clock.advance(10_000)
+    assert.deepEqual(looks.slice(6), [125_000, 130_000, 135_000])
+  })
+}
 
 test('a stale response is not a failure of the function, which is queried at its interval', async (t) => {
   const { clock, looks } = follow(t, (at) => async (signal) => ({ ...(await fails()(at)(signal)), members: [] }))
@@ -88,8 +115,8 @@ test('a stale response is not a failure of the function, which is queried at its
   assert.deepEqual(looks, [0, 5_000, 10_000, 15_000, 20_000])
 })
 
-test('a failing source with an interval above 30 s is queried at its interval', async (t) => {
-  const { clock, looks } = follow(t, fails(), { intervalMs: 120_000 })
+test('a throttled source with an interval above 30 s is queried at its interval', async (t) => {
+  const { clock, looks } = follow(t, fails(undefined, 'http_429'), { intervalMs: 120_000 })
   await clock.advance(360_000)
   assert.deepEqual(looks, [0, 120_000, 240_000, 360_000])
 })

@@ -163,9 +163,10 @@ describe(`${AGENTS} agents that start together`, () => {
     await fleet.during(10 * SECOND)
     fleet.become('refuses connections', 'cut')
     // The waits are the longest after half a minute, so an hour of it would be no different.
-    await fleet.during(3 * MINUTE)
+    await fleet.during(MINUTE)
     fleet.become('up')
-    const most = assertEven(await fleet.during(MINUTE), { agents })
+    // Each agent retries both its lookup and its registration about once per interval.
+    const most = assertEven(await fleet.during(MINUTE), { agents, times: 3 })
     t.diagnostic(`${agents} agents: at most ${most} requests in a second after a long outage`)
   })
 })
