@@ -18,8 +18,6 @@ import { connectPostgres, explain, type PostgresConnection } from './connection.
 const TIMEOUT_MS = 5_000
 // After this many of its own heartbeats did not come back, the connection counts as not receiving notifications.
 const MAX_UNECHOED = 2
-// The maximum backoff between reconnects.
-const MAX_WAIT_MS = 30_000
 // A notification takes some milliseconds. `rollcall look` listens for 6 s, and has to see the error.
 const CHECK_MS = 3_000
 // All nodes use one name. A pooler in transaction mode would keep every name for as long as it runs.
@@ -95,8 +93,6 @@ function createListener({ options, context, state }: Session, onChange: () => vo
   let connection: PostgresConnection | undefined
   let unechoed = 0
   let wasReceiving = true
-  let [failures, pauses] = [0, 0]
-  let failure: RollcallError | undefined
 
   function receive({ payload = '' }: Notification): void {
     if (payload === self) unechoed = 0
@@ -169,16 +165,12 @@ function createListener({ options, context, state }: Session, onChange: () => vo
     async sendHeartbeat() {
       nodes.sweep(now())
       wasReceiving = unechoed === 0
-      if (pauses-- > 0) return failure
       try {
         await announce()
-        failures = 0
         return undefined
       } catch (cause) {
-        failure = explain(cause, { host: connection?.host ?? '', url: options.url })
+        const failure = explain(cause, { host: connection?.host ?? '', url: options.url })
         connection?.close()
-        // The next attempt comes after 1, 2, 4 … heartbeats.
-        pauses = Math.min(2 ** failures++, Math.ceil(MAX_WAIT_MS / heartbeat)) - 1
         return failure
       }
     },
