@@ -16,6 +16,8 @@ export interface AwsConfig {
   readonly endpoint?: string
   /** The SDK puts `data-` before some host names. A custom endpoint has no such host. */
   readonly disableHostPrefix: boolean
+  /** Otherwise the SDK reads the credentials file once per process, and remembers even that it was missing. */
+  readonly ignoreCache: boolean
   readonly maxAttempts: number
   readonly systemClockOffset: number
   readonly requestHandler: RequestHandler
@@ -70,8 +72,9 @@ const REACHABLE = 'Check that AWS is reachable from here.'
 
 /**
  * Makes calls to one AWS service with the AWS SDK, which looks for credentials in the usual places: environment, web identity,
- * container, instance, files. The client is loaded at the first call. It is made again after AWS refuses its credentials, because
- * they may have been rotated. Rejects with the codes of `explainAwsError`, `no_package` and `no_region`.
+ * container, instance, files. The client is loaded at the first call. It is made again after AWS refuses its
+ * credentials or a permission, because the keys may have been rotated, or the role replaced.
+ * Rejects with the codes of `explainAwsError`, `no_package` and `no_region`.
  */
 export function createAwsService<Client extends AwsClient>(given: AwsServiceOptions<Client>): AwsService<Client> {
   const { env, open } = given
@@ -95,7 +98,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       if (cause instanceof RollcallError) throw cause
       if (signal.aborted) throw abortError(signal, `${describeCall(operation)} timed out after ${options.timeout} ms.`)
       const error = explainAwsError(cause, { call: describeCall(operation), now: context.now() })
-      if (error.code === 'credentials_refused') {
+      if (error.code === 'credentials_refused' || error.code === 'forbidden') {
         // Keep the clock skew that the client learned from the error response.
         clockOffset = client?.config.systemClockOffset ?? 0
         client = undefined
@@ -118,6 +121,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       region,
       ...(endpoint !== undefined && { endpoint }),
       disableHostPrefix: Boolean(customEndpoint),
+      ignoreCache: true,
       // The next lookup is the retry. Retries would triple the calls while AWS throttles them.
       maxAttempts: 1,
       systemClockOffset: clockOffset,

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { createEc2Source } from '../../../sources/aws/ec2.ts'
 import { observe, type SourceContext } from '../../../sources/source.ts'
+import { createDirectory } from '../../support/directory.ts'
 import { setVariable } from '../../support/environment.ts'
 import { flooding, nowhere } from '../../support/loopback.ts'
 import { badBodies, type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
@@ -294,6 +297,25 @@ describe('the ec2 source', { timeout: 600_000 }, () => {
     setVariable(t, 'AWS_ACCESS_KEY_ID', 'AKIAROTATED')
     assert.equal((await lookWith(source, server, { region: 'eu-west-1' })).outcome, 'complete')
     assert.match(server.calls[1]?.headers.authorization ?? '', /AKIAROTATED/)
+  })
+
+  it('reads the credentials file again after it was missing, and after its keys lacked the permission', async (t) => {
+    const server = await serveAws(t, (_, index) =>
+      index === 0 ? ec2Error('UnauthorizedOperation', 403) : { body: ec2Page(INSTANCES) },
+    )
+    const file = join(await createDirectory(t), 'credentials')
+    setVariable(t, 'AWS_ACCESS_KEY_ID', undefined)
+    setVariable(t, 'AWS_SHARED_CREDENTIALS_FILE', file)
+    const source = createEc2Source({ env })
+    const look = () => lookWith(source, server, { region: 'eu-west-1' })
+    const writeKey = (id: string) => writeFile(file, `[default]\naws_access_key_id=${id}\naws_secret_access_key=x\n`)
+
+    assert.equal(errorOf(await look()).code, 'no_credentials')
+    await writeKey('AKIAWRONG')
+    assert.equal(errorOf(await look()).code, 'forbidden')
+    await writeKey('AKIARIGHT')
+    await look()
+    assert.match(server.calls[1]?.headers.authorization ?? '', /AKIARIGHT/)
   })
 
   it('uses the credentials of a container if the environment has none', async (t) => {
