@@ -1,11 +1,12 @@
 // The `kubernetes` source. This file has the retry loop around reflector.ts, and falls back to polling if RBAC allows `list` but not `watch`.
 // `core/sources/kubernetes-members.ts` maps objects to members.
-import { describeError, RollcallError } from '../../../core/common/error.ts'
+import { describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
 import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
 import { ownFamily } from '../../../core/sources/family.ts'
 import { basenameFor } from '../../../sources/shared/basename.ts'
+import { failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { backoffMs, jitter } from '../../../core/common/backoff.ts'
@@ -33,8 +34,10 @@ const MIN_WATCH_GAP_MS = 1_000
 const BASE_MS = 1_000
 // The maximum backoff while the API server fails. With it, a node is back in its cluster within 5 s of the end of an outage.
 const MAX_MS = 4_000
-// The maximum backoff while lists succeed and only the watch fails.
-const MAX_LISTED_MS = 30_000
+// A watch that has lasted this long has worked, so its end starts the backoff over.
+const STABLE_MS = 30_000
+// The default interval of a topology, for a context without one.
+const INTERVAL_MS = 5_000
 
 /**
  * Lists the nodes behind the EndpointSlices, Endpoints or Pods of one namespace. `look` lists them once. `watch` lists them and then
@@ -139,7 +142,7 @@ async function followFrom(
   open: () => Promise<Reflector>,
   { queue, context, signal, clock }: ReflectorWatch,
 ): Promise<void> {
-  const { source, now, log, intervalMs = MAX_LISTED_MS } = context
+  const { source, now, log, intervalMs = INTERVAL_MS } = context
   let isPolling = false
   let at = -Infinity
   // Two observations within one ms need different times.
@@ -150,7 +153,7 @@ async function followFrom(
   let hadListed: boolean | undefined
   while (!signal.aborted) {
     const startedAt = now()
-    let waitMs = 0
+    let error: ErrorInfo | undefined
     try {
       reflector ??= await open()
       const why = await listAndWatch(reflector, { cursor, queue, stamp, signal })
@@ -164,16 +167,19 @@ async function followFrom(
         await clock.sleep(jitter(intervalMs, clock), signal)
         continue
       }
-      const error = describeError(thrown)
-      waitMs = error.retryAfterMs ?? 0
+      error = describeError(thrown)
       queue.fail({ source, at: stamp(), outcome: 'failed', error })
     }
     // A successful list does not end the backoff, because the watch after it may fail each time. But after an outage it starts over.
     const hasListed = cursor.confirmedAt >= startedAt
-    failures = hasListed !== hadListed || now() - startedAt > MAX_LISTED_MS ? 0 : failures + 1
+    failures = hasListed !== hadListed || now() - startedAt > STABLE_MS ? 0 : failures + 1
     hadListed = hasListed
-    const maxMs = hasListed ? MAX_LISTED_MS : MAX_MS
-    await clock.sleep(waitMs + backoffMs(failures, { baseMs: BASE_MS, maxMs, clock }), signal)
+    // While only the watch keeps failing, the lists take its place, and are as frequent as those of a polled source.
+    const waitMs =
+      hasListed && failures > 0
+        ? failureWaitMs(error ?? { code: 'watch_ended' }, { failures, intervalMs, clock })
+        : (error?.retryAfterMs ?? 0) + backoffMs(failures, { baseMs: BASE_MS, maxMs: MAX_MS, clock })
+    await clock.sleep(waitMs, signal)
   }
   reflector?.api.close()
 }

@@ -723,7 +723,7 @@ describe('a watch', limits, () => {
     assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
   })
 
-  test('that always ends at once fails, and starts again after waits that grow', async (t) => {
+  test('that always ends at once fails, and its list is then read at each interval', async (t) => {
     const { watch, server, pass } = await setUp(t)
     for (let round = 0; round < 4; round++) server.fault(responding(listOf(slice('a', [7]))), responding(''))
     const { waitFor } = watch()
@@ -732,7 +732,7 @@ describe('a watch', limits, () => {
       await waitFor('failed watch_ended')
       waits.push(await pass())
     }
-    assert.deepEqual(waits, [1_000, 2_000, 4_000, 8_000])
+    assert.deepEqual(waits, [1_000, INTERVAL_MS, INTERVAL_MS, INTERVAL_MS])
     await waitFor('complete 1 2')
   })
 
