@@ -35,15 +35,9 @@ export interface Interface {
 
 interface Joined extends Interface {
   readonly to: string
-  /** How many datagrams were sent since the last one came back. */
-  unechoed: number
+  /** Whether the last datagram has not come back. */
+  awaitsEcho: boolean
 }
-
-/**
- * After this many of its own datagrams were not echoed, the channel rejoins the multicast group. One may be lost in a full queue; three in a row
- * mean that the membership is lost.
- */
-export const MAX_UNECHOED = 3
 
 /** Creates a channel. It opens its socket at the first `refresh`. */
 export function openChannel({ options, receive, interfaces = networkInterfaces }: ChannelOptions): GossipChannel {
@@ -107,7 +101,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
 
   function joinGroup(opened: Socket, found: Interface, to: string): void {
     if (!broadcast) opened.addMembership(to, found.address)
-    joined.set(found.name, { ...found, to, unechoed: 0 })
+    joined.set(found.name, { ...found, to, awaitsEcho: false })
   }
 
   return {
@@ -117,7 +111,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
       for (const known of Array.from(joined.values())) {
         const isThere = found.some(({ name, address }) => name === known.name && address === known.address)
         // If an interface loses its address for a moment, the system ends the membership, although the interface looks unchanged.
-        if (!isThere || known.unechoed >= MAX_UNECHOED) leaveGroup(opened, known)
+        if (!isThere || known.awaitsEcho) leaveGroup(opened, known)
       }
       let failure: unknown
       for (const candidate of found) {
@@ -144,7 +138,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
         try {
           if (socket === undefined) break
           if (!broadcast) socket.setMulticastInterface(target.address)
-          target.unechoed++
+          target.awaitsEcho = true
           await sendOn(socket, datagram, { port, to: target.to })
           sent++
         } catch (error) {
@@ -159,7 +153,7 @@ export function openChannel({ options, receive, interfaces = networkInterfaces }
     },
 
     noteEcho(address) {
-      for (const one of joined.values()) if (one.address === address) one.unechoed = 0
+      for (const one of joined.values()) if (one.address === address) one.awaitsEcho = false
     },
 
     close,

@@ -17,7 +17,7 @@ import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { followHeartbeats, expiryMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
-import { type ChannelOptions, MAX_UNECHOED, openChannel } from './channel.ts'
+import { type ChannelOptions, openChannel } from './channel.ts'
 import { createLibclusterWire } from './libcluster.ts'
 import { createRollcallWire, type DropReason, type Wire } from './wire.ts'
 
@@ -26,6 +26,8 @@ import { createRollcallWire, type DropReason, type Wire } from './wire.ts'
 const MAX_DATAGRAMS = 20_000
 // The largest datagram to read. Real ones have at most some 600 bytes, and networks fragment larger ones than this.
 const MAX_BYTES = 1_400
+// After this many of its own datagrams were not echoed, the source fails. One may be lost in a full queue.
+const MAX_UNECHOED = 3
 // How many times a node announces that it leaves. One datagram may be lost, but three are rarely lost together.
 const LEAVE_DATAGRAMS = 3
 const LEAVE_PAUSE_MS = 50
