@@ -22,7 +22,8 @@ export interface SuperviseOptions<T> {
 }
 
 const BASE_MS = 1_000
-const MAX_MS = 30_000
+// The default polling interval, so that a repaired stream works again as soon as a polled source would.
+const MAX_MS = 5_000
 
 /** Reads a stream until `signal` aborts. If the stream throws, ends or falls silent, it is opened again with backoff, without limit. */
 export async function supervise<T>(

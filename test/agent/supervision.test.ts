@@ -142,7 +142,7 @@ describe('several topologies with several sources each', () => {
 })
 
 describe('a source that cannot work', () => {
-  it('is tried again without end, at least every 30 s, and is used as soon as it works', async (t) => {
+  it('is tried again without end, at least every 5 s, and is used as soon as it works', async (t) => {
     let opened = 0
     let works = false
     const source: Source<unknown> = {
@@ -155,11 +155,11 @@ describe('a source that cannot work', () => {
     }
     const { agent, clock, mesh, log } = setUp(t, { web: { sources: { s: source } } })
     await agent.start()
-    await clock.advance(20 * 60_000)
-    assert.ok(opened >= 20 * 2 && opened <= 20 * 2.5 + 10, `${opened} times`)
+    await clock.advance(5 * 60_000)
+    assert.ok(opened >= 5 * 12 && opened <= 5 * 12 + 10, `${opened} times`)
     assert.equal(log.lines.filter((line) => line.includes('source_failed')).length, 1)
     works = true
-    await clock.advance(30_000)
+    await clock.advance(INTERVAL)
     assert.deepEqual([...mesh.links], [B])
   })
 

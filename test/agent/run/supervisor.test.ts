@@ -36,10 +36,10 @@ function setUp(
 
 const codes = (errors: unknown[]) => errors.map((error) => (error as { code?: string }).code)
 
-test('a stream that ends is opened again, with a backoff that grows to 30 s', async (t) => {
+test('a stream that ends is opened again, with a backoff that grows to 5 s', async (t) => {
   const { clock, opened, errors } = setUp(t, async function* () {})
-  await clock.advance(180_000)
-  assert.deepEqual(opened, [0, 2_000, 6_000, 14_000, 30_000, 60_000, 90_000, 120_000, 150_000, 180_000])
+  await clock.advance(21_000)
+  assert.deepEqual(opened, [0, 2_000, 6_000, 11_000, 16_000, 21_000])
   assert.ok(codes(errors).every((code) => code === 'watch_ended'))
 })
 
@@ -48,8 +48,8 @@ test('a stream that gives one item and then fails each time backs off too', asyn
     yield 1
     throw new Error('broken')
   })
-  await clock.advance(30_000)
-  assert.deepEqual(opened, [0, 2_000, 6_000, 14_000, 30_000])
+  await clock.advance(16_000)
+  assert.deepEqual(opened, [0, 2_000, 6_000, 11_000, 16_000])
   assert.deepEqual(items, [1, 1, 1, 1, 1])
 })
 
