@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -19,6 +20,17 @@ async function ask(t: TestContext, certificate: ServerCertificate, use: typeof f
   const { url, asked } = await serveTls(t, certificate, (_request, response) => void response.end('[]'))
   return { reply: get(url, use), asked, url }
 }
+
+it('probes a silent connection early enough to notice a dead server within 15 s', async (t) => {
+  const { url } = await serveLoopback(t, (_request, response) => response.flushHeaders())
+  const { mock } = t.mock.method(Socket.prototype, 'setKeepAlive')
+  const connections = createConnections(undefined, {})
+  t.after(() => connections.close())
+  await connections.fetch(url)
+  const [isEnabled, idleMs] = mock.calls.at(-1).arguments
+  const tenProbesMs = 10_000
+  assert.ok(isEnabled && idleMs + tenProbesMs < 15_000, `${idleMs} ms`)
+})
 
 describe('a request over https://', { skip: withoutTls }, () => {
   it('reaches a server only if a trusted CA signed its certificate, and says what to do otherwise', async (t) => {
