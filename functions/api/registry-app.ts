@@ -26,7 +26,7 @@ import { createWaiters, type Waiters } from '../cache/long-poll.ts'
 export interface RegistryApp {
   /** Returns the loader of a topology's registry, if the topology has one. Throws `config` if this host cannot store its leases. */
   loadersFor(topology: string, config: TopologyConfig): SourceLoaders
-  /** Waits until the members change, for at most `?wait=`. If long polling is unavailable, returns a header that says so. */
+  /** Waits for a new revision, for at most `?wait=`. If long polling is unavailable, returns a header that says so. */
   waitForChange(c: RequestContext, cache: TopologyCache): object | undefined | Promise<undefined>
   /** The times of each registered node, if the topology has a registry. */
   leasesOf(cache: TopologyCache): Registry['leases'] | undefined

@@ -1,5 +1,5 @@
-// Long polling (`GET members?wait=`): a request with the current ETag is held open until the members change or its time is up. A source that
-// fails and recovers changes the revision but not the members, and wakes no caller.
+// Long polling (`GET members?wait=`): a request with the current ETag is held open until the revision changes or its
+// time is up. The revision also changes when a source fails or recovers, so callers report that without delay.
 import { MAX_TIMER_MS } from '../../runtime/clock.ts'
 import type { MembersSnapshot } from './snapshot.ts'
 import type { TopologyCache } from './topology-cache.ts'
@@ -7,8 +7,8 @@ import type { TopologyCache } from './topology-cache.ts'
 /** The open long polls of one topology. */
 export interface Waiters {
   /**
-   * Resolves once the members differ from those of the snapshot. It resolves earlier after `ms`, when `signal` aborts, or when the host
-   * stops. Returns undefined if too many callers already wait, or if the host is stopping.
+   * Resolves once the revision differs from the snapshot's. It resolves earlier after `ms`, when `signal` aborts, or
+   * when the host stops. Returns undefined if too many callers already wait, or if the host is stopping.
    */
   wait(known: MembersSnapshot, options: { ms: number; signal: AbortSignal }): Promise<undefined> | undefined
   /** The number of open polls. */
@@ -16,7 +16,7 @@ export interface Waiters {
 }
 
 interface Waiter {
-  readonly digest: bigint
+  readonly revision: string
   readonly end: () => void
 }
 
@@ -42,10 +42,9 @@ export function createWaiters(cache: TopologyCache, ending: AbortSignal): Waiter
     }
   }
 
-  /** Compares digests, not revisions: otherwise one failed query would make each of 10,000 agents read the same long list twice. */
   function wake(): void {
-    const digest = cache.snapshot()?.digest
-    for (const waiter of waiting) if (waiter.digest !== digest) waiter.end()
+    const revision = cache.snapshot()?.revision
+    for (const waiter of waiting) if (waiter.revision !== revision) waiter.end()
   }
 
   cache.onAnswer(() => {
@@ -58,12 +57,12 @@ export function createWaiters(cache: TopologyCache, ending: AbortSignal): Waiter
   return {
     count: () => waiting.size,
 
-    wait({ digest }, { ms, signal }) {
+    wait({ revision }, { ms, signal }) {
       // Each member has one agent, so no more than `maxMembers` agents need to wait.
       if (waiting.size >= policy.maxMembers || ending.aborted) return undefined
       const { promise, resolve } = Promise.withResolvers<undefined>()
       const timer = setTimeout(end, ms)
-      const waiter = { digest, end }
+      const waiter = { revision, end }
       waiting.add(waiter)
       if (waiting.size === 1) scheduleRefresh()
       signal.addEventListener('abort', end)

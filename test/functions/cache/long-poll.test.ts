@@ -110,19 +110,21 @@ describe('a long poll', () => {
     assert.equal(scripted.asked(), before + 3, 'nobody waits, nobody asks')
   })
 
-  it('learns of a failing source at the end of its wait, and of a short failure not at all', async (t) => {
+  it('returns when a source fails and when it recovers, but not while it keeps failing', async (t) => {
     const { scripted, etag, wait, pass } = setUp(t)
-    const known = await etag()
-    const [short, long] = [await wait(known, { wait: '8s' }), await wait(known)]
+    const healthy = await wait(await etag())
     scripted.say(failing(new AnyCodeError('down', 'The source is down.')))
     await pass(5_000)
-    assert.equal(short.isDone(), false)
-    await pass(3_000)
-    assert.equal((await short.response).status, 200)
+    assert.equal(healthy.isDone(), true)
+    assert.equal((await (await healthy.response).json()).stale, true)
+
+    const stale = await wait(await etag())
+    await pass(5_000)
+    assert.equal(stale.isDone(), false)
     scripted.say(complete('s@h'))
     await pass(5_000)
-    await pass(12_000)
-    assert.equal((await long.response).status, 304)
+    assert.equal(stale.isDone(), true)
+    assert.equal((await (await stale.response).json()).stale, false)
   })
 
   it('returns 304 after its time, at most 30 s, with the current age', async (t) => {
