@@ -15,13 +15,14 @@ import {
 
 const TEXT = { accept: 'text/plain' }
 
-function setUp(name = 'static') {
+function setUp(name = 'static', longPoll?: AbortSignal) {
   const clock = createClock()
   const scripted = createScripted(complete('a@h', { node: 'b@h', status: 'leaving', id: 'i-1\nmember x@h up' }))
   const app = createApp({
     topologies: topologiesOf({ web: { sources: [{ static: { name, nodes: [] } }] } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },
+    longPoll,
     now: clock.now,
     log: createMemoryLog(),
   })
@@ -45,6 +46,38 @@ function setUp(name = 'static') {
   }
   return { app, clock, scripted, read, plan }
 }
+
+describe('the next plan', () => {
+  type Lookup = ReturnType<typeof complete>
+
+  const down = failing(new RollcallError('unreachable', 'The source is down.'))
+  const healthy = complete('a@h', 'b@h')
+  const partial: Lookup = async (context) => ({ ...(await healthy(context)), outcome: 'partial', reason: 'truncated' })
+
+  /** Makes one plan after each lookup, and returns the values of `recheck`. */
+  async function rechecksAfter(lookups: readonly Lookup[], longPoll?: AbortSignal): Promise<number[]> {
+    const { clock, scripted, plan } = setUp('static', longPoll)
+    const rechecks: number[] = []
+    let state: unknown = null
+    for (const lookup of lookups) {
+      scripted.say(lookup)
+      clock.pass(5_000)
+      const made = await plan(['b@h'], state)
+      state = made.state
+      rechecks.push(Number(made.lines.at(-1)?.slice('recheck '.length)))
+    }
+    return rechecks
+  }
+
+  it('is due after one interval while a source fails', async () => {
+    assert.deepEqual(await rechecksAfter([healthy, down, healthy]), [60_000, 5_000, 60_000])
+  })
+
+  it('is due after one interval while the list is partial, unless a long poll will announce the rest', async (t) => {
+    assert.deepEqual(await rechecksAfter([partial, healthy]), [5_000, 60_000])
+    assert.deepEqual(await rechecksAfter([partial], t.signal), [60_000])
+  })
+})
 
 describe('a plain-text response', () => {
   it('lists the outcome and the members, and no text from a source begins a line', async () => {

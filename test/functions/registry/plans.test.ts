@@ -46,7 +46,7 @@ function setUp({ topology = {}, ...options } = {}) {
         }
       },
       async recheckMs() {
-        const text = await (await ask([], { accept: 'text/plain' })).text()
+        const text = await (await ask([B], { accept: 'text/plain' })).text()
         state = JSON.parse(/^state (.*)$/m.exec(text)[1])
         return Number(/^recheck (\d+)$/m.exec(text)[1])
       },
@@ -152,7 +152,12 @@ describe('a plan between two queries of the registry', () => {
 
 describe('a node that has just started', () => {
   async function rechecksOf({ one, clock }) {
-    await one.register(SELF)
+    // A new registry is partial for its first ttl, and a list without a peer is suspect. Both shorten the wait too.
+    for (let renewal = 0; renewal < 4; renewal++) {
+      clock.pass(11_000)
+      await one.register(SELF)
+      await one.register(B)
+    }
     const rechecks = []
     for (let round = 0; round < 3; round++, clock.pass(5_000)) rechecks.push(await one.recheckMs())
     return rechecks
