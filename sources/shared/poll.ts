@@ -21,36 +21,27 @@ export interface LookupOptions {
   timeoutMs: number
 }
 
-// A source that ignores its signal is queried again, but its hung lookups must not pile up.
-const MAX_HUNG = 4
 // A TTL of 0 means two lookups a second. Ten nodes with libcluster make as many.
 const SHORTEST_TTL_MS = 500
 
-/** Wraps a source's `look` in a deadline. A source that ignores its signal fails with `timeout`. */
+/**
+ * Wraps a source's `look` in a deadline. A source that ignores its signal fails with `timeout`. Such a lookup may never
+ * end, so it does not hold back the next one.
+ */
 export function createLookup(
   source: Source<unknown>,
   { options, context, clock, timeoutMs }: LookupOptions,
 ): LookupFunction {
   const name = context.source
-  let hung = 0
+
+  async function run(signal: AbortSignal): Promise<Observation> {
+    return requireObservation(await observe(source, options, { ...context, signal }), name)
+  }
+
   return async (signal) => {
-    let pending = true
-    let abandoned = false
-    async function run(child: AbortSignal): Promise<Observation> {
-      try {
-        return requireObservation(await observe(source, options, { ...context, signal: child }), name)
-      } finally {
-        pending = false
-        if (abandoned) hung--
-      }
-    }
     try {
-      if (hung >= MAX_HUNG)
-        throw new RollcallError('timeout', `Source ${name} was not queried: ${hung} earlier lookups are still hanging.`)
       return await withDeadline(run, { ms: timeoutMs, signal, clock, expected: `a response from source ${name}` })
     } catch (error) {
-      abandoned = pending && hung < MAX_HUNG
-      if (abandoned) hung++
       return { source: name, at: clock.now(), outcome: 'failed', error: describeError(error) }
     }
   }

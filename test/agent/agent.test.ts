@@ -149,17 +149,19 @@ test('a source that fails, sends garbage, hangs, ends or floods does not block t
   assert.ok(inputs.length <= 6 * 50 + 1, `${inputs.length} plans`)
 })
 
-test('hung lookups of a source that ignores its signal do not pile up, and it is queried again after they end', async (t) => {
-  const hung: ((observation: Observation) => void)[] = []
-  const source = looking(() => new Promise((resolve) => hung.push(resolve)))
+test('a source whose lookups never end is still queried, and is used once it responds', async (t) => {
+  let isHanging = true
+  const source = looking(async (_options, { now }) => {
+    if (isHanging) await new Promise(() => undefined)
+    return complete('s', now(), [SELF])
+  })
   const { agent, clock } = setUp(t, { s: source })
   await agent.start()
-  await clock.advance(10 * 60_000)
-  assert.equal(hung.length, 4)
+  await clock.advance(5 * 60_000)
   assert.equal(agent.plan()?.topologies.web?.sources.s?.error?.code, 'timeout')
-  for (const end of hung.splice(0)) end(complete('s', clock.now(), [SELF]))
-  await clock.advance(60_000)
-  assert.ok(hung.length > 0)
+  isHanging = false
+  await clock.advance(30_000)
+  assert.equal(agent.plan()?.topologies.web?.sources.s?.outcome, 'complete')
 })
 
 test('every observation reaches exactly one plan', async (t) => {
