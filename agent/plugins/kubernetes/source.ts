@@ -1,6 +1,6 @@
 // The `kubernetes` source. This file has the retry loop around reflector.ts, and falls back to polling if RBAC allows `list` but not `watch`.
 // `core/sources/kubernetes-members.ts` maps objects to members.
-import { describeError, type ErrorInfo, RollcallError } from '../../../core/common/error.ts'
+import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
@@ -153,7 +153,7 @@ async function followFrom(
   let hadListed: boolean | undefined
   while (!signal.aborted) {
     const startedAt = now()
-    let error: ErrorInfo | undefined
+    let error: ReturnType<typeof describeError> | undefined
     try {
       reflector ??= await open()
       const why = await listAndWatch(reflector, { cursor, queue, stamp, signal })
