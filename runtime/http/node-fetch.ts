@@ -19,7 +19,7 @@ export interface Connections {
 type RequestHead = ConnectSignal & { readonly method: string; readonly headers: Readonly<Record<string, string>> }
 
 // Detects a dead server during a long poll or a watch. The system's default is two hours. After this idle time Node.js
-// sends ten probes, one each second, so a server that is gone is noticed within 14 s.
+// sends ten probes, one each second, so a server that is gone is noticed within 15 s.
 const TCP_KEEPALIVE_MS = 4_000
 // A response with one of these statuses has no body, and `new Response` refuses a body for it.
 const NO_BODY_STATUSES = new Set([204, 205, 304])
