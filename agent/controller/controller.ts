@@ -13,7 +13,7 @@
 // - The watcher: `gen:reply/2`, `net_kernel:publish_on_node/1`, and that `erl_signal_server` stops before the distribution.
 // - The check that a node responds: `net_kernel`'s `is_auth` request.
 // - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
-// - The probe's fallback: `net_kernel:hidden_connect_node/1`.
+// - The probe's fallback, and closing stale connections through a member: `net_kernel:hidden_connect_node/1`.
 // - Boot calls: `global:sync/1`.
 // - `rollcall doctor`: the `net_sup_dynamic` child of `kernel_sup`.
 import type { BeamConfig } from '../../core/config/config.ts'

@@ -36,6 +36,10 @@ export interface NodeHandle extends JoinView {
   ): Promise<Map<NodeName, PeerLinks>>
   /** Makes the node ping these peers over the connections that it has. Resolves with those that replied in time. */
   pingPeers(peers: readonly NodeName[], timeoutMs: number, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
+  /** Makes the node close its connection to a peer that no longer has the other end. */
+  closeStale(peer: NodeName, signal: AbortSignal): Promise<void>
+  /** Makes the node close such connections in another node, which it reaches over a brief hidden connection. */
+  closeStaleIn(other: NodeName, signal: AbortSignal): Promise<void>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
   requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */

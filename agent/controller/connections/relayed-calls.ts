@@ -32,6 +32,30 @@ const PING_PEERS = `
   Sent = [{Peer, Tag} || Peer <- Peers, Tag <- [make_ref()], Send(Peer, Tag)],
   [Peer || {Peer, Tag} <- Sent, Replies(Peer, Tag)]`
 
+// A connection is stale if a peer of this node does not have its other end. The peers are asked after the other node,
+// so a handshake that was just ending does not count. The other node may run another OTP release, so it gets no code.
+const CLOSE_STALE_IN = `
+  net_kernel:hidden_connect_node(Other) =:= true andalso
+    try
+      Peers = [Peer || Peer <- erpc:call(Other, erlang, nodes, [], Timeout), lists:member(Peer, nodes())],
+      Lists = lists:zip(Peers, erpc:multicall(Peers, erlang, nodes, [connected], Timeout)),
+      Stale = [Peer || {Peer, {ok, Nodes}} <- Lists, not lists:member(Other, Nodes)],
+      erpc:call(Other, lists, foreach, [erlang:make_fun(erlang, disconnect_node, 1), Stale], Timeout)
+    after
+      lists:member(Other, nodes(hidden)) andalso erlang:disconnect_node(Other)
+    end`
+const CLOSE_STALE_CALLS = 3
+
+/** See `closeStaleIn` of `NodeHandle`. */
+export async function closeStaleIn(
+  relay: Connection,
+  other: NodeName,
+  { timeoutMs, signal }: RelayLimits,
+): Promise<void> {
+  const limits = { timeoutMs: CLOSE_STALE_CALLS * timeoutMs + RELAY_MS, signal }
+  await evaluate(relay, CLOSE_STALE_IN, { Other: atom(other), Timeout: timeoutMs }, limits)
+}
+
 /** See `pingPeers` of `NodeHandle`. */
 export async function pingPeers(
   relay: Connection,

@@ -9,6 +9,7 @@ import { hasEnded, type NodeRecord, type ProbeState } from '../node-record.ts'
 import { type ClusterContext, notListed } from '../node-table.ts'
 import { createPairs } from './pair-dials.ts'
 import { type JoinPlan, type Pair, planJoins, planUndo, type Refusal } from './plan-joins.ts'
+import { createStaleConnections } from './stale-connections.ts'
 import type { NodeGroup } from '../node-group.ts'
 
 /** Connects nodes to the mesh of their group. */
@@ -52,6 +53,7 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
   const { views } = group
   const { records } = table
   const pairs = createPairs(group, context)
+  const stale = createStaleConnections(group, context)
   /** The nodes of each join that was admitted and has not ended. */
   const admissions = new Set<readonly NodeName[]>()
   /** Aborts when all probes of one plan have ended, so that the next plan starts without delay. */
@@ -95,7 +97,10 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
     if (!isProbedByAll) await Promise.all(Array.from(views.values(), (node) => node.requireResponse(signal)))
     // A member that has missed a relayed heartbeat gets one each second anyway.
     const unchecked = vouchedMembers(group).filter(({ missedRelays = 0 }) => missedRelays === 0)
-    await relayHeartbeats(unchecked, group, context)
+    // A stale connection would pass its probe untested.
+    const connecting = new Set([...admissions].flat())
+    const outside = [...views.keys()].filter((node) => !group.mesh().has(node) && !connecting.has(node))
+    await Promise.all([relayHeartbeats(unchecked, group, context), stale.closeReported(outside)])
   }
 
   /** Unreachable nodes join together, so one that has shut down and is delisted must not be among them. */
@@ -171,6 +176,8 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
     const admission = [...admit, ...mesh]
     onAdmit()
     admissions.add(admission)
+    // The controller may have reached a node only during its probes.
+    await Promise.all([stale.closeReported(admit), stale.closeUnreported(admit)])
     const alone = admit.filter((node) => connectedPeers(node, group).length === 0)
     const failed = new Set<NodeName>()
     await forEachPair(connect, async ([a, b]) => {
