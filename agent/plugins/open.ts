@@ -39,6 +39,8 @@ export interface OpenSource {
   readonly topology: string
   /** Queries the source once. A watch-only source gives its last observation within `listenMs`. */
   look: LookupFunction
+  /** At a controller: has members scan the addresses of the last `look` that did not reply. Undefined without news. */
+  readonly relayScans?: () => Promise<Observation | undefined>
   /** Gives observations until `signal`. With an interval of 0 it gives none. */
   watch(signal: AbortSignal): AsyncIterable<Observation>
   /** Whether the source has listed a node, or the address of one, since it was opened. */
@@ -62,6 +64,8 @@ export interface OpenSourceOptions {
   self?: NodeName | undefined
   /** Returns the address at which others dial this node, if its name is not enough. */
   address?: SourceContext['address']
+  /** Asks this node for its incarnation, from which a registration without a watch derives its id. */
+  incarnation?: () => Promise<number | undefined>
   log: Log
   /** @default systemClock */
   clock?: Clock
@@ -92,6 +96,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     source: config.id,
     ...(self !== undefined && { self }),
     ...(address !== undefined && { address }),
+    ...(config.kind === 'function' && { incarnation: options.incarnation }),
     // Only single queries (`rollcall look`, `rollcall plan`) set `listenMs`, and they must not announce this node.
     ...(listenMs !== undefined && { listenOnly: true, silent: true }),
     now,

@@ -70,6 +70,7 @@ export async function openResources(
   let opened: Driver | undefined
   // A source asks for the address only when it is queried, and the driver is open by then.
   const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
+  const incarnation = async () => (await opened?.report())?.incarnation
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
@@ -84,6 +85,8 @@ export async function openResources(
       log,
       state: saved,
       creationOf,
+      relayScan: async (host, isWanted) =>
+        opened?.kind === 'cluster' ? await opened.relayScan(host, isWanted) : undefined,
       isKnown: (node) => isMember(state.planState, node),
       openSocket,
     })
@@ -97,6 +100,7 @@ export async function openResources(
         followsTtl,
         self: ownNode(config, self),
         address,
+        incarnation,
         clock,
         log: events.logFor({ topology }),
         ...(load && { load }),

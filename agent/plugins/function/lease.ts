@@ -42,7 +42,7 @@ export interface LeaseKeeperOptions {
   meta: Readonly<Record<string, string>> | undefined
   clock: Clock
   log: Log
-  /** Returns the id of this run of the node, the same at each call. */
+  /** Returns the id of this run of the node. */
   id: () => string
 }
 
@@ -92,10 +92,12 @@ export function createLeaseKeeper({
   let registeredAt: number | undefined
   // Two reasons not to renew: this node has left, or another instance of it holds the lease.
   let [hasLeft, isReplaced] = [false, false]
+  // The id that the registry has refused because it has left.
+  let leftId: string | undefined
   let failing: string | undefined
   let hasWarned = false
   let inFlight: Promise<unknown> = Promise.resolve()
-  const isOver = (signal: AbortSignal) => signal.aborted || hasLeft
+  const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
 
   async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
     if (isOver(signal) || isReplaced) return undefined
@@ -148,7 +150,7 @@ export function createLeaseKeeper({
     const delayMs = (canSaveLease ? Math.min(retryAfterMs, thirdMs) : retryAfterMs) + pauseMs
     retryMs = canSaveLease ? 0 : delayMs
     nextAt = clock.now() + delayMs
-    if (code === 'left') hasLeft = true
+    if (code === 'left') leftId = id()
     // Log a failure once, not at each renewal.
     if (failing !== code)
       emitEvent(log, { type: 'registration_failed', source, code }, `cannot register this node: ${message}`)

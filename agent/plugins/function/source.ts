@@ -12,6 +12,8 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { jitter, spread } from '../../../core/common/backoff.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from './lease.ts'
+import { type IncarnationContext, leaveEarlierLease, singleRunId } from './single-run.ts'
+import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 
 // The default interval of a topology, for a context without one.
@@ -22,6 +24,8 @@ const WAIT_MS = 25_000
 const MIN_WAITED_FRACTION = 0.9
 // Twice the default of `confirm`, the longest time that a node must be missing before it is removed.
 const FAST_POLL_MS = 600_000
+// A source has 2 s to announce a leave, also if the node hangs.
+const LEAVE_INCARNATION_MS = 1_000
 
 /** What a test may replace: the clock, and the random id of each start. */
 export interface FunctionSeams {
@@ -43,6 +47,7 @@ export function createFunctionSource({
   let client: Client | undefined
   let lease: LeaseKeeper | undefined
   let id: string | undefined
+  let singleId = ONCE
 
   function clientOf(
     { url, topology = '', token, tokenFile, timeout }: FunctionOptions,
@@ -70,17 +75,20 @@ export function createFunctionSource({
       log,
       clock: { ...clock, now: context.now },
     }
-    lease ??= createLeaseKeeper({ ...own, ttlMs, meta, id: () => id ?? ONCE })
+    lease ??= createLeaseKeeper({ ...own, ttlMs, meta, id: () => id ?? singleId })
     return lease
   }
 
   return {
     options: functionOptionsSchema,
 
-    async look(options, context) {
-      const { signal, source, self, listenOnly } = context
-      const registered = await leaseOf(options, context)?.announce(signal, { members: true })
+    async look(options, context: IncarnationContext) {
+      const { signal, source, self, listenOnly, incarnation } = context
       const client = clientOf(options, context)
+      const keeper = leaseOf(options, context)
+      if (keeper !== undefined && self !== undefined && id === undefined)
+        singleId = await singleRunId(incarnation, { client, node: self, signal })
+      const registered = await keeper?.announce(signal, { members: true })
       const observation = read(registered ?? (await client.members({ signal })), source)
       // `rollcall look` should show the registration error that an agent would get.
       if (!listenOnly || self === undefined || !options.register) return observation
@@ -92,8 +100,15 @@ export function createFunctionSource({
       return follow({ client: clientOf(options, context), lease: leaseOf(options, context), context, clock, read })
     },
 
-    async leave(options, context) {
-      await leaseOf(options, context)?.leave(context.signal)
+    async leave(options, context: IncarnationContext) {
+      const { signal, self, incarnation } = context
+      const keeper = leaseOf(options, context)
+      if (keeper === undefined || self === undefined) return
+      if (id !== undefined) return await keeper.leave(signal)
+      const registered = { client: clientOf(options, context), node: self, signal }
+      const limit = { ms: LEAVE_INCARNATION_MS, signal, clock, expected: self }
+      singleId = await singleRunId(() => withDeadline(async () => await incarnation?.(), limit), registered)
+      await keeper.leave(signal).catch((refusal: unknown) => leaveEarlierLease(refusal, singleId, registered))
     },
   }
 }

@@ -1,0 +1,53 @@
+// The lease id of an agent that does not watch, such as a cron job. All runs for one incarnation of the node must use
+// the same id, or each would count as a restart. The next incarnation needs another, because the registry refuses an id
+// that has left. So the id is derived from the incarnation.
+import { describeError } from '../../../core/common/error.ts'
+import { memberNamed } from '../../../core/model/member.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Client } from '../../../clients/typescript/client.ts'
+import type { SourceContext } from '../../../sources/source.ts'
+import { ONCE } from './lease.ts'
+
+/** The context that an agent gives to the `function` source. */
+export interface IncarnationContext extends SourceContext {
+  /** Resolves with undefined if the distribution has no incarnations. Rejects if the node does not respond. */
+  readonly incarnation?: () => Promise<number | undefined>
+}
+
+interface RegisteredNode {
+  readonly client: Client
+  readonly node: NodeName
+  readonly signal: AbortSignal
+}
+
+/** Returns the id for this run. A node that does not respond keeps the id under which it is listed. */
+export async function singleRunId(
+  incarnation: IncarnationContext['incarnation'],
+  registered: RegisteredNode,
+): Promise<string> {
+  try {
+    const current = await incarnation?.()
+    return current === undefined ? ONCE : `${ONCE}-${current}`
+  } catch {
+    return (await listedId(registered)) ?? ONCE
+  }
+}
+
+/**
+ * Deregisters a node whose lease has the id of an earlier run, because the node or rollcall has been replaced since.
+ * Throws `refusal` in any other case. The lease is taken over first, so that the next run cannot register again.
+ */
+export async function leaveEarlierLease(refusal: unknown, id: string, registered: RegisteredNode): Promise<void> {
+  const { client, node, signal } = registered
+  if (describeError(refusal).code !== 'replaced') throw refusal
+  if ((await listedId(registered)) === undefined) throw refusal
+  await client.register({ node, id }, { signal })
+  await client.leave({ node, id }, { signal })
+}
+
+/** The node's id, if a single run has registered it. */
+async function listedId({ client, node, signal }: RegisteredNode): Promise<string | undefined> {
+  const { members } = await client.members({ signal })
+  const id = memberNamed(members, node)?.id
+  return id?.startsWith(ONCE) ? id : undefined
+}
