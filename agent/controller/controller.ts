@@ -48,6 +48,7 @@ import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
 import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
 import { hasEnded, hasFallenSilent, isSameAddress, type NodeAddress, type NodeRecord } from './node-record.ts'
 import { type ClusterContext, createNodeTable, type NodeTable } from './node-table.ts'
+import { createRelayScan } from './names/relayed-scan.ts'
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
 import { ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './connections/cookie-rotation.ts'
@@ -152,6 +153,20 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     await joins.join(node)
   }
 
+  /** Has the members join a node that the controller could not dial. */
+  async function joinThroughMembers(node: NodeName, dialError: unknown): Promise<void> {
+    if (table.isInMesh(node)) return
+    if (!table.groupOf(node).unreachable().has(node)) throw dialError
+    const startedAt = clock.now()
+    try {
+      await joins.join(node)
+    } catch (joinError) {
+      // A node that a member has reached is running, and must not be reported as a host that may be off.
+      const { probedAt = -Infinity, failure } = records.get(node) ?? {}
+      throw failure?.reach === 'silent' && probedAt >= startedAt ? joinError : dialError
+    }
+  }
+
   return {
     kind: 'cluster',
     self,
@@ -159,6 +174,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     confirm: connected.confirm,
     disconnect: (node, options) => removeNode(table, node, options.signal),
     linksOf: connected.linksOf,
+    relayScan: createRelayScan(context, { usesEpmd: config.port === undefined, isSplit: naming?.isSplit ?? false }),
     creationOf: (node) => views.get(node)?.creation,
     cookieLabelOf: (node) => cookies.labelOf(table.groupOf(node).cookie),
 
@@ -188,10 +204,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       const { removal } = records.get(node) ?? {}
       if (removal !== undefined) await removal.catch(() => undefined)
       const handle = await connections.open(node, address).catch(async (error: unknown) => {
-        if (table.isInMesh(node)) return undefined
-        if (!table.groupOf(node).unreachable().has(node)) throw error
-        // The members may reach it. If they cannot, the controller's own error explains the cause best.
-        await joins.join(node).catch(() => Promise.reject(error as Error))
+        await joinThroughMembers(node, error)
         return undefined
       })
       if (handle !== undefined) await joinWatched(node, handle)

@@ -40,6 +40,8 @@ export interface NodeHandle extends JoinView {
   closeStale(peer: NodeName, signal: AbortSignal): Promise<void>
   /** Makes the node close such connections in another node, which it reaches over a brief hidden connection. */
   closeStaleIn(other: NodeName, signal: AbortSignal): Promise<void>
+  /** Makes the node ask the epmd of a host for its basenames. Resolves with none if that epmd does not respond. */
+  listRegistered(host: string, signal: AbortSignal): Promise<string[]>
   /** As `refresh`, but ends the hidden connection if the node or its `net_kernel` hangs. Never rejects. */
   requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */

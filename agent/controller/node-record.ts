@@ -119,6 +119,8 @@ export interface NodeProgress {
   readonly join?: PendingJoin | undefined
   /** The probes of the current attempt to join it, by peer. Unlike the other fields, run-joins.ts changes it in place. */
   readonly probes?: Map<NodeName, ProbeState> | undefined
+  /** When a probe of it last passed. */
+  readonly probedAt?: number
   /** Whether it once could dial a peer that could not dial it, for example behind a firewall. A restart does not reset it. */
   readonly isOutboundOnly?: boolean
   /** Settles when the node has left the cluster, or has failed to. */

@@ -37,6 +37,14 @@ export interface NodeDriver extends BaseDriver {
   stay(): Promise<void>
 }
 
+/** What a member has found at an address. */
+export interface RelayedScan {
+  /** The member that has looked. */
+  readonly relay: NodeName
+  /** Empty if a node runs there, but the member could not confirm its name. */
+  readonly nodes: readonly NodeName[]
+}
+
 /** The driver of a controller. */
 export interface ClusterDriver extends BaseDriver {
   readonly kind: 'cluster'
@@ -44,6 +52,8 @@ export interface ClusterDriver extends BaseDriver {
   creationOf(node: NodeName): number | undefined
   /** The label of a node's cookie in reports, if it is not the current cookie. */
   cookieLabelOf(node: NodeName): string | undefined
+  /** Has a member scan an address. Resolves with undefined if it finds no node, or there is no member to ask. */
+  relayScan(host: string, isWanted: (basename: string) => boolean): Promise<RelayedScan | undefined>
   /** Joins the nodes that call while they boot, until `close`. */
   answerBootCalls(rules: BootRules): Promise<void>
 }

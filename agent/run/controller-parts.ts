@@ -12,7 +12,7 @@ import type { openSource } from '../plugins/open.ts'
 
 /** What {@link openControllerParts} needs. */
 export interface ControllerPartOptions
-  extends Required<Pick<NamingOptions, 'self' | 'creationOf' | 'isKnown' | 'openSocket'>> {
+  extends Required<Pick<NamingOptions, 'self' | 'creationOf' | 'relayScan' | 'isKnown' | 'openSocket'>> {
   readonly beam: BeamConfig
   readonly log: Log
   /** The state of an earlier run. */

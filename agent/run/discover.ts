@@ -59,6 +59,18 @@ export async function discover(
 
   async function settle(childSignal: AbortSignal): Promise<void> {
     await Promise.all([nextRound(), ...sources.map((source) => query(source, childSignal))])
+    await untilIdle(childSignal)
+    // In a round of `once`, only now is there a member to ask.
+    await Promise.all(sources.map(relayScans))
+    await untilIdle(childSignal)
+  }
+
+  async function relayScans(source: OpenSource): Promise<void> {
+    const observation = await source.relayScans?.()
+    if (observation !== undefined) await deliver(runner, source, observation)
+  }
+
+  async function untilIdle(childSignal: AbortSignal): Promise<void> {
     const isBusy = () => state.disconnects.running.size > 0 || isDiallingSince(state, startedAt)
     while (!childSignal.aborted && isBusy()) await nextRound()
   }

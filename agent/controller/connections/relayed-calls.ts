@@ -2,7 +2,7 @@
 // call, and is not part of the watcher.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
-import { atom } from '../../../beam/etf/term.ts'
+import { atom, type Term } from '../../../beam/etf/term.ts'
 import { evaluate } from '../../../beam/rpc.ts'
 import { namesOf } from '../../distributions/erlang/peer-links.ts'
 
@@ -45,6 +45,28 @@ const CLOSE_STALE_IN = `
       lists:member(Other, nodes(hidden)) andalso erlang:disconnect_node(Other)
     end`
 const CLOSE_STALE_CALLS = 3
+
+// net_adm:names/1 has no timeout of its own.
+const LIST_REGISTERED = `
+  Address = case inet:parse_address(Host) of {ok, Ip} -> Ip; _ -> Host end,
+  {Pid, _} = spawn_monitor(fun() -> exit(catch net_adm:names(Address)) end),
+  receive
+    {'DOWN', _, process, Pid, {ok, Names}} -> [list_to_binary(Name) || {Name, _} <- Names];
+    {'DOWN', _, process, Pid, _} -> []
+  after Timeout -> exit(Pid, kill), []
+  end`
+
+/** See `listRegistered` of `NodeHandle`. */
+export async function listRegistered(
+  relay: Connection,
+  host: string,
+  { timeoutMs, signal }: RelayLimits,
+): Promise<string[]> {
+  const variables = { Host: [...new TextEncoder().encode(host)], Timeout: timeoutMs }
+  const result = await evaluate(relay, LIST_REGISTERED, variables, { timeoutMs: timeoutMs + RELAY_MS, signal })
+  const names: Term[] = Array.isArray(result) ? result : []
+  return names.flatMap((name) => (name instanceof Uint8Array ? new TextDecoder().decode(name) : []))
+}
 
 /** See `closeStaleIn` of `NodeHandle`. */
 export async function closeStaleIn(

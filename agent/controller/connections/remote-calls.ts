@@ -11,7 +11,7 @@ import { leaveMesh, refuseIfHasAgent } from '../../distributions/erlang/leave-me
 import { askForLinks, namesOf } from '../../distributions/erlang/peer-links.ts'
 import { failedStepOf, rulesOf, termOfRules } from '../../distributions/erlang/preflight.ts'
 import type { NodeHandle } from '../node-handle.ts'
-import { closeStaleIn, pingPeers } from './relayed-calls.ts'
+import { closeStaleIn, listRegistered, pingPeers } from './relayed-calls.ts'
 import { startWatcher, type WatcherListeners } from './watcher-process.ts'
 
 /** The controller's listeners for one node. */
@@ -91,6 +91,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     },
     closeStaleIn: (other, callSignal) =>
       closeStaleIn(connection, other, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: callSignal }),
+    listRegistered: (host, callSignal) =>
+      listRegistered(connection, host, { timeoutMs: RESPONSE_TIMEOUT_MS, signal: callSignal }),
     async requireResponse(callSignal) {
       // The request of net_adm:ping/1. A node whose net_kernel is blocked accepts no connection.
       const ping = tuple(atom('is_auth'), atom(connection.self.name))

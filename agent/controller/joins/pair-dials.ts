@@ -69,6 +69,8 @@ export function createPairs(group: NodeGroup, { table, clock, signal }: ClusterC
         const limit = { ms: rules === undefined ? UNREACHABLE_PROBE_MS : Infinity, signal, clock }
         const step = await withTimeout(limit, (callSignal) => prober.preflight(peer, callSignal))
         if (step === undefined && from === b) table.noteProber(a, b, true)
+        const probed = records.get(to)
+        if (step === undefined && probed !== undefined) table.update(probed, { probedAt: clock.now() })
         return step
       }),
 

@@ -3,6 +3,7 @@
 // The sources need not know about it.
 //
 // host-scan.ts scans one address, scan-schedule.ts decides when, and directory.ts turns the scans into members.
+// relayed-scan.ts asks a member about an address that does not reply.
 import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf, type SourceConfig } from '../../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../../core/config/controller.ts'
@@ -20,6 +21,7 @@ import { emitEvent } from '../../../runtime/emit-event.ts'
 import { describeCookieOrigin } from '../../config/cookie-origin.ts'
 import { type OpenSource, type OpenSourceOptions, openSource } from '../../plugins/open.ts'
 import type { ScannedObservation } from '../../state/facts.ts'
+import type { ClusterDriver, RelayedScan } from '../../distributions/driver.ts'
 import { createBalancerCheck } from '../../distributions/erlang/balancer.ts'
 import { epmdOf } from '../../distributions/erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../distributions/erlang/identity.ts'
@@ -27,6 +29,7 @@ import type { Cookies } from '../cookies.ts'
 import { createDirectory, createWarningLimit, type ListedAddress, type NamedMembers } from './directory.ts'
 import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
 import { createNameProbe } from './name-probe.ts'
+import { needsRelay, withRelayed } from './relayed-scan.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
 
 /** What the sources need to know about their controller. */
@@ -38,6 +41,8 @@ export interface NamingOptions extends SocketSeam {
   readonly cookies: Cookies | undefined
   /** The creation of a node to which the controller has a connection. @default none */
   readonly creationOf?: (node: NodeName) => number | undefined
+  /** @default no member is asked */
+  readonly relayScan?: ClusterDriver['relayScan']
   /** Whether the plan knows a node. @default false */
   readonly isKnown?: (node: NodeName) => boolean
   /** What a source listed in an earlier run. @default nothing */
@@ -52,6 +57,8 @@ const COMMAND_NODE = /^(?:rpc|rem)-[\da-f]{4}-/
 const NEW_ADDRESS_MS = 300
 // A probe is made by the first scan after its backoff, so that backoff is only this share of maxWait.
 const BACKOFF_SHARE = 0.75
+// The pause between two scans through a member, which cost that member more than the controller.
+const RELAY_PAUSE_MS = 1_000
 const MAX_WARNINGS = 5
 
 /** Returns the function that opens the sources of a controller. It opens a source with a plain basename, or with full node names, unwrapped. */
@@ -102,6 +109,9 @@ async function openNamedSource(
   const directory = createDirectory({ isSplit, requiresCookie, cookieOrigin, isConnected, now })
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
+  /** What members have found at the addresses that do not reply. */
+  let relayed: ReadonlyMap<string, RelayedScan | undefined> = new Map()
+  let lastLookup: Observation | undefined
   let addresses: readonly ListedAddress[] = []
   /** The members that are not scanned: those that the source has named itself, and those outside `hosts`, which the plan reports. */
   let others: readonly Member[] = []
@@ -131,7 +141,7 @@ async function openNamedSource(
   function scan(host: string, signal: AbortSignal, maxWaitMs = options.maxWaitMs): Promise<boolean> {
     async function run(): Promise<boolean> {
       const before = directory.scans.get(host)
-      const result = await scanHost(host, before ?? NO_SCAN, {
+      const own = await scanHost(host, before ?? NO_SCAN, {
         ...options,
         maxWaitMs,
         needsProof: directory.needsProof,
@@ -141,6 +151,7 @@ async function openNamedSource(
       })
       scanning.delete(host)
       if (signal.aborted) return false
+      const result = withRelayed(own, host, relayed.get(host))
       directory.set(host, result)
       schedule.noteScan(host)
       return !isDeepStrictEqual(before, result)
@@ -148,6 +159,20 @@ async function openNamedSource(
     const running = scanning.get(host) ?? run()
     scanning.set(host, running)
     return running
+  }
+
+  /** Resolves with whether a member has found a node. */
+  async function relayScans(): Promise<boolean> {
+    const silent = addresses.filter(
+      ({ host, status }) => status === 'up' && needsRelay(directory.scans.get(host) ?? NO_SCAN),
+    )
+    const scans = silent.map(async ({ host }) => [host, await options.relayScan?.(host, options.isWanted)] as const)
+    relayed = new Map(await Promise.all(scans))
+    for (const [host, found] of relayed) {
+      const own = directory.scans.get(host)
+      if (own !== undefined) directory.set(host, withRelayed(own, host, found))
+    }
+    return [...relayed.values()].some(Boolean)
   }
 
   /** The source's observation with the current names. Its time always advances, because the plan ignores one that is not newer than the last. */
@@ -229,11 +254,18 @@ async function openNamedSource(
       }
     }
 
+    async function relay(): Promise<void> {
+      for (; !signal.aborted; await clock.sleep(RELAY_PAUSE_MS, signal)) {
+        if (await relayScans()) wake()
+      }
+    }
+
     if (outer.aborted) return
     outer.addEventListener('abort', end)
     const following = follow()
     following.then(end, end)
     void rescan()
+    void relay()
     try {
       yield* read()
       if (!outer.aborted) await following
@@ -249,10 +281,15 @@ async function openNamedSource(
     watch,
     async look(signal) {
       const given = await source.look(signal)
+      lastLookup = given
       updateAddresses(given)
       // A lookup on demand ignores all backoff.
       await Promise.all(addresses.map(({ host }) => scan(host, signal, 0)))
       return observe(given, directory.list(addresses), given.at)
+    },
+    async relayScans() {
+      if (lastLookup === undefined || !(await relayScans())) return undefined
+      return observe(lastLookup, directory.list(addresses), now())
     },
   }
 }
