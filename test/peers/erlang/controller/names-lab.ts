@@ -38,12 +38,18 @@ export async function openLab(t: TestContext, count: number) {
     network.remove()
   })
 
-  const configOf = ({ basename = undefined as string | undefined, beam = {}, agent = {}, sidecarOf = 0 } = {}) => ({
+  const configOf = ({
+    basename = undefined as string | undefined,
+    beam = {},
+    agent = {},
+    topology = {},
+    sidecarOf = 0,
+  } = {}) => ({
     name: sidecarOf === 0 ? 'remsh-rollcall@one' : `${basename}@${hosts[sidecarOf].address}`,
     enter: hosts[sidecarOf].enter,
     beam: sidecarOf === 0 ? beam : { mode: 'sidecar' },
     agent: { listen: '127.0.0.1:8788', ...agent },
-    topology: { sources: [{ dns: { query: 'app.test', server: named.server, basename } }] },
+    topology: { sources: [{ dns: { query: 'app.test', server: named.server, basename } }], ...topology },
   })
   const on = (number: number, command: string[]) => {
     const [program, ...args] = [...hosts[number].enter, ...command]
@@ -51,8 +57,12 @@ export async function openLab(t: TestContext, count: number) {
   }
 
   return {
+    network,
     hosts,
     named,
+    /** Adds a host to the DNS name, or deletes it there. */
+    list: (change: 'add' | 'delete', number: number) =>
+      named.update(`update ${change} app.test 0 A ${hosts[number].address}`),
     directory: directory.path,
     on,
     untilFullMesh: (peers: readonly Peer[]) => mesh.untilFullMesh(peers),
