@@ -20,7 +20,11 @@ peers() { bin/app rpc 'IO.puts(Enum.map_join(Node.list(), ",", &inspect(to_strin
 
 # This fails if the node is down, so a dead node is not registered.
 connected=$(peers)
-if [ "${REGISTER:-yes}" != no ]; then call -X PUT "$topology/members/$SELF" -d '{"id":"cron","ttlMs":180000}'; fi
+if [ "${REGISTER:-yes}" != no ]; then
+  # Each start of the node needs its own id, because the registry refuses one that has deregistered.
+  creation=$(bin/app rpc 'IO.puts(:erlang.system_info(:creation))')
+  call -X PUT "$topology/members/$SELF" -d "{\"id\":\"cron-$creation\",\"ttlMs\":180000}"
+fi
 
 touch plan.txt # the last plan holds the state for the next
 state=$(sed -n 's/^state //p' plan.txt)

@@ -5,6 +5,7 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
+import { createClient } from '../../../../clients/typescript/client.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
@@ -32,13 +33,14 @@ describe('infra/cron/cron.sh', {
   }
 
   /** Starts the nodes. Each has a directory with its release and the script. */
-  async function startNodes(t: TestContext, url: string, variables = {}) {
+  async function startNodes(t: TestContext, url: string, variables = {}, names = NODES) {
     const script = await readFile(new URL('../../../../infra/cron/cron.sh', import.meta.url), 'utf8')
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
     return await Promise.all(
-      NODES.map(async (name) => {
-        const peer = await startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
+      names.map(async (name) => {
+        const start = () => startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
+        let peer = await start()
         t.after(() => peer.kill())
         const directory = await temporaryDirectory({ 'cron.sh': script })
         t.after(() => directory.remove())
@@ -51,6 +53,10 @@ describe('infra/cron/cron.sh', {
         return {
           path,
           kill: () => peer.kill(),
+          async restart() {
+            await peer.kill()
+            peer = await start()
+          },
           run: () => promisify(execFile)('sh', ['cron.sh'], { cwd: path, env }),
           peers: () => peer.evaluate('Node.list() |> Enum.sort() |> Enum.join(" ")'),
         }
@@ -85,6 +91,18 @@ describe('infra/cron/cron.sh', {
       ['b@127.0.0.1'],
     )
     await assert.rejects(a.run(), { stdout: /a@127\.0\.0\.1 is connected to no other node/ })
+  })
+
+  test('registers a deregistered node again only after its restart', async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
+    t.after(close)
+    const client = createClient({ url, topology: 'web' })
+    const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
+    await node.run()
+    await client.leave((await client.members()).members[0])
+    await assert.rejects(node.run(), { stdout: /^left /m })
+    await node.restart()
+    await node.run()
   })
 
   test('says if a source of the function fails', async (t) => {
