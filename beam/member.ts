@@ -17,6 +17,7 @@ import { atom, isAtom, type Pid, type Term, tuple } from './etf/term.ts'
 import type { ExposedFunction, Modules } from './rpc-server.ts'
 import { callServer, type Handler, monitor, sendTo, serve, type Target } from './gen.ts'
 import { flagsOf } from './handshake-message.ts'
+import type { DialOptions } from './dial.ts'
 import { createLinks, type LinkOptions, type Links } from './links.ts'
 import { createNode } from './node.ts'
 import { type Channel, type LocalNode, type Mailbox } from './channel.ts'
@@ -140,6 +141,16 @@ export interface StartedMember {
 /** A node for `distributionOf`: one from {@link startMember}, or a custom one, which needs neither `stay` nor `whereis`. */
 export interface MemberNode extends WithAdded<StartedMember, 'stay' | 'whereis'> {}
 
+/** How a member reaches its peers, until `signal` says that it has stopped. */
+export type MemberTransport = Pick<DialOptions, 'self' | 'port' | 'epmd' | 'tls' | 'signal'>
+
+const transports = new WeakMap<MemberNode, MemberTransport>()
+
+/** For the member's agent, and not part of the public API. Undefined for a custom node. */
+export function transportOf(node: MemberNode): MemberTransport | undefined {
+  return transports.get(node)
+}
+
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 /**
@@ -229,7 +240,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   }
 
   let stopped: Promise<void> | undefined
-  return {
+  const member: StartedMember = {
     name,
     port,
     get servesEpmd() {
@@ -299,6 +310,14 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
     },
     stop: () => (stopped ??= close()),
   }
+  transports.set(member, {
+    self,
+    port: options.port,
+    epmd: { port: epmdPort },
+    tls: options.tls,
+    signal: ending.signal,
+  })
+  return member
 }
 
 function connectedTo(kind: Term | undefined, nodes: readonly NodeName[]): Term {

@@ -47,6 +47,8 @@ export interface BaseDistribution {
   linksOf?(nodes: readonly NodeName[], options: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks[]>
   /** The age in ms of each node's leave notice. Without it, the agent dials a node that has left for as long as a source lists it. */
   farewells?(): Readonly<Record<NodeName, number>>
+  /** Called after each plan. */
+  notePlan?(members: PlannedMembers): void
   /** Releases everything that the distribution holds open. */
   close(): Promise<void>
 }
@@ -75,8 +77,6 @@ export interface ControllerDistribution extends BaseDistribution {
    * connected to all other nodes.
    */
   readonly isController?: boolean
-  /** Called after each plan. */
-  notePlan?(members: PlannedMembers): void
   /** Checks that a node from the last `list` is still connected, by asking it. Rejects with the cause if not. Without it, the last list counts. */
   confirm?(node: NodeName): Promise<void>
   /** The nodes whose part in the cluster does not match what the sources list. */

@@ -3,13 +3,15 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
-import { type MemberNode, type StartedMember, startMember } from '../../beam/member.ts'
+import { type MemberNode, type StartedMember, startMember, transportOf } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
 import { withCookieOrigin } from '../config/cookie-origin.ts'
 import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
-import { AGENT_PROCESS, createLeaveNotices, type Intent, readNotice } from './erlang/leave-notices.ts'
+import { askCreation } from './erlang/creation.ts'
+import { AGENT_PROCESS, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
+import { createCheckedNotices } from './erlang/restarts.ts'
 
 /** A custom node may lack these. Without `whereis`, it sends no leave notices. */
 type Optional = 'stay' | 'whereis'
@@ -45,7 +47,11 @@ export async function openMemberDistribution(
  */
 export function distributionOf(given: MemberNode): Distribution {
   const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given
-  const leaveNotices = createLeaveNotices(Date.now)
+  const transport = transportOf(given)
+  const leaveNotices = createCheckedNotices(
+    Date.now,
+    async (peer, address) => transport && (await askCreation(peer, { ...transport, ...address })),
+  )
   let intent: Intent = 'stays'
 
   /** Sends this node's intent to peers. erlang/leave-notices.ts explains the protocol. */
@@ -68,7 +74,7 @@ export function distributionOf(given: MemberNode): Distribution {
         const notice = readNotice(message, peer)
         // The sender must be a process on that peer: an acknowledgement to another node would connect to it.
         if (notice === undefined || notice.sender.node !== peer) return
-        leaveNotices.note(peer, notice.intent)
+        leaveNotices.note(notice.sender, notice.intent)
         if (notice.intent === 'leaves') node.send(notice.sender, atom('heard')).catch(() => {})
       },
     })
@@ -95,6 +101,7 @@ export function distributionOf(given: MemberNode): Distribution {
     list: async () => node.nodes(),
     async connect(peer, { address, signal }) {
       intent = 'stays'
+      leaveNotices.noteDial(peer)
       await node.connect(peer, { address, signal })
     },
     // Closing one connection is safe here: `global` ignores hidden nodes, so it does not disconnect others because of this.
@@ -109,6 +116,8 @@ export function distributionOf(given: MemberNode): Distribution {
       node.stay?.()
     },
     farewells: leaveNotices.ages,
+    notePlan: leaveNotices.check,
+    life: () => transport?.self.creation,
     linksOf: (peers, options) => Promise.all(peers.map((peer) => linksOf(peer, options))),
 
     async *changes(signal) {

@@ -3,8 +3,8 @@
 //
 // The node's agent process, registered as `rollcall_agent`, sends `{says, Node, Intent, Pid}` to the process of that name on each connected node:
 // when the intent changes, and whenever a node connects. The receiver records a `leaves`, and plan() does not dial that node until it announces
-// `stays`, a source newly lists it, or the notice expires (core/plan/leave-notice.ts). So if the node stops before the notice expires, each peer
-// sees one `nodedown` and no `nodeup`.
+// `stays`, it restarts (restarts.ts), a source newly lists it, or the notice expires (core/plan/leave-notice.ts). So if
+// the node stops before the notice expires, each peer sees one `nodedown` and no `nodeup`.
 //
 // The agent of a single node acknowledges `leaves` with `heard`. A sidecar's node waits briefly for that before it disconnects. An acknowledgement
 // that comes later means that a peer has reconnected without knowing of the leave, and knows now, so the node disconnects again. A controller only

@@ -29,7 +29,7 @@ interface SidecarConnectionOptions {
   /** Called when the node has connected to another node. */
   onUp: (node: NodeName) => void
   /** Called when a node has announced its intent. */
-  onIntent: (node: NodeName, intent: Intent) => void
+  onIntent: WatcherOptions['onIntent']
 }
 
 // A node boots in about a second, and the cluster is formed only when its last node is there. So the agent retries often at first.

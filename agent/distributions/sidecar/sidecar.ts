@@ -21,7 +21,8 @@ import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
-import { createLeaveNotices } from '../erlang/leave-notices.ts'
+import { askCreation } from '../erlang/creation.ts'
+import { createCheckedNotices } from '../erlang/restarts.ts'
 import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
 
 /** The sidecar's dependencies, which a program or a test can replace. */
@@ -57,7 +58,10 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
   const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
   const evictions = createEvictions()
-  const leaveNotices = createLeaveNotices(clock.now)
+  const closing = new AbortController()
+  const leaveNotices = createCheckedNotices(clock.now, (node) =>
+    askCreation(node, { self: identity.nodes[0], port, tls, epmd: { port: epmdPort }, signal: closing.signal }),
+  )
   /** The last connection on which `refuseFullMesh` passed. A restarted node has a new connection, and is checked again. */
   let checked: Connection | undefined
   const sidecar = createSidecarConnection({
@@ -150,6 +154,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     ...(config.list === undefined && { linksOf }),
 
     async connect(node, { signal }) {
+      leaveNotices.noteDial(node)
       await sidecar.announce('stays')
       if (isPartial) await refuseFullMesh(signal)
       if (config.connect === undefined) await requireOpen(node, signal)
@@ -198,12 +203,16 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
 
     changes: sidecar.changes,
     farewells: leaveNotices.ages,
+    notePlan: leaveNotices.check,
     // In a partial mesh or with a custom `connect`, `global` does not disconnect nodes because of an unreachable pair.
     ...(!isPartial &&
       config.connect === undefined && {
         pairs: createPairProbe(config, { self, identity, epmdPort, sidecar, requireOpen }),
       }),
     life: sidecar.creation,
-    close: () => sidecar.close(),
+    async close() {
+      closing.abort()
+      await sidecar.close()
+    },
   }
 }

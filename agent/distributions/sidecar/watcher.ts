@@ -24,7 +24,7 @@ export interface WatcherOptions {
   /** A node was connected, or disconnected for a reason. */
   readonly onChange: (change: LinkChange, reason?: Term) => void
   /** A peer has announced its intent. */
-  readonly onIntent: (node: NodeName, intent: Intent) => void
+  readonly onIntent: (sender: Pid, intent: Intent) => void
   /** A peer has reported through a relay that it cannot connect to the node. */
   readonly onReport: (report: Term | undefined) => void
 }
@@ -82,7 +82,7 @@ const codeOf = (intent: Intent) => `
         SetIntent(Next),
         gen_server:reply(From, ok);
       {says, Node, PeerIntent, Sender} when node(Sender) =:= Node ->
-        Agent ! {says, Node, PeerIntent},
+        Agent ! {says, Sender, PeerIntent},
         PeerIntent =:= leaves andalso Send(Sender, heard);
       heard ->
         IsWaiting = is_pid(get(leaver)) andalso is_process_alive(get(leaver)),
@@ -117,8 +117,8 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
     if (isAtom(kind, 'links') && isKind(third, 'pid')) {
       options.onLinks(namesOf(subject).filter((node) => node !== self.name))
       resolve(third)
-    } else if (isAtom(kind, 'says') && isAtom(subject)) {
-      if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onIntent(subject.name, third.name as Intent)
+    } else if (isAtom(kind, 'says') && isKind(subject, 'pid')) {
+      if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onIntent(subject, third.name as Intent)
     } else if (isAtom(kind, 'complains')) {
       options.onReport(subject)
     } else if (isAtom(subject)) {

@@ -228,7 +228,7 @@ test('a leave notice from a peer is kept until that peer announces that it stays
   const { self, clock, distribution } = await setUp(t)
   await distribution.list()
   const hear = async (...intents: string[]) => {
-    for (const intent of intents) await self.tell(tuple(atom('says'), atom(B), atom(intent)))
+    for (const intent of intents) await self.tell(tuple(atom('says'), AGENT, atom(intent)))
     await distribution.list()
     return distribution.farewells?.()
   }

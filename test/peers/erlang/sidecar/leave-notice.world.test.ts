@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
+import { createAgent } from '../../../../agent/agent.ts'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import { startMember } from '../../../../beam/member.ts'
+import { parseConfig } from '../../../../core/config/config.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -129,6 +131,34 @@ for (const otp of releases) {
       await until('the notice to be withdrawn', () => leftOf(other).length === 0)
       assert.deepEqual(await agent.list(), [b.node])
     })
+
+    for (const mode of ['sidecar', 'member']) {
+      test(`is dialled by a ${mode} once it has restarted without an agent, and not while it still runs`, async (t) => {
+        const node = mode === 'sidecar' ? (await start(t)).node : `js${++names}@127.0.0.1`
+        const { peers, agents } = await mesh(t, 2)
+        const [running, restarting] = peers
+        const sources = [{ static: { nodes: [node, running.node, restarting.node] } }]
+        const raw = {
+          node,
+          distribution: { beam: { mode, cookie, epmd: { port: epmd.port } } },
+          topologies: { web: { interval: '200ms', sources } },
+        }
+        const agent = createAgent(parseConfig(raw, { file: 'test', env: {} }), { log })
+        t.after(() => agent.stop())
+        await agent.start()
+        const isConnected = async (peer: Peer) => (await peer.evaluate('nodes(connected)')).includes(`'${node}'`)
+        for (const peer of peers) await until('the first dial', () => isConnected(peer))
+        await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
+        for (const leaver of agents) {
+          await leaver.leave([node])
+          await leaver.close()
+        }
+        await restarting.kill()
+        const restarted = await start(t, restarting.node)
+        await until('the dial of the restarted node', () => isConnected(restarted))
+        assert.equal(await isConnected(running), false)
+      })
+    }
 
     test('exchanges leave notices with a JavaScript node', async (t) => {
       const a = await start(t)
