@@ -3,9 +3,16 @@
 %% The process registered as `rollcall_agent' sends `{says, Node, Intent, Pid}' to each node that connects, and to all nodes when the intent
 %% changes. The receiver of `leaves' acknowledges with `heard', and stops dialling that node. Agents use the same messages. Older clients and
 %% agents ignore them.
+%%
+%% A notice ends when its node restarts. The new node may have no client, or get no plan, so its peers ask it for its
+%% creation, the number that differs at each start.
 -module(rollcall_intents).
 
--export([announce/2, announce_leave/0, record/2, has_left/2, leave_notices/1]).
+-export([announce/2, announce_leave/0, record/2, has_left/2, leave_notices/1, leavers/1, has_restarted/1]).
+-export_type([intents/0]).
+
+-type notice() :: {leaves, At :: integer(), Sender :: pid()}.
+-type intents() :: #{node() => stays | notice()}.
 
 %% After this time a node that has left is dialled again, because its agent may be gone.
 -define(LEAVING, 300000).
@@ -35,7 +42,7 @@ await_acks([_ | Others]) ->
 %% Records the intent of a node. It counts only if it comes from a process on that node.
 record({Node, leaves, Sender}, Intents) when node(Sender) =:= Node ->
     send(Sender, heard),
-    Intents#{Node => {leaves, now_ms()}};
+    Intents#{Node => {leaves, now_ms(), Sender}};
 record({Node, stays, Sender}, Intents) when node(Sender) =:= Node ->
     Intents#{Node => stays};
 record(_, Intents) ->
@@ -47,7 +54,26 @@ has_left(Node, Intents) ->
 %% Returns the age of each current leave notice, in ms.
 leave_notices(Intents) ->
     Now = now_ms(),
-    [{Node, Now - At} || {Node, {leaves, At}} <- maps:to_list(Intents), Now - At < ?LEAVING].
+    [{Node, Now - At} || {Node, {leaves, At, _}} <- maps:to_list(Intents), Now - At < ?LEAVING].
+
+%% The nodes whose last intent was to leave, however long ago.
+-spec leavers(intents()) -> [{node(), notice()}].
+leavers(Intents) ->
+    [Leaver || {_, {leaves, _, _}} = Leaver <- maps:to_list(Intents)].
+
+%% Asks the node, which takes up to `net_setuptime'. The caller's exit closes the socket.
+-spec has_restarted(notice()) -> boolean().
+has_restarted({leaves, _, Sender}) ->
+    Node = node(Sender),
+    case rollcall_handshake:is_supported(Node) andalso rollcall_handshake:greet(Node, "probe") of
+        {ok, #{creation := Creation}} -> Creation =/= creation_of(Sender);
+        _ -> false
+    end.
+
+%% The creation is the last field of NEW_PID_EXT in the external term format.
+creation_of(Pid) ->
+    Encoded = term_to_binary(Pid),
+    binary:decode_unsigned(binary:part(Encoded, byte_size(Encoded), -4)).
 
 %% Neither connects to a node nor waits for one that is stuck.
 send(To, Message) ->

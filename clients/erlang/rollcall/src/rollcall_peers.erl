@@ -1,7 +1,7 @@
 %% @private The peers of the last plan, and what follows from them while the function gives no new one.
 -module(rollcall_peers).
 
--export([new/0, update/2, listed/1, to_redial/2, is_formed/2]).
+-export([new/0, update/2, add/2, is_known/2, listed/1, to_redial/2, is_formed/2]).
 -export_type([peers/0]).
 
 -record(peers, {
@@ -11,7 +11,7 @@
     was_formed = false :: boolean()
 }).
 -opaque peers() :: #peers{}.
--type intents() :: #{node() => stays | {leaves, integer()}}.
+-type intents() :: rollcall_intents:intents().
 
 -spec new() -> peers().
 new() ->
@@ -26,6 +26,18 @@ update(#{connect := Connect, state := State, formed := Formed}, #peers{listed = 
     Strings = sets:from_list(binary:split(State, <<"\"">>, [global]), [{version, 2}]),
     Known = [Name || Name <- Before ++ names(nodes(connected)), sets:is_element(Name, Strings)],
     #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown, was_formed = Formed}.
+
+%% Adds a peer until the next plan.
+-spec add(node(), peers()) -> peers().
+add(Node, #peers{listed = Listed} = Peers) ->
+    Peers#peers{listed = Listed ++ (names([Node]) -- Listed)}.
+
+%% Whether the function has not forgotten a node. A member that has left is in its state, but not among the peers.
+-spec is_known(node(), binary() | none) -> boolean().
+is_known(_, none) ->
+    false;
+is_known(Node, State) ->
+    binary:match(State, <<$", (atom_to_binary(Node))/binary, $">>) =/= nomatch.
 
 -spec listed(peers()) -> [binary()].
 listed(#peers{listed = Listed}) ->
@@ -52,7 +64,7 @@ is_formed(#peers{min_peers = MinPeers, was_formed = WasFormed} = Peers, Intents)
     end.
 
 staying(#peers{listed = Listed}, Intents) ->
-    Listed -- names([Node || {Node, {leaves, _}} <- maps:to_list(Intents)]).
+    Listed -- names([Node || {Node, _} <- rollcall_intents:leavers(Intents)]).
 
 names(Nodes) ->
     [atom_to_binary(Node) || Node <- Nodes].

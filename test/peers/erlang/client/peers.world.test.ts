@@ -168,7 +168,7 @@ for (const otp of releases) {
 
     it('dials a node again 5 minutes after it left', async (t) => {
       const first = await start(t, FIRST)
-      const said = (minutes: number) => `{leaves, erlang:monotonic_time(millisecond) - ${minutes * 60_000}}`
+      const said = (minutes: number) => `{leaves, erlang:monotonic_time(millisecond) - ${minutes * 60_000}, self()}`
       const intents = `#{a => ${said(4)}, b => ${said(5)}, c => stays}`
       const left = await first.evaluate(`[Node || Node <- [a, b, c], rollcall_intents:has_left(Node, ${intents})]`)
       assert.equal(left, '[a]')

@@ -64,6 +64,19 @@ for (const otp of releases) {
       assert.equal(await first.evaluate('nodes()'), `['${second.node}']`)
     })
 
+    it('dials a node that has left once it restarts without a client, also while the function is down', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3] })
+      const [first, ...leavers] = await lab.cluster([1, 2, 3])
+      for (const leaver of leavers) await leaver.evaluate('rollcall:leave()')
+      await leavers[0].kill()
+      const second = await lab.boot(2, { client: 'none' })
+      await meshOf([first, second])
+      await lab.stopFunction()
+      await leavers[1].kill()
+      await meshOf([first, second, await lab.boot(3, { client: 'none' })])
+      assert.equal(await lossesOf([first]), leavers.length)
+    })
+
     it('registers again when its token gets back the scope whose lack made it leave', async (t) => {
       const web = { ...FAST_REMOVAL, sources: [{ registry: { ttl: '6s' } }] }
       const lab = await openLab(t, otp, { web, auth: [tokenEntry('members'), tokenEntry('other')] })
