@@ -138,6 +138,8 @@ export function createBeam({ time, network, machine, random, changed, kind }: Be
     if (target?.power === 'down' && network.isReachable(from, to)) {
       return void fail('connect_refused', 2 * network.latencyMs())
     }
+    const code = canReach(from, to) ? network.dialError(from, to) : undefined
+    if (code !== undefined) return void fail(code, code.endsWith('timeout') ? SETUP_MS : 2 * network.latencyMs())
     const ms = canReach(from, to) && network.admits(from, to) ? handshakeMs() : Infinity
     if (ms > SETUP_MS) return void fail('connect_timeout', SETUP_MS)
     time.after(ms, () => {

@@ -7,7 +7,7 @@ type Rules = Pick<AgentView, 'policy' | 'intervalMs'> & Partial<Pick<AgentView, 
 const SETUP_MS = 8_000
 // A connection outlives the host at its other end by this long at most.
 const TICK_MS = 75_000
-// A failing source is queried again after this long at most.
+// A source that throttles is queried again after this long at most.
 const POLL_BACKOFF_MS = 30_000
 // If a node's own agent disputes its removal, the next attempt comes after this long.
 const DISPUTE_MS = 60_000

@@ -5,6 +5,7 @@ import type { BootRules } from '../../../agent/distributions/distribution.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { SETUP_MS } from './beam.ts'
+import type { CookieFiles } from './cookie-files.ts'
 import type { AgentEnvironment } from './environment.ts'
 import type { Machine } from './machine.ts'
 import { connectorOf, creationOf, type WatchOptions } from './watch.ts'
@@ -21,7 +22,7 @@ export interface ControllerHost {
 }
 
 export interface HostOptions extends WatchOptions {
-  readonly cookieFile: { readonly text: string }
+  readonly cookieFiles: CookieFiles
   readonly monitors: readonly Monitor[]
   readonly isSplit: boolean
 }
@@ -32,12 +33,12 @@ export function hostController(
   { here, known }: { here: ControllerHost['here']; known: readonly NodeName[] },
   options: HostOptions,
 ): AgentEnvironment['controls'] {
-  const { cookieFile, monitors, isSplit } = options
+  const { cookieFiles, monitors, isSplit } = options
   function warn({ type, sides }): void {
     if (type === 'partition_healed') for (const monitor of monitors) monitor.partitionHealed?.(agent, sides)
   }
   const log = { debug() {}, info() {}, warn, error() {} }
-  const cookies = createCookies({ cookie: '', cookieFile: 'cookie' }, log, () => [cookieFile.text])
+  const cookies = createCookies({ cookie: '', cookieFile: 'cookie' }, log, () => [cookieFiles.read(agent.self)])
   const host: ControllerHost = { cookies, here, dialled: new Map() }
   agent.host = host
   const bootRules: BootRules = {

@@ -15,6 +15,8 @@ export interface HiddenLinks {
   ): HiddenLink
   /** Whether a node still has a connection with this controller's name. */
   hasName(controller: NodeName, node: Machine): boolean
+  /** The nodes to which a controller has a connection that both ends consider open. */
+  nodesOf(controller: Machine): ReadonlySet<Machine>
   /** To be called when the machines or the network have changed. */
   recheck(): void
   /** To be called when the connections of a node have changed. It reports that to its controllers. */
@@ -143,6 +145,11 @@ export function createHiddenLinks(world: { time: VirtualTime; network: Network; 
     },
 
     hasName: (controller, node) => [...links].some((link) => link.node === node && link.controller.node === controller),
+
+    nodesOf(controller) {
+      const open = [...links].filter((link) => link.isOpen && link.controller === controller)
+      return new Set(open.map(({ node }) => node))
+    },
 
     recheck() {
       for (const link of links) {

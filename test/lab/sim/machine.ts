@@ -16,7 +16,7 @@ export interface Machine {
   joinedAt?: number
   /** The nodes with which it last synced `global`. */
   synced?: ReadonlySet<NodeName>
-  /** Undefined without controllers. */
+  /** Undefined for the machine of a controller. */
   cookie?: string
   /** The machine does nothing and does not answer, as in a long GC, after SIGSTOP or in a sleeping laptop. Its work waits in `backlog`. */
   paused: boolean

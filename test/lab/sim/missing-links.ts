@@ -1,5 +1,6 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { LEAVE_NOTICE_MS } from './bounds.ts'
+import { hasCookieOf } from './deadlines.ts'
 import { answers, areInOneGroup } from './machine.ts'
 import { freeSince } from './operator.ts'
 import type { AgentView, Monitor, World } from './world.ts'
@@ -30,6 +31,7 @@ export function watchMissingLinks(world: World): MissingLinks {
     return (
       machine !== undefined &&
       answers(machine) &&
+      world.cookieFiles.correctedAt(node) <= since &&
       Math.max(machine.startedAt, machine.resumedAt, freeSince(agents.get(node))) <= since
     )
   }
@@ -53,7 +55,8 @@ export function watchMissingLinks(world: World): MissingLinks {
           const { plan, apart = false } = agents.get(node) ?? {}
           const isLeaving = !apart && (plan?.leave === true || (farewells[node] ?? Infinity) < LEAVE_NOTICE_MS + ms)
           const staysOut = scenario.controllers !== undefined && machines.get(node)?.isStopping === true
-          return isReady(node, since) && !isLeaving && !staysOut
+          if (!isReady(node, since) || isLeaving || staysOut) return false
+          return agent.host === undefined || hasCookieOf(agent, machines.get(node), world)
         })
         return (scenario.controllers === undefined ? [agent.self] : peers).flatMap((self) =>
           peers.flatMap((node): [NodeName, NodeName][] => {

@@ -9,6 +9,8 @@ export type NetworkFault =
   | { kind: 'oneWay'; from: readonly NodeName[]; to: readonly NodeName[] }
   /** A firewall drops new connections from these nodes to those. Connections that stand, and the other direction, work. */
   | { kind: 'firewall'; from: readonly NodeName[]; to: readonly NodeName[] }
+  /** Each dial from these nodes to those fails with this code. Connections that stand work. */
+  | { kind: 'dialError'; from: readonly NodeName[]; to: readonly NodeName[]; code: string }
   /** A partition that comes and goes: the first half of each period is broken. */
   | { kind: 'flapping'; left: readonly NodeName[]; right: readonly NodeName[]; periodMs: number }
   /** This share of all packets is lost, 0 to 1. */
@@ -22,6 +24,8 @@ export interface Network {
   isReachable(a: NodeName, b: NodeName): boolean
   /** Whether a node may open a connection to another one that it can reach. */
   admits(from: NodeName, to: NodeName): boolean
+  /** The code with which a `dialError` fault ends a dial now. */
+  dialError(from: NodeName, to: NodeName): string | undefined
   /** Whether a dial can fail now because of a fault between the nodes. Such a dial may have begun before the fault ended. */
   canFail(from: NodeName, to: NodeName): boolean
   /** The time of a packet in one direction, in ms. */
@@ -67,11 +71,14 @@ export function createNetwork(changed: () => void, after: (ms: number, run: () =
     for (const { from, to } of all) if ((from.has(a) && to.has(b)) || (from.has(b) && to.has(a))) return true
     return false
   }
-  const isRefused = (all: Iterable<NetworkFault>, a: NodeName, b: NodeName) => {
-    for (const fault of all)
-      if (fault.kind === 'firewall' && fault.from.includes(a) && fault.to.includes(b)) return true
-    return false
+  const refusalOf = (all: Iterable<NetworkFault>, a: NodeName, b: NodeName) => {
+    for (const fault of all) {
+      const stopsDials = fault.kind === 'firewall' || fault.kind === 'dialError'
+      if (stopsDials && fault.from.includes(a) && fault.to.includes(b)) return fault
+    }
+    return undefined
   }
+  const isRefused = (all: Iterable<NetworkFault>, a: NodeName, b: NodeName) => refusalOf(all, a, b) !== undefined
   const lossOf = (all: Iterable<NetworkFault>) => {
     let kept = 1
     for (const fault of all) if (fault.kind === 'loss') kept *= 1 - fault.share
@@ -113,6 +120,7 @@ export function createNetwork(changed: () => void, after: (ms: number, run: () =
   return {
     isReachable: (a, b) => !isBlocked(blocks, a, b),
     admits: (from, to) => !isRefused(faults, from, to),
+    dialError: (from, to) => refusalOf(faults, from, to)?.code,
 
     canFail(from, to) {
       const all = [...faults, ...lately.faults]

@@ -10,6 +10,7 @@ export interface PairsWorld {
   readonly latencyMs: () => number
   /** Whether a node answers over a connection, or to a new one. */
   readonly canAsk: (from: NodeName, to: NodeName) => boolean
+  readonly sharesCookie: (peer: NodeName) => boolean
   /** Runs the code of the agent, unless it has ended. */
   readonly here: (run: () => void) => void
   /** The last unreachability report of each node with an agent, and how that agent hears those of others. */
@@ -20,7 +21,7 @@ export interface PairsWorld {
 
 /** Returns what a sidecar has to find out about its pairs, over the simulated BEAM. */
 export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
-  const { time, beam, latencyMs, canAsk, here, told, hasLeft } = world
+  const { time, beam, latencyMs, canAsk, sharesCookie, here, told, hasLeft } = world
   const after = <T>(ms: number, response: () => T) =>
     new Promise<T>((resolve) => void time.after(ms, () => here(() => resolve(response()))))
   return {
@@ -30,7 +31,9 @@ export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
     exchange(own, { peers, witnesses }) {
       here(() => Object.assign(told.get(self) ?? {}, { own }))
       const ask = (peer: NodeName) => {
-        const relay = witnesses.slice(0, 3).find((node) => canAsk(self, node) && beam.links(node).has(peer))
+        const relay = witnesses
+          .slice(0, 3)
+          .find((node) => canAsk(self, node) && sharesCookie(node) && beam.links(node).has(peer))
         const other = relay !== undefined && canAsk(relay, peer) && !hasLeft(peer) ? told.get(peer) : undefined
         other?.hear(own)
         return other?.own ?? []
@@ -40,7 +43,7 @@ export function pairsOf(self: NodeName, world: PairsWorld): PairProbe {
     canMeet: (peer) =>
       new Promise((resolve) => {
         if (beam.links(self).has(peer)) resolve(true)
-        else beam.meet(self, peer, (error) => here(() => resolve(error === undefined)))
+        else beam.meet(self, peer, (error) => here(() => resolve(error === undefined && sharesCookie(peer))))
       }),
   }
 }

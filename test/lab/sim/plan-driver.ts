@@ -7,9 +7,7 @@ import type { Observation } from '../../../core/model/member.ts'
 import { reportOf } from '../../support/fakes.ts'
 import type { DialEnd } from './beam.ts'
 import { type AgentEnvironment, configOf } from './environment.ts'
-
-const LOOK_TIMEOUT_MS = 30_000
-const MAX_POLL_WAIT_MS = 30_000
+import { LOOK_TIMEOUT_MS } from './source.ts'
 
 /**
  * The fast mode: runs the agent's real `step` with callbacks instead of promises. It has no controller, no operator and no protocol for unreachable
@@ -68,21 +66,17 @@ export function startStepping(environment: AgentEnvironment): void {
       post({ type, node, failure: error && { thrown: new AnyCodeError(error.code, error.message, error) } })
   }
 
-  function poll(source: string, failures: number): void {
+  function poll(source: string): void {
     const { intervalMs } = environment
     let pending = true
     function deliver(response: () => Observation): void {
       if (!pending) return
       pending = false
       const observation = observed(source, response)
-      const failed = observation.outcome === 'failed' ? failures + 1 : 0
-      const wantedMs = Math.max(
-        intervalMs * 2 ** Math.max(0, failed - 1),
-        (observation.outcome === 'failed' && observation.error.retryAfterMs) || 0,
-      )
+      const askedMs = observation.outcome === 'failed' ? (observation.error.retryAfterMs ?? 0) : 0
       post({ type: 'observation', topology: 'web', observation })
-      const waitMs = Math.min(wantedMs, Math.max(intervalMs, MAX_POLL_WAIT_MS))
-      after(waitMs * (0.8 + 0.2 * random()), () => poll(source, failed))
+      const waitMs = Math.max(askedMs, intervalMs * (0.8 + 0.2 * random()))
+      after(waitMs, () => poll(source))
     }
     environment.ask(source, deliver)
     after(LOOK_TIMEOUT_MS, () => {
@@ -102,6 +96,6 @@ export function startStepping(environment: AgentEnvironment): void {
 
   environment.onLinks(() => post({ type: 'changed' }))
   environment.onOrder(() => post({ type: 'leave', incarnation: undefined }))
-  for (const source of environment.sources) poll(source, 0)
+  for (const source of environment.sources) poll(source)
   post({ type: 'start', self })
 }

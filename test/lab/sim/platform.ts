@@ -10,6 +10,8 @@ export interface Platform {
   /** Returns the list as it was `ageMs` ago. */
   members(ageMs: number): readonly Member[]
   entry(node: NodeName): Member | undefined
+  /** Since when the node's current process is listed as up. Infinity if it is not. */
+  upSince(node: NodeName): number
   /** When the list last changed. */
   changedAt(): number
 }
@@ -20,6 +22,7 @@ const REMEMBERED_MS = 3_600_000
 /** Creates a platform that lists no node. */
 export function createPlatform(now: () => number): Platform {
   const entries = new Map<NodeName, Member>()
+  const listedAt = new Map<NodeName, number>()
   const past: { at: number; members: readonly Member[] }[] = [{ at: -Infinity, members: [] }]
 
   function record(): void {
@@ -30,6 +33,7 @@ export function createPlatform(now: () => number): Platform {
 
   return {
     list(node, id) {
+      listedAt.set(node, now())
       entries.set(node, { node, status: 'up', id })
       record()
     },
@@ -46,6 +50,7 @@ export function createPlatform(now: () => number): Platform {
       return past.findLast(({ at }) => at <= now() - ageMs)?.members ?? []
     },
     entry: (node) => entries.get(node),
+    upSince: (node) => (entries.get(node)?.status === 'up' ? listedAt.get(node) : Infinity),
     changedAt: () => past.at(-1)?.at ?? 0,
   }
 }

@@ -8,8 +8,8 @@ import type { SourceFault } from './source.ts'
 import { HOUR, MINUTE, nodes, SECOND, type Step } from './step.ts'
 
 // Faults come in bursts of half an hour at most. After each burst there is time without faults, in which the mesh must recover.
-const PERIOD_MS = 60 * MINUTE
-const BURST_MS = 28 * MINUTE
+export const PERIOD_MS = 60 * MINUTE
+export const BURST_MS = 28 * MINUTE
 const MAX_FAULT_MS = 12 * MINUTE
 const MAX_STEPS = 12
 

@@ -1,6 +1,6 @@
 import { plan } from '../../../core/plan/plan.ts'
 import { startAgent } from './agent-driver.ts'
-import type { Invariant, Violation } from './invariant.ts'
+import { type Checked, type Finding, type Invariant, nothingChecked, type Violation } from './invariant.ts'
 import { startStepping } from './plan-driver.ts'
 import type { Scenario } from './scenario.ts'
 import { takeOverEventLoop } from './event-loop.ts'
@@ -23,6 +23,7 @@ export interface Run {
   readonly world: World
   readonly hash: string
   readonly violations: readonly Violation[]
+  readonly checked: Checked
 }
 
 /** Runs a scenario from beginning to end. The same scenario, seed and options give the same hash on every machine. */
@@ -31,14 +32,15 @@ export async function run(scenario: Scenario, options: RunOptions): Promise<Run>
   const startDriver = driver === 'agent' ? startAgent : startStepping
   const world = createWorld(scenario, { seed, algorithm, startDriver })
   const violations: Violation[] = []
+  const checked = nothingChecked()
   for (const { name, watch: watchOver } of invariants) {
-    const monitor = watchOver(world, (found) => {
+    const report = (found: Finding) => {
       // Report each invariant once: a wrong mesh breaks it for many nodes.
       if (violations.some(({ invariant }) => invariant === name)) return
       violations.push({ invariant: name, at: world.time.now(), ...found })
       world.log.note(`VIOLATION ${name} ${found.message}`)
-    })
-    world.monitors.push(monitor)
+    }
+    world.monitors.push(watchOver(world, report, checked))
   }
   if (watch !== undefined) world.monitors.push(watch(world))
   if (driver === 'plan') {
@@ -51,5 +53,5 @@ export async function run(scenario: Scenario, options: RunOptions): Promise<Run>
       eventLoop.restore()
     }
   }
-  return { world, hash: world.log.hash(), violations }
+  return { world, hash: world.log.hash(), violations, checked }
 }

@@ -1,6 +1,7 @@
 import { CUT, LEFT } from './beam.ts'
 import { exemptionsOf, exemptMsOf, type Threshold, THRESHOLDS } from './exemptions.ts'
 import { explain } from './explain.ts'
+import type { Checked } from './invariant.ts'
 import { invariants } from './invariants/all.ts'
 import { countNetsplits, type Netsplits } from './netsplits.ts'
 import { run } from './run.ts'
@@ -19,6 +20,7 @@ export interface SeedRun {
   /** The explanation of each violation, if explanations were asked for. */
   readonly explanations: readonly string[]
   readonly counts: Counts
+  readonly checked: Checked
   readonly exempt: Exempt
 }
 
@@ -54,7 +56,7 @@ export async function runSeed(seed: number, { explains, isControlled }: SeedOpti
   const counts: Counts = { faults, dials: 0, linksMade: 0, linksCut: 0, netsplits: 0, unavoidable: 0 }
   const exempt = exemptOf(scenario)
   const removed = new Set<string>()
-  const { hash, violations } = await run(scenario, {
+  const { hash, violations, checked } = await run(scenario, {
     seed,
     invariants,
     watch: (world) => ({
@@ -74,6 +76,7 @@ export async function runSeed(seed: number, { explains, isControlled }: SeedOpti
     violations: violations.map(({ invariant, message }) => `${invariant} ${message}`),
     explanations,
     counts,
+    checked,
     exempt,
   }
 }

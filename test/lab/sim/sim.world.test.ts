@@ -8,13 +8,14 @@ import { believedCuts } from './invariants/believed-cuts.ts'
 import { libcluster } from './algorithms/libcluster.ts'
 import { run } from './run.ts'
 import { shrink } from './shrink.ts'
+import { scenarioOf } from './size.ts'
 import { HOUR, MINUTE, nodes, SECOND, type Step } from './step.ts'
 
 const SMALL = { nodes: 5, hours: 1 }
 
 describe('the simulator', () => {
   test('gives the same hash for a seed each time, also in another process', async () => {
-    const scenario = randomScenario(7, SMALL)
+    const scenario = scenarioOf(7, { ...SMALL, intervalMs: 5 * SECOND, isControlled: false })
     const [first, again] = [await run(scenario, { seed: 7 }), await run(scenario, { seed: 7 })]
     assert.equal(again.hash, first.hash)
     const args = ['test/lab/sim/sim.ts', '--seed', '7', '--nodes', '5', '--hours', '1']

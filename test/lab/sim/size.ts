@@ -2,6 +2,7 @@ import { controllerScenario } from './controller-scenario.ts'
 import { withOperator } from './operator-scenario.ts'
 import { type RandomOptions, randomScenario } from './random-scenario.ts'
 import { randomFor, pick } from './random.ts'
+import { withRefusals } from './refusal-scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { SECOND } from './step.ts'
 
@@ -43,5 +44,6 @@ export function replayOf(seed: number, { nodes, hours, intervalMs, isControlled 
 
 /** Returns the random scenario of a seed. */
 export function scenarioOf(seed: number, size: Size): Scenario {
-  return withOperator(size.isControlled ? controllerScenario(seed, size) : randomScenario(seed, size), seed)
+  const scenario = size.isControlled ? controllerScenario(seed, size) : randomScenario(seed, size)
+  return withRefusals(withOperator(scenario, seed), seed)
 }

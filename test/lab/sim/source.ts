@@ -51,10 +51,15 @@ export interface SimulatedSource {
   ask(asker: NodeName, at: number): { ms: number; answer: () => Observation }
   /** Begins a fault, only for the nodes in `seenBy` if it is given. Returns a function that ends it. */
   begin(fault: SourceFault, seenBy?: readonly NodeName[]): () => void
-  isWell(): boolean
+  /** When its last fault, and the last lookup that the fault has delayed, were over. Infinity during a fault. */
+  wellSince(): number
 }
 
 const ANSWER_MS = [2, 40] as const
+/** When an agent gives up a lookup. A simulated source has no shorter timeout of its own, as the real ones have. */
+export const LOOK_TIMEOUT_MS = 30_000
+// A server that throttles asks for a backoff, which grows to this.
+const THROTTLED_MS = 30_000
 
 /** Creates a source that reads the list of the platform. */
 export function createSource(
@@ -66,6 +71,7 @@ export function createSource(
   const caches = new Map<NodeName | number, { until: number; observation: Observation }>()
   const plain = new Map<readonly Member[], Member[]>()
   let asks = 0
+  let wellAt = 0
 
   /** Returns the platform's list as this source gives it. The same list is always the same array. */
   function listedMembers(ageMs: number): Member[] {
@@ -111,6 +117,9 @@ export function createSource(
       if (fault.kind === 'adding')
         members = [...members, ...fault.nodes.map((node) => ({ node, status: 'up' as const }))]
     }
+    const askedMs = error?.code === 'throttled' ? Math.max(error.retryAfterMs, THROTTLED_MS) : 0
+    const delayMs = Math.min(ms, LOOK_TIMEOUT_MS) + askedMs
+    if (faults.size > 0) wellAt = Math.max(wellAt, now() + delayMs)
     return { ms, answer }
 
     function answer(): Observation {
@@ -159,8 +168,11 @@ export function createSource(
     begin(fault, seenBy) {
       const entry = { fault, seenBy: seenBy && new Set(seenBy), since: now() }
       faults.add(entry)
-      return () => void faults.delete(entry)
+      return () => {
+        faults.delete(entry)
+        wellAt = Math.max(wellAt, now())
+      }
     },
-    isWell: () => faults.size === 0,
+    wellSince: () => (faults.size > 0 ? Infinity : wellAt),
   }
 }

@@ -1,5 +1,6 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
+import { type CookieFiles, WRONG_COOKIE } from './cookie-files.ts'
 import type { RunLog } from './run-log.ts'
 import { type Machine, on } from './machine.ts'
 import type { Network, NetworkFault } from './network.ts'
@@ -36,7 +37,9 @@ export interface StepRunnerOptions {
   readonly recheck: () => void
   /** Gives a source another name in the config. Agents use it from their next start on. */
   readonly rename: (source: string, name: string) => void
-  readonly cookieFile: { text: string }
+  readonly cookieFiles: CookieFiles
+  /** Called when a step begins or ends. */
+  readonly changed: () => void
   /** Called when the last fault of the network is over. */
   readonly healed: () => void
 }
@@ -47,7 +50,7 @@ const RECOVERY_MS = 15_000
 /** Creates the step runner of a world. */
 export function createStepRunner(options: StepRunnerOptions): StepRunner {
   const { time, log, machines, agents, platform, network, sources, beam, start, startAgent, end } = options
-  const { recheck, rename, healed, cookieFile } = options
+  const { recheck, rename, healed, changed, cookieFiles } = options
   const { now } = time
   let wrong = 0
   let changedAt = 0
@@ -60,6 +63,7 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
       wrong--
       changedAt = now()
       undo()
+      changed()
     })
   }
 
@@ -84,9 +88,24 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
     if (step.do === 'pauseAgent') pauseAgent(step.node, step.forMs)
     if (step.do === 'discover') command(agents.get(step.node), ({ controls }) => controls.discover())
     if (step.do === 'failCall') failCall(step.node, step.fault, step.forMs)
-    if (step.do === 'newCookie') cookieFile.text += '+'
-    if (step.do === 'setCookie') Object.assign(machines.get(step.node) ?? {}, { cookie: cookieFile.text })
+    if (step.do === 'newCookie') cookieFiles.rotate()
+    if (step.do === 'setCookie') setCookie(step.node)
+    if (step.do === 'wrongCookie') spoilCookie(step.node, step.forMs)
     if (step.do === 'disconnectNode') beam.disconnectNode(step.from, step.to, 'by hand')
+    changed()
+  }
+
+  function setCookie(node: NodeName): void {
+    const machine = machines.get(node)
+    if (machine !== undefined) machine.cookie = cookieFiles.read(node)
+  }
+
+  function spoilCookie(node: NodeName, forMs: number): void {
+    const correct = cookieFiles.spoil(node)
+    disruptFor(forMs, () => {
+      correct()
+      if (machines.get(node)?.cookie === WRONG_COOKIE) setCookie(node)
+    })
   }
 
   function breakNetwork(fault: NetworkFault, forMs: number): void {

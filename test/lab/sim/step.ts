@@ -40,6 +40,11 @@ type Change =
   | { do: 'newCookie' }
   /** A running node switches to the cookie in the file, with `erlang:set_cookie/1`. */
   | { do: 'setCookie'; node: NodeName }
+  /**
+   * A cookie file is wrong. A node reads its file when it starts, and a controller every second. After `forMs` an
+   * operator corrects the file, and the running node with `erlang:set_cookie/1`.
+   */
+  | { do: 'wrongCookie'; node: NodeName; forMs: number }
   /** An operator calls `erlang:disconnect_node/1`. */
   | { do: 'disconnectNode'; from: NodeName; to: NodeName }
 

@@ -144,6 +144,9 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
       refresh: (timeoutMs) => ping(timeoutMs, NEVER),
       pingPeers: (peers, timeoutMs, signal) =>
         link.ask({ timeoutMs: timeoutMs + ANSWER_MS, signal }, (reply) => pingPeers(self, { peers, timeoutMs }, reply)),
+      // A simulated connection ends at both nodes at once, so none is stale.
+      closeStale: async () => undefined,
+      closeStaleIn: async () => undefined,
       askPeers: () => Promise.reject(new Error('The simulator makes no survey.')),
       requireResponse: (signal) => ping(ANSWER_MS, signal).catch(() => link.close()),
       setListed: link.setListed,
@@ -178,6 +181,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     const { promise, resolve, reject } = Promise.withResolvers<NodeHandle>()
     const abort = () => reject(signal.reason)
     signal.addEventListener('abort', abort)
+    const injected = answers(machine(name)) ? network.dialError(controller.node, name) : undefined
     let isOver = false
     function end(error): void {
       if (isOver) return
@@ -185,6 +189,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
       signal.removeEventListener('abort', abort)
       const node = machine(name)
       if (signal.aborted) return
+      if (injected !== undefined && error?.code === injected) return reject(new AnyCodeError(injected, error.message))
       const hangs = node?.paused && network.isReachable(controller.node, name)
       if (error !== undefined || node === undefined) return reject(dialError(name, error?.code, hangs))
       if (hidden.hasName(controller.node, node) && !own.has(node))

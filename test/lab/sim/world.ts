@@ -10,7 +10,8 @@ import { between, randomFor } from './random.ts'
 import { createStepRunner } from './step-runner.ts'
 import { createRunLog, type RunLog } from './run-log.ts'
 import { answers, createMachine, type Machine, on } from './machine.ts'
-import { createHiddenLinks } from './hidden-links.ts'
+import { type CookieFiles, createCookieFiles } from './cookie-files.ts'
+import { createHiddenLinks, type HiddenLinks } from './hidden-links.ts'
 import { createNetwork, type Network } from './network.ts'
 import type { Call, OperatedAgent } from './operator.ts'
 import { createPlatform, type Platform } from './platform.ts'
@@ -66,6 +67,8 @@ export interface Monitor {
   /** A controller releases a boot caller as joined. */
   bootJoined?(controller: AgentView, node: NodeName): void
   partitionHealed?(controller: AgentView, sides: NodeName[][]): void
+  /** A step of the scenario has begun or ended. */
+  worldChanged?(): void
   /** The last fault of the network is over. */
   networkHealed?(): void
   /** Called once in each minute of virtual time. */
@@ -80,6 +83,8 @@ export interface World {
   readonly network: Network
   readonly platform: Platform
   readonly beam: Beam
+  readonly hidden: HiddenLinks
+  readonly cookieFiles: CookieFiles
   readonly intents: Intents
   readonly sources: ReadonlyMap<string, SimulatedSource>
   readonly machines: ReadonlyMap<NodeName, Machine>
@@ -128,9 +133,9 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     kind: scenario.mesh ?? 'beam',
   })
   const hidden = createHiddenLinks({ time, network, random: randomFor(seed, 'hidden') })
-  const cookieFile = { text: 'cookie' }
+  const cookieFiles = createCookieFiles(now)
   const hosting: HostOptions = {
-    cookieFile,
+    cookieFiles,
     monitors,
     isSplit: scenario.isSplit === true,
     marked(controller, machine) {
@@ -205,10 +210,12 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     }
     const machine = createMachine(node, `life-${++lives}`, now())
     machines.set(node, machine)
-    if (!controllers.has(node)) platform.list(node, machine.id)
+    if (!controllers.has(node)) {
+      machine.cookie = cookieFiles.read(node)
+      platform.list(node, machine.id)
+    }
     if (hasAgent(node)) startAgent(machine, true)
     if (controllers.size === 0 || controllers.has(node)) return
-    machine.cookie = cookieFile.text
     if (scenario.boots) boot(machine, [...controllers], { ...hosting, agents })
   }
 
@@ -342,6 +349,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
               latencyMs: () => network.latencyMs(),
               canAsk: (from, to) =>
                 answers(machines.get(from)) && answers(machines.get(to)) && network.isReachable(from, to),
+              sharesCookie: (peer) => machines.get(peer)?.cookie === machine.cookie,
               here,
               told,
               hasLeft: intents.hasLeft,
@@ -408,7 +416,10 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     startAgent,
     end,
     recheck,
-    cookieFile,
+    cookieFiles,
+    changed() {
+      for (const monitor of monitors) monitor.worldChanged?.()
+    },
     rename: (source, name) => void sourceNames.set(source, name),
     healed() {
       for (const monitor of monitors) monitor.networkHealed?.()
@@ -426,6 +437,8 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     network,
     platform,
     beam,
+    hidden,
+    cookieFiles,
     intents,
     sources,
     machines,

@@ -5,7 +5,6 @@ import { boundedState } from './bounded-state.ts'
 import { converges } from './converges.ts'
 import { cutRate } from './cut-rate.ts'
 import { dialRate } from './dial-rate.ts'
-import { heals } from './heals.ts'
 import { keepsLinks } from './keeps-links.ts'
 import { leavesNothing } from './leaves-nothing.ts'
 import { noBusyLoop } from './no-busy-loop.ts'
@@ -15,6 +14,7 @@ import { oneMesh } from './one-mesh.ts'
 import { planned } from './planned.ts'
 import { rates } from './rates.ts'
 import { readersAgree } from './readers-agree.ts'
+import { recovers } from './recovers.ts'
 import { removalsDone } from './removals-done.ts'
 import { silentSources } from './silent-sources.ts'
 import { trueMembers } from './true-members.ts'
@@ -27,7 +27,7 @@ export const invariants: readonly Invariant[] = [
   silentSources,
   converges,
   removalsDone,
-  heals,
+  recovers,
   noRedial,
   dialRate,
   oneMesh,

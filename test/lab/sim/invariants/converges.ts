@@ -1,62 +1,79 @@
 import type { NodeName } from '../../../../core/model/node-name.ts'
 import { settlingMs } from '../bounds.ts'
+import { canAct, type Due, hasCookieOf, RECOVERY_MS, watchDeadlines } from '../deadlines.ts'
+import { isBeyondLimit } from '../ground-truth.ts'
 import type { Invariant } from '../invariant.ts'
-import { answers, areInOneGroup } from '../machine.ts'
-import { isBeyondLimit, servedBy } from '../ground-truth.ts'
-import type { World } from '../world.ts'
+import { answers, type Machine } from '../machine.ts'
+import { isSteady } from '../steadiness.ts'
 
-/** After the last fault, and the time that the rules allow, compares the connections with the list of the platform. */
+/**
+ * Looks at the hidden connections at the times that deadlines.ts gives, also during a lasting fault of the network.
+ * Looks at the unlisted nodes when all faults are over, and the delays of a removal too.
+ */
 export const converges: Invariant = {
-  name: '(c) When the faults stop, the right nodes are connected.',
-  watch(world, report) {
-    // An agent that has forgotten a node has no reason to disconnect it. This is a known limit, and test/lab/sim/scenarios/limits.ts shows it.
-    const memoryLostAt = new Map<NodeName, number>()
+  name: '(c) After a calm period, each controller is connected to every member that it can reach, and removed nodes are disconnected.',
+  watch(world, report, checked) {
+    const { scenario, time, agents, machines, platform, network, beam, hidden } = world
+    /** For each agent, the nodes that a source has listed to it since it last lost its state. */
+    const told = new Map<NodeName, Set<NodeName>>()
+    const controllers = () => (scenario.controllers === undefined ? [] : [...agents.values()])
+
+    function checkHiddenLinks({ members }: Due): void {
+      if (!isSteady(scenario, time.now(), RECOVERY_MS)) return
+      for (const agent of controllers().filter((each) => canAct(each, world))) {
+        const { self, machine, plan } = agent
+        const open = hidden.nodesOf(machine)
+        const reachable = members.filter((each) => !network.canFail(self, each.node) && hasCookieOf(agent, each, world))
+        checked.hiddenLinks += reachable.length
+        const missing = reachable.find((member) => !open.has(member))
+        if (missing !== undefined) report({ message: `${self} is not connected to ${missing.node}`, plan })
+      }
+    }
+
+    /** The known limits of removals. scenarios/limits.ts shows them. */
+    function mayStay(node: NodeName): boolean {
+      // A response that lists no other node stays suspect forever.
+      if (platform.members(0).length < 3) return true
+      const deciders = scenario.controllers ?? [node]
+      // An agent leaves a node alone that was never listed to it.
+      return deciders.some((agent) => !told.get(agent)?.has(node) || isBeyondLimit(agent, world))
+    }
+
+    function checkRemoved(machine: Machine): void {
+      const { node } = machine
+      const member = [...beam.links(node)].find((peer) => platform.entry(peer) !== undefined)
+      const peer = member ?? controllers().find((each) => hidden.nodesOf(each.machine).has(machine))?.self
+      if (peer !== undefined && mayStay(node)) {
+        checked.excusedRemovals++
+        return
+      }
+      checked.removals++
+      if (peer === undefined) return
+      const plan = agents.get(scenario.controllers?.[0] ?? node)?.plan
+      report({ message: `${peer} is connected to ${node}, which is not listed`, plan })
+    }
+
+    const deadlines = scenario.controllers === undefined ? {} : watchDeadlines(world, checkHiddenLinks)
     return {
+      ...deadlines,
       agentStarted({ self }, remembers) {
-        if (remembers !== 'all') memoryLostAt.set(self, world.time.now())
+        if (remembers !== 'all') told.set(self, new Set())
+      },
+      planned({ self }, { topologies }) {
+        for (const { members = [] } of topologies.web?.observations ?? []) {
+          for (const { node } of members) told.get(self).add(node)
+        }
       },
       everyMinute() {
-        const agents = [...world.agents.values()]
+        deadlines.everyMinute?.()
         // A node leaves when its own agent decides it, so wait for the slowest agent.
-        const boundMs = agents.reduce((longest, agent) => Math.max(longest, settlingMs(agent)), 0)
-        if (world.time.now() - world.calmSince() < boundMs) return
-        for (const { self: agent, plan } of agents) {
-          const isLimited = isBeyondLimit(agent, world)
-          for (const self of servedBy(agent, world)) {
-            const extra = isLimited ? undefined : extraLinkOf(self, world, memoryLostAt)
-            const message = missingLinkOf(self, world) ?? extra
-            if (message !== undefined) report({ message, ...(plan && { plan }) })
-          }
+        const boundMs = Math.max(0, ...Array.from(agents.values(), settlingMs))
+        if (agents.size === 0 || time.now() - world.calmSince() < boundMs) return
+        for (const machine of machines.values()) {
+          const isUnlisted = platform.entry(machine.node) === undefined && !scenario.controllers?.includes(machine.node)
+          if (isUnlisted && answers(machine)) checkRemoved(machine)
         }
       },
     }
   },
-}
-
-function missingLinkOf(self: NodeName, { platform, machines, beam, agents, scenario }: World): string | undefined {
-  if (platform.entry(self) === undefined || !answers(machines.get(self)) || agents.get(self)?.leaving) return undefined
-  const links = beam.links(self)
-  const missing = platform.members(0).find(({ node }) => {
-    const isExpected = node !== self && answers(machines.get(node)) && !agents.get(node)?.leaving
-    return isExpected && !links.has(node) && areInOneGroup(machines.get(self), machines.get(node), scenario.isSplit)
-  })
-  return missing && `${self} has no link to ${missing.node}, which is listed and runs`
-}
-
-function extraLinkOf(self: NodeName, world: World, memoryLostAt: ReadonlyMap<NodeName, number>): string | undefined {
-  const { platform, beam, agents, scenario } = world
-  // A response that lists no other node stays suspect forever.
-  if (platform.entry(self) === undefined || platform.members(0).length < 3) return undefined
-  const extra = [...beam.links(self)].find((node) => {
-    const deciders = scenario.controllers ?? (agents.has(node) ? [node] : [])
-    const isForgotten = deciders.some((agent) => memoryLostAt.has(agent) && !remembers(agent, node, world))
-    return platform.entry(node) === undefined && deciders.length > 0 && !isForgotten
-  })
-  return extra && `${self} has a link to ${extra}, which is not listed`
-}
-
-/** Whether an agent knows of a source that has listed the node. */
-function remembers(agent: NodeName, node: NodeName, { agents }: World): boolean {
-  const { sources = {} } = agents.get(agent)?.plan?.state.topologies.web ?? {}
-  return Object.values(sources).some(({ listed, missing }) => listed.includes(node) || node in missing)
 }

@@ -16,7 +16,7 @@ export const leavesNothing: Invariant = {
     // While running nodes switch their cookie, no controller can know each one's at every moment.
     const areCookiesFixed = scenario.steps.every((step) => step.do !== 'setCookie')
     const isWatched = (node) =>
-      [...agents.values()].every(({ host }) => host.dialled.get(node)?.record.watched !== undefined)
+      [...agents.values()].every(({ host }) => host.dialled.get(node)?.record.link.phase === 'open')
 
     function check({ self, plan, host }: AgentView): void {
       const records = Array.from(host.dialled.values(), ({ record }) => record).filter(

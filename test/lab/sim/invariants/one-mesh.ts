@@ -4,23 +4,33 @@ import { watchMissingLinks } from '../missing-links.ts'
 import type { Invariant } from '../invariant.ts'
 import type { World } from '../world.ts'
 
-/** Every minute, looks for two nodes that are in different meshes though one knows the other and can reach it. */
+/**
+ * Every minute and after each fault of the network, looks for two nodes that are in different meshes though one knows
+ * the other and can reach it. Unlike (e), it holds while a source fails, so it must ask the agents what they know.
+ */
 export const oneMesh: Invariant = {
   name: '(h) The cluster is not split where it could be whole.',
   watch(world, report) {
     const links = watchMissingLinks(world)
+
+    function check(): void {
+      const [agent] = world.agents.values()
+      const lacking = agent === undefined ? [] : links.missingFor(healingMs(agent))
+      if (lacking.length === 0) return
+      const component = components(world)
+      const apart = lacking.find(([a, b]) => component.get(a) !== component.get(b) && !isDialling(world, a, b))
+      if (apart === undefined) return
+      const [self, node] = apart
+      const plan = world.agents.get(self)?.plan
+      report({ message: `${self} and ${node} are in two meshes, and one knows the other`, ...(plan && { plan }) })
+    }
+
     return {
       ...links,
-      everyMinute() {
+      everyMinute: check,
+      networkHealed() {
         const [agent] = world.agents.values()
-        const lacking = agent === undefined ? [] : links.missingFor(healingMs(agent))
-        if (lacking.length === 0) return
-        const component = components(world)
-        const apart = lacking.find(([a, b]) => component.get(a) !== component.get(b) && !isDialling(world, a, b))
-        if (apart === undefined) return
-        const [self, node] = apart
-        const plan = world.agents.get(self)?.plan
-        report({ message: `${self} and ${node} are in two meshes, and one knows the other`, ...(plan && { plan }) })
+        if (agent !== undefined) world.time.after(healingMs(agent), check)
       },
     }
   },

@@ -4,15 +4,15 @@ import { whyRoundFailed } from '../../../../agent/state/verdicts.ts'
 import { metricsOf } from '../../../../agent/status/metrics.ts'
 import { statusOf } from '../../../../agent/status/status.ts'
 import type { StatusView } from '../../../../agent/status/view.ts'
+import { traitsOf } from '../../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../../core/model/node-name.ts'
 import { sourceOf } from '../../../../runtime/page/html.ts'
 import type { Invariant } from '../invariant.ts'
 import { answers } from '../machine.ts'
 import type { AgentView } from '../world.ts'
 
-// The errors of simulated dials that show a running node, and those that show none.
-const RUNNING = new Set(['cookie_rejected', 'handshake_timeout', 'pair_apart', 'rpc_timeout'])
-const ABSENT = new Set(['not_registered', 'epmd_unreachable', 'node_stopping'])
+// The errors of simulated dials that show no running node.
+const ABSENT = new Set(['not_registered', 'epmd_unreachable', 'port_unreachable', 'node_stopping'])
 // The agents are read this long after each step too, while they are reacting to it.
 const DELAYS_MS = [300, 12_000]
 
@@ -68,7 +68,7 @@ async function read(live: StatusView) {
   }
 }
 
-/** What must hold between the readings. It uses none of the agent's own definitions. */
+/** What must hold between the readings. Of the agent's own definitions it uses only the table of dial errors. */
 function rulesOf(
   readings: Awaited<ReturnType<typeof read>>,
   listed: readonly NodeName[] | undefined,
@@ -82,7 +82,8 @@ function rulesOf(
   ]
   const connected = status.peers.filter(({ state }) => state === 'connected')
   const missing = status.peers.filter(({ state }) => !['connected', 'leaving', 'not_chosen'].includes(state))
-  const isRefused = status.controller === true && missing.some(({ lastError }) => RUNNING.has(lastError?.code))
+  const isRefused =
+    status.controller === true && missing.some(({ lastError }) => traitsOf(lastError?.code).shows === 'running')
   const areAllAbsent = missing.every(({ state, lastError }) => state === 'silent' || ABSENT.has(lastError?.code))
   const names = (peers) => peers.map(({ node }) => node).join()
   return {
