@@ -4,7 +4,6 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, type Term } from '../../../beam/etf/term.ts'
 import { evaluate } from '../../../beam/rpc.ts'
-import { namesOf } from '../../distributions/erlang/peer-links.ts'
 
 interface RelayLimits {
   /** How long the relay waits for the other nodes. */
@@ -14,23 +13,6 @@ interface RelayLimits {
 
 // The time for the relay itself, after the other nodes have had theirs.
 const RELAY_MS = 2_000
-
-// This is the request of net_adm:ping/1, which itself would open a connection, and close one that does not respond.
-const PING_PEERS = `
-  ok = net_kernel:monitor_nodes(true, [{node_type, all}]),
-  Deadline = erlang:monotonic_time(millisecond) + Timeout,
-  Send = fun(Peer, Tag) ->
-    erlang:send({net_kernel, Peer}, {'$gen_call', {self(), Tag}, {is_auth, node()}}, [noconnect, nosuspend]) =:= ok
-  end,
-  Replies = fun(Peer, Tag) ->
-    receive
-      {Tag, _} -> true;
-      {nodedown, Peer, _} -> false
-    after max(0, Deadline - erlang:monotonic_time(millisecond)) -> false
-    end
-  end,
-  Sent = [{Peer, Tag} || Peer <- Peers, Tag <- [make_ref()], Send(Peer, Tag)],
-  [Peer || {Peer, Tag} <- Sent, Replies(Peer, Tag)]`
 
 // A connection is stale if a peer of this node does not have its other end. The peers are asked after the other node,
 // so a handshake that was just ending does not count. The other node may run another OTP release, so it gets no code.
@@ -76,15 +58,4 @@ export async function closeStaleIn(
 ): Promise<void> {
   const limits = { timeoutMs: CLOSE_STALE_CALLS * timeoutMs + RELAY_MS, signal }
   await evaluate(relay, CLOSE_STALE_IN, { Other: atom(other), Timeout: timeoutMs }, limits)
-}
-
-/** See `pingPeers` of `NodeHandle`. */
-export async function pingPeers(
-  relay: Connection,
-  peers: readonly NodeName[],
-  { timeoutMs, signal }: RelayLimits,
-): Promise<ReadonlySet<NodeName>> {
-  const variables = { Peers: peers.map(atom), Timeout: timeoutMs }
-  const result = await evaluate(relay, PING_PEERS, variables, { timeoutMs: timeoutMs + RELAY_MS, signal })
-  return new Set(namesOf(result))
 }

@@ -11,7 +11,8 @@ import { leaveMesh, refuseIfHasAgent } from '../../distributions/erlang/leave-me
 import { askForLinks, namesOf } from '../../distributions/erlang/peer-links.ts'
 import { failedStepOf, rulesOf, termOfRules } from '../../distributions/erlang/preflight.ts'
 import type { NodeHandle } from '../node-handle.ts'
-import { closeStaleIn, listRegistered, pingPeers } from './relayed-calls.ts'
+import { closeStaleIn, listRegistered } from './relayed-calls.ts'
+import { pingPeers } from '../../distributions/erlang/ping-peers.ts'
 import { startWatcher, type WatcherListeners } from './watcher-process.ts'
 
 /** The controller's listeners for one node. */
