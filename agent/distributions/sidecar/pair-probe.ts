@@ -28,7 +28,7 @@ interface PairProbeOptions {
   readonly epmdPort: number
   readonly sidecar: Pick<SidecarConnection, 'connection' | 'setReport' | 'onReport'>
   /** Rejects if a dial of the peer would hang. */
-  readonly requireOpen: (peer: NodeName, signal: AbortSignal) => Promise<void>
+  readonly requireOpen: (peer: NodeName, signal: AbortSignal) => Promise<unknown>
 }
 
 // A healthy node responds within milliseconds.

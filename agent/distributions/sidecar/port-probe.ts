@@ -25,13 +25,13 @@ interface ProbeOptions {
 const RESPONSE_TIMEOUT_MS = 1_500
 
 /**
- * Rejects if connecting to the peer's epmd or port times out. Resolves where the agent cannot tell: if it is not on its node's network, or cannot
- * know the port.
+ * Rejects if connecting to the peer's epmd or port times out. Resolves with the port if it is open, and with undefined
+ * if it is closed or the agent cannot tell: if it is not on its node's network, or cannot know the port.
  */
-export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Promise<void> {
+export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Promise<number | undefined> {
   const { self, port, epmdPort, hasCustomEpmd, signal } = options
   const own = await ownAddress(self)
-  if (own === undefined) return
+  if (own === undefined) return undefined
   const wait = { signal, timeoutMs: RESPONSE_TIMEOUT_MS }
   const host = hostOf(peer)
   try {
@@ -41,10 +41,12 @@ export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Pr
     const socket = connect({ host, port: found, ...(canBind && { localAddress: own }) })
     await established(socket, 'connect', { ...wait, failure: (cause) => portUnreachable(peer, found, cause) })
     socket.destroy()
+    return found
   } catch (error) {
     signal.throwIfAborted()
     // Any other failure is quick, so the node can go ahead and dial.
     if (isTimeout(error) && !(await hasCustomEpmd())) throw port === undefined ? markRegistered(error) : error
+    return undefined
   }
 }
 

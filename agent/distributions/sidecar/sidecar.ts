@@ -21,6 +21,7 @@ import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
+import { createStaleCheck } from './stale-connections.ts'
 import { askCreation } from '../erlang/creation.ts'
 import { createCheckedNotices } from '../erlang/restarts.ts'
 import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
@@ -57,6 +58,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const identity = createIdentity(names, log)
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
   const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
+  const staleCheck = createStaleCheck(config, self)
   const evictions = createEvictions()
   const closing = new AbortController()
   const leaveNotices = createCheckedNotices(clock.now, (node) =>
@@ -75,6 +77,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   })
 
   function noteUp(node: NodeName): void {
+    staleCheck.forget(node)
     const waitMs = evictions.noteUp(node, clock.now())
     if (waitMs === undefined) return
     emitEvent(
@@ -134,6 +137,12 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const requireOpen = (node: NodeName, signal: AbortSignal) =>
     requireOpenPort(node, { self, port, epmdPort, hasCustomEpmd, signal })
 
+  async function prepareDial(peer: NodeName, signal: AbortSignal): Promise<void> {
+    const openPort = await requireOpen(peer, signal)
+    if (openPort === undefined || isPartial) return
+    await staleCheck.run(await sidecar.connection(), { peer, port: openPort, signal })
+  }
+
   async function list(): Promise<NodeName[]> {
     const result = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
     return namesOf(result).filter((node) => !names.includes(node))
@@ -157,7 +166,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
       leaveNotices.noteDial(node)
       await sidecar.announce('stays')
       if (isPartial) await refuseFullMesh(signal)
-      if (config.connect === undefined) await requireOpen(node, signal)
+      if (config.connect === undefined) await prepareDial(node, signal)
       const result = await run(config.connect ?? ['net_kernel', 'connect_node'], [atom(node)], signal)
       if (isAtom(result, 'true') || (config.connect && isAtom(result, 'ok'))) {
         diagnosis.forget(node)

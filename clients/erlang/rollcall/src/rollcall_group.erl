@@ -20,6 +20,9 @@
 -define(PASS_THROUGH, 112).
 -define(PAYLOAD_MONITOR_P_EXIT, 28).
 -define(SPAWN_REQUEST, 29).
+%% How often and for how long to check that stale connections have closed, which takes one round trip.
+-define(STALE_POLL, 20).
+-define(STALE_WAIT, 1000).
 -define(SETTINGS, [{application, get_all_env, [kernel]}, {persistent_term, get, [{net_kernel, publish_type}, normal]}]).
 
 -spec own() -> group().
@@ -55,13 +58,39 @@ describe(Node, Channel) ->
             Group = #{contact => Node, members => [Node | Peers], channel => Channel},
             case {is_full_mesh([Environment, PublishType]), Waiting} of
                 {false, _} -> unchecked;
-                {true, {ok, IsWaiting}} -> {ok, Group#{relay => {?MODULE, relay}, is_waiting => IsWaiting}};
-                {true, {error, _}} -> {ok, Group#{relay => {erpc, call}, is_waiting => false}}
+                {true, {ok, IsWaiting}} -> close_stale(Group#{relay => {?MODULE, relay}, is_waiting => IsWaiting});
+                {true, {error, _}} -> close_stale(Group#{relay => {erpc, call}, is_waiting => false})
             end;
         %% For example, a JavaScript node.
         _ ->
             unchecked
     end.
+
+%% A machine that was suspended still has the connections that its peers have given up. If it notices that only after
+%% one peer has reconnected, its `global' reports the others as lost, and healthy nodes disconnect each other.
+%%
+%% The sign is that the two groups overlap. Both nodes then send a message to the shared members, whose hosts reset a
+%% connection that they have closed. Groups also overlap while `global' joins them, and then its dial ends the wait.
+close_stale(#{channel := Channel} = Group) ->
+    Send = fun(Node) ->
+        Arguments = [{?MODULE, Node}, ping, [noconnect, nosuspend]],
+        apply(erlang, send, Arguments),
+        call_contact(Channel, {erlang, send, Arguments}, 0)
+    end,
+    rollcall_parallel:map(Send, shared(Group)),
+    {ok, await_apart(Group, erlang:monotonic_time(millisecond) + ?STALE_WAIT)}.
+
+await_apart(Group, Deadline) ->
+    IsWaiting = shared(Group) =/= [] andalso erlang:monotonic_time(millisecond) < Deadline,
+    [timer:sleep(?STALE_POLL) || IsWaiting],
+    case IsWaiting andalso members(Group) of
+        {ok, Members} -> await_apart(Group#{members := Members}, Deadline);
+        _ -> Group
+    end.
+
+shared(#{members := Members}) ->
+    Own = nodes([this, visible]),
+    [Node || Node <- Members, lists:member(Node, Own)].
 
 %% Whether `global' connects this node to all peers of its peers, and disconnects nodes if that fails.
 -spec is_full_mesh() -> boolean().

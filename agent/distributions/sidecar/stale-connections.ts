@@ -1,0 +1,86 @@
+// Closes stale connections before a dial. A machine that was suspended still has the connections that its peers have
+// given up. If it notices that only after one peer has reconnected, its `global` reports the others as lost, and that
+// peer passes the report on: healthy nodes then disconnect each other.
+//
+// In a full mesh, two nodes that are not connected have no peer in common. So if their peers overlap, both ping those
+// first. A host resets a connection that it has closed, and the reports then reach nobody. Peers also overlap while
+// `global` completes a join, and then the pings cost one round trip.
+import type { BeamConfig } from '../../../core/config/config.ts'
+import { describeError } from '../../../core/common/error.ts'
+import { isPersistent } from '../../../core/model/dial-errors.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Connection } from '../../../beam/connection.ts'
+import { dial } from '../../../beam/dial.ts'
+import { isTuple } from '../../../beam/etf/term.ts'
+import { createNode } from '../../../beam/node.ts'
+import { call } from '../../../beam/rpc.ts'
+import { withRingPrefix } from '../erlang/identity.ts'
+import { namesOf } from '../erlang/peer-links.ts'
+import { pingPeers } from '../erlang/ping-peers.ts'
+
+/** The check before each dial of one node. */
+export interface StaleCheck {
+  /** Rejects only with the signal's reason, or with `handshake_timeout`. A check that cannot be made passes. */
+  run(own: Connection, target: Target): Promise<void>
+  /** Call it when a peer is connected. */
+  forget(peer: NodeName): void
+}
+
+interface Target {
+  readonly peer: NodeName
+  /** The peer's distribution port, which this agent has just found open. */
+  readonly port: number
+  readonly signal: AbortSignal
+}
+
+// Longer than a round trip. A peer that is dead neither responds nor resets, and delays the dial by this much.
+const PING_MS = 1_000
+const CALL_MS = 2_000
+const MAX_REMEMBERED = 1_000
+
+/** Creates the check for the BEAM node `self`. */
+export function createStaleCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tls'>, self: NodeName): StaleCheck {
+  // Under the agent's own name, this connection would replace the one over which it asks a relay.
+  const local = createNode(withRingPrefix(`rollcall-dial-${self}`))
+  /** The peers that have refused this check. They log each refusal, so they are not asked again. */
+  const refusing = new Set<NodeName>()
+
+  async function pingSharedPeers(own: Connection, { peer, port, signal }: Target): Promise<void> {
+    const limits = { timeoutMs: CALL_MS, signal }
+    const ours = namesOf(await call(own, 'erlang', 'nodes', [], limits))
+    if (ours.length === 0 || ours.includes(peer) || (await hasAllowList(own, signal))) return
+    const other = await dial(peer, { self: local, cookie, tls, port, signal })
+    try {
+      const theirs = namesOf(await call(other, 'erlang', 'nodes', [], limits))
+      const shared = theirs.filter((node) => node === self || ours.includes(node))
+      if (shared.length === 0) return
+      await Promise.all([own, other].map((each) => pingPeers(each, shared, { timeoutMs: PING_MS, signal })))
+    } finally {
+      other.close()
+    }
+  }
+
+  return {
+    forget: (peer) => void refusing.delete(peer),
+
+    async run(own, target) {
+      if (refusing.has(target.peer)) return
+      try {
+        await pingSharedPeers(own, target)
+      } catch (error) {
+        target.signal.throwIfAborted()
+        const { code } = describeError(error)
+        // The node's own dial would hang too, and connect unchecked if the peer resumed meanwhile.
+        if (code === 'handshake_timeout') throw error
+        if (refusing.size >= MAX_REMEMBERED) refusing.clear()
+        if (isPersistent(code)) refusing.add(target.peer)
+      }
+    },
+  }
+}
+
+/** The peers of such a node probably have one too, and would refuse and log the check. */
+async function hasAllowList(own: Connection, signal: AbortSignal): Promise<boolean> {
+  const result = await call(own, 'net_kernel', 'allowed', [], { timeoutMs: CALL_MS, signal })
+  return isTuple(result, 2) && namesOf(result.elements[1]).length > 0
+}
