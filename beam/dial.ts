@@ -101,7 +101,8 @@ export async function dial(peer: NodeName, options: DialOptions): Promise<Connec
  */
 export async function identifyAt(
   endpoint: Endpoint,
-  options: Pick<DialOptions, 'self' | 'tls' | 'openSocket'> & Omit<IdentifyOptions, 'self' | 'headerBytes'>,
+  options: Pick<DialOptions, 'self' | 'tls' | 'openSocket' | 'replaces'> &
+    Omit<IdentifyOptions, 'self' | 'headerBytes'>,
 ): Promise<Introduction> {
   const peer = `the node at ${endpoint.host}`
   const socket = await connectTo(endpoint, { peer }, options)
