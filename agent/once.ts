@@ -2,12 +2,14 @@
 import type { Config } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
+import { plan } from '../core/plan/plan.ts'
 import { describeDuration } from '../core/schema/duration.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { backoffMs } from '../core/common/backoff.ts'
 import type { Log } from '../runtime/log.ts'
 import { assembleLoop } from './agent.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
+import { awaitingLookups } from './run/await-lookups.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import type { HostSeams } from './agent.ts'
 import { listWithCodes } from './state/formation.ts'
@@ -20,6 +22,8 @@ export const MAX_ROUND_MS = 45_000
 const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
 // With less time, an attempt could end before it knows whether the name is still in use.
 const MIN_ATTEMPT_MS = 5_000
+// The share of a round for which its dials wait for the lookups. By default that is a source's timeout of 5 s.
+const LOOKUP_SHARE = 1 / 6
 // A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
 const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written'])
 
@@ -54,7 +58,11 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
 
 async function attemptRound(config: Config, seams: HostSeams & { log: Log }, timeoutMs: number): Promise<Discovery> {
   const { log } = seams
-  const { view, discover, stop } = assembleLoop(config, { ...seams, log: withLastingFaultsAsErrors(log) })
+  const { view, discover, stop } = assembleLoop(config, {
+    ...seams,
+    log: withLastingFaultsAsErrors(log),
+    plan: awaitingLookups(seams.plan ?? plan, timeoutMs * LOOKUP_SHARE),
+  })
   try {
     const discovery = await discover({ timeoutMs })
     if (nameInUse(discovery) !== undefined) return discovery

@@ -7,6 +7,8 @@ import { once } from '../../../cli/commands/once.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
+import { createFakeMesh } from '../../support/fakes.ts'
+import { createManualClock } from '../../support/manual-clock.ts'
 import { complete, createMemoryLog, createScripted, failing } from '../../support/scripted.ts'
 import { directoryWith, IDLE } from '../set-up.ts'
 
@@ -24,6 +26,26 @@ test('`once` writes its state to the file of --state, else to that of the config
   assert.deepEqual(await files(), ['from-flag.json'])
   await once(options)
   assert.deepEqual(await files(), ['from-config.json', 'from-flag.json'])
+})
+
+test("a node's job dials the peers of its state file while its source hangs", async (t) => {
+  const sources = [{ static: { nodes: ['a@h', 'b@h'] } }]
+  const raw = { node: 'a@h', topologies: { web: { sources } }, agent: { state: join(await directoryWith(t), 'state') } }
+  const config = parseConfig(raw, { file: 'test', env: {} })
+  const log = createMemoryLog()
+  await runRound(config, { log, distribution: createFakeMesh('a@h') })
+
+  const clock = createManualClock()
+  const distribution = createFakeMesh('a@h')
+  const asked = Promise.withResolvers<void>()
+  const { source } = createScripted(() => new Promise(() => asked.resolve()))
+  const round = runRound(config, { log, clock, distribution, loadSource: async () => source })
+  await asked.promise
+  await clock.advance(4_000)
+  assert.deepEqual(await distribution.list(), [])
+  await clock.advance(2_000)
+  assert.deepEqual(await distribution.list(), ['b@h'])
+  await Promise.all([round, clock.advance(30_000)])
 })
 
 describe('a round logs an error, which cron mails', () => {
