@@ -9,10 +9,14 @@ import { AnyCodeError, describeError, RollcallError } from '../../../core/common
 import { joinMessages } from '../../../core/common/excerpt.ts'
 import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
 import { readList } from '../../../core/model/parse-name.ts'
+import { portUnreachable } from '../../../beam/dial.ts'
 import { epmdPortIn, lookUpPort } from '../../../beam/epmd/client.ts'
 import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
-import type { Identity } from './identity.ts'
+import { createNode } from '../../../beam/node.ts'
+import { openTcp } from '../../../beam/open-socket.ts'
+import { askCreation } from './creation.ts'
+import { type Identity, withRingPrefix } from './identity.ts'
 
 /** The two nodes that dial the peer, and the epmd port. */
 interface DiagnosisOptions {
@@ -21,6 +25,14 @@ interface DiagnosisOptions {
   /** The names of this agent. */
   identity: Identity
   epmdPort: number
+}
+
+/** The cause that was found for one incarnation of a peer. */
+interface Finding {
+  readonly port: number
+  /** Undefined if the peer refuses a caller before it has introduced itself. */
+  readonly creation: number | undefined
+  readonly error: RollcallError
 }
 
 // Short enough for a diagnosis to end within the dial timeout of 10 s, after the 7 s of connect_node.
@@ -62,11 +74,22 @@ export function createDiagnosis(
   { self, identity, epmdPort }: DiagnosisOptions,
 ) {
   const [local] = identity.nodes
-  const remembered = new Map<NodeName, { port: number; error: RollcallError }>()
+  const remembered = new Map<NodeName, Finding>()
+  // A peer closes a handshake while it still has the last one under that name.
+  const asker = createNode(withRingPrefix(`rollcall-ask-${self}`))
+
+  /** Whether the node of a finding still runs. A fixed port stays the same when it stops or restarts. */
+  async function isCurrent(peer: NodeName, { port, creation }: Finding, signal: AbortSignal): Promise<boolean> {
+    if (creation !== undefined) return creation === (await askCreation(peer, { self: asker, port, tls, signal }))
+    const failure = (cause: unknown) => portUnreachable(peer, port, cause)
+    const socket = await openTcp({ host: hostOf(peer), port }, { signal, timeoutMs: STEP_MS, failure })
+    socket.destroy()
+    return true
+  }
 
   /**
-   * Returns the cause, as this agent sees it. It tries a handshake again only after the peer's port has changed, because each failed
-   * handshake is a warning in the peer's log.
+   * Returns the cause, as this agent sees it. It tries a handshake again only after the peer has stopped or restarted,
+   * because each failed handshake is a warning in the peer's log.
    */
   async function find(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
     if (isLongName(peer) !== isLongName(self)) return nameKindMismatch(self, peer)
@@ -74,14 +97,18 @@ export function createDiagnosis(
       const epmd = { host: hostOf(peer), port: epmdPort, signal, timeoutMs: STEP_MS }
       const port = configuredPort ?? (await lookUpPort(basenameOf(peer), epmd))
       const known = remembered.get(peer)
-      if (known?.port === port) return known.error
+      if (known?.port === port && (await isCurrent(peer, known, signal))) return known.error
+      remembered.delete(peer)
       const error = await tryHandshake(peer, signal)
       const [oldest] = remembered.keys()
       if (remembered.size >= MAX_REMEMBERED && oldest !== undefined) remembered.delete(oldest)
       // A certificate can be replaced while the peer runs.
-      if (needsOperator(error.code) && error.code !== 'tls_failed') remembered.set(peer, { port, error })
+      if (!needsOperator(error.code) || error.code === 'tls_failed') return error
+      const creation = await askCreation(peer, { self: asker, port, tls, signal })
+      remembered.set(peer, { port, creation, error })
       return error
     } catch (error) {
+      remembered.delete(peer)
       signal.throwIfAborted()
       return asSeenByAgent(error)
     }

@@ -77,6 +77,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   })
 
   function noteUp(node: NodeName): void {
+    diagnosis.forget(node)
     staleCheck.forget(node)
     const waitMs = evictions.noteUp(node, clock.now())
     if (waitMs === undefined) return

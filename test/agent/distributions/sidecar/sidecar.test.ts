@@ -86,6 +86,7 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
   })
   return {
     beam,
+    stop: () => node.stop(),
     /** The calls since the last time. */
     calls: () => calls.splice(0).filter((call) => call !== 'tick'),
     connections: () => calls.filter((call) => call === 'tick').length,
@@ -148,6 +149,20 @@ test('the node is told to connect, and a refusal is explained by what the agent 
   })
   self.beam.result = atom('ignored')
   await assert.rejects(connecting(B), { code: 'connect_failed', message: /app@127\.0\.0\.2.* ignored/ })
+})
+
+test('the cause of a refusal ends when the peer restarts or stops, also on a fixed port', async (t) => {
+  const { port, self, distribution } = await setUp(t)
+  self.beam.result = atom('false')
+  const failsWith = (code: string) => assert.rejects(distribution.connect(B, options()), { code })
+  const first = await startBeam(t, B, { port, cookie: 'another' })
+  await failsWith('cookie_rejected')
+  await first.stop()
+  const second = await startMember({ name: B, cookie: 'c', port, allow: [C], env: {} })
+  t.after(() => second.stop())
+  await failsWith('not_allowed')
+  await second.stop()
+  await failsWith('port_unreachable')
 })
 
 test('a peer without an agent is asked to leave, and one with an agent is left alone', async (t) => {

@@ -78,22 +78,15 @@ describe('why a node is not connected', { skip: missingPrograms('erl', 'epmd'), 
     assert.ok((await same.metrics()).some((line) => /^rollcall_events_total\{type="agent_replaced"\} [1-9]/.test(line)))
   })
 
-  test('a peer with another cookie is dialled more and more rarely, and is connected once its cookie is right', async (t) => {
-    // A hundredth of the default, so each second stands for 100 s.
+  test('a peer with another cookie logs only the dials of the node, and is connected once its cookie is right', async (t) => {
     const { agent, onEvent } = await start(t, { policy: { maxWait: '100ms' } })
     const connected = onEvent('nodeup')
-    const refusals = () => stranger.output().match(/Invalid challenge reply/g)?.length ?? 0
-    const before = refusals()
+    const before = stranger.output().length
+    const refusals = (name: string) => stranger.output().slice(before).split(`from node '${name}`).length - 1
     await agent.start()
-    await until('a wait like one of 150 s', () => {
-      const held = agent.plan()?.hold.find(({ node }) => node === stranger.node)
-      return held?.reason === 'backoff' && (held.until ?? 0) - Date.now() > 1_500
-    })
-    const count = refusals() - before
-    t.diagnostic(`${count} entries in the log of the peer`)
-    assert.ok(count > 0 && count <= 40, `${count} entries in the log of the peer`)
+    await until('ten dials', () => refusals(own.node) >= 10)
+    assert.equal(refusals('remsh-'), 1, 'the diagnosis is made once')
     await stranger.evaluate(`erlang:set_cookie(${COOKIE})`)
     assert.equal((await connected).node, stranger.node)
-    assert.ok(refusals() - before <= count + 1)
   })
 })
