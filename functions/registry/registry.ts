@@ -57,6 +57,8 @@ export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
 
 // When the quota is used up, the registry checks for expired leases at most this often, no matter how many nodes try to register.
 const RECOUNT_MS = 1_000
+// The Retry-After of a full registry. A lease may expire, or the limit be raised, at any time.
+const FULL_RETRY_MS = 5_000
 
 /** Creates the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
 export function createRegistry(parts: RegistryContext): Registry | undefined {
@@ -139,7 +141,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       await recount()
       refusal = quota.take(member, caller)
     }
-    if (refusal !== undefined) throw problem('registry_full', refusal, ttlMs)
+    if (refusal !== undefined) throw problem('registry_full', refusal, Math.min(ttlMs, FULL_RETRY_MS))
   }
 
   async function change(node: string, decide: Decide): Promise<RegisteredNode> {

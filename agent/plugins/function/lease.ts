@@ -58,6 +58,8 @@ const MIN_TTL_MS = 1_000
 const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
 // The first retry after a failure comes within half of the usual time: within 5 s with a lease of 30 s. After an outage all nodes retry.
 const RETRY_PART = 2
+// However long the lease is, a node registers within this time once it can.
+const MAX_RETRY_MS = 10_000
 
 /** For `rollcall look`: turns the observation into a failure if the node could not register. `attempt` checks that without side effects. */
 export async function withPreflight(observation: Observation, attempt: () => Promise<void>): Promise<Observation> {
@@ -143,7 +145,8 @@ export function createLeaseKeeper({
   function noteFailure(error: unknown): void {
     const { code, message, retryAfterMs = 0 } = describeError(error)
     const thirdMs = grantedMs / 3
-    const pauseMs = backoffMs(failures, { baseMs: thirdMs / RETRY_PART, maxMs: thirdMs, clock })
+    const maxMs = Math.min(thirdMs, MAX_RETRY_MS)
+    const pauseMs = backoffMs(failures, { baseMs: maxMs / RETRY_PART, maxMs, clock })
     failures++
     // Retry-After is cut short only while that can still save the lease: without one, a healthy node is removed.
     const canSaveLease = clock.now() + thirdMs < expiresAt
@@ -172,7 +175,7 @@ export function createLeaseKeeper({
         const latestMs = latest * grantedMs
         // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
         const dueMs = Math.min(nextAt - clock.now(), Math.max(latestMs, retryMs))
-        await clock.sleep(isReplaced ? latestMs : dueMs, signal)
+        await clock.sleep(isReplaced ? Math.min(latestMs, MAX_RETRY_MS) : dueMs, signal)
         if (!signal.aborted) await announce(signal)
       }
       await inFlight
@@ -182,7 +185,8 @@ export function createLeaseKeeper({
       // A listing from before the registration may show an earlier instance of this node.
       if (registeredAt === undefined || asked.earliest < registeredAt) return
       const listed = members.find(({ node }) => node === self)
-      const isOther = listed?.id !== undefined && listed.id !== id()
+      // An instance that has left stays listed for up to two TTLs.
+      const isOther = listed?.status === 'up' && listed.id !== undefined && listed.id !== id()
       if (isOther && !isReplaced) {
         const advice = 'stop or rename one of the two'
         emitEvent(

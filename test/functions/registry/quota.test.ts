@@ -79,7 +79,7 @@ it('a full registry counts its nodes once a second, however many want to registe
   const before = reads
   const refuse = async (at: number) => {
     for (let index = 0; index < 5; index++)
-      await assert.rejects(claim(MAX_MEMBERS + index, at), { code: 'registry_full' })
+      await assert.rejects(claim(MAX_MEMBERS + index, at), { code: 'registry_full', retryAfterMs: 5_000 })
     return reads - before
   }
   assert.deepEqual([await refuse(now + 999), await refuse(now + 1_000), await refuse(now + 1_500)], [0, 1, 1])

@@ -249,7 +249,7 @@ describe('a node that registers by its function', () => {
     assert.ok(log.lines.some((line) => /registration_failed .*409 left.*start/i.test(line)))
   })
 
-  it('stops registering while another instance of the node is registered, and reports it', async (t) => {
+  it('stops registering until another instance of the node has left, and reports it', async (t) => {
     const prepare = (remote: ScriptedFunction) => void (remote.ttlMs = 3_000)
     const { remote, clock, log, next, puts } = await watch(t, { register: true, prepare })
     await next()
@@ -263,7 +263,7 @@ describe('a node that registers by its function', () => {
     await clock.advance(4_000)
     assert.equal(puts().length, 1)
     assert.ok(log.lines.some((line) => line.startsWith(`warn registration_failed another instance of ${SELF}`)))
-    remote.list([up(OTHER)])
+    remote.list([{ node: SELF, status: 'leaving', id: 'another' }, up(OTHER)])
     await gone
     await clock.advance(1_800)
     await remote.came(4)

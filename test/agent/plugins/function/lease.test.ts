@@ -5,8 +5,8 @@ import { createLeaseKeeper } from '../../../../agent/plugins/function/lease.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 
-/** Keeps a lease of 30 s for two minutes, and returns the times between its registrations. */
-async function keep(register: () => Promise<{ ttlMs: number }>) {
+/** Keeps a lease for two minutes, and returns the times between its registrations. */
+async function keep(register: () => Promise<{ ttlMs: number }>, ttlMs = 30_000) {
   const [clock, log, stop] = [createManualClock(), createFakeLog(), new AbortController()]
   const times: number[] = []
   const keeper = createLeaseKeeper({
@@ -20,7 +20,7 @@ async function keep(register: () => Promise<{ ttlMs: number }>) {
     source: 'registry',
     self: 'a@h',
     address: () => undefined,
-    ttlMs: 30_000,
+    ttlMs,
     meta: undefined,
     clock,
     log,
@@ -57,4 +57,9 @@ test('a long Retry-After is cut short once to save the lease, and a lapsed lease
   const [, whileHeld = 0, afterwards = 0, repaired = Infinity] = waits
   assert.ok(whileHeld < 20_000 && afterwards >= 60_000 && repaired < 20_000, waits.join())
   assert.match(log.lines.join('\n'), /registered again/)
+})
+
+test('a failed registration is repeated within 10 s, however long the lease is', async () => {
+  const { waits } = await keep(() => Promise.reject(new AnyCodeError('unreachable', 'No route.')), 180_000)
+  assert.equal(Math.max(...waits), 10_000)
 })
