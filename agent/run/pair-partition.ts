@@ -7,7 +7,8 @@
 //    The report travels through a *relay*, a third node that is connected to the peer, and the peer's agent replies with its own report.
 // 2. If the two reports name each other, both agents apply `staysOut` to them and get the same result.
 // 3. The node that has to stay out probes the peer three more times, and then leaves the cluster (state/leave.ts).
-// 4. It keeps probing and exchanging reports, with backoff. It rejoins when it can reach the peer, or when the peer's last report is 20 s old.
+// 4. It keeps probing and exchanging reports, with backoff. It rejoins when it can reach the peer, when the relays find
+//    that the peer has stopped, or when the peer's last report is 20 s old.
 //
 // Invariants:
 // - A node goes out only on a fresh report from the peer itself. A peer that is dead, or has no agent, sends none and takes no node out.
@@ -50,6 +51,8 @@ type DatedReport = UnreachableReport & { readonly at: number }
 
 // Two agents that start together exchange their reports within a second. After that the network may recover at any time, so back off as for a dial.
 const CHECK_BACKOFF = { baseMs: 250, maxMs: 10_000 }
+// A node that is out needs one more check and its dials after this wait, and a check can take several seconds.
+const OUT_BACKOFF = { ...CHECK_BACKOFF, maxMs: 5_000 }
 const CHECK_TIMEOUT_MS = 40_000
 // A report outlasts two checks, because one exchange can fail: while `global` is disconnecting nodes, a relay is connected to at most one of the
 // pair, and often to neither.
@@ -163,7 +166,8 @@ export function createPairPartition({
       // An agent that cannot find out leaves everything as it is.
       await withTimeout({ ms: CHECK_TIMEOUT_MS, signal, clock }, check).catch(() => undefined)
       if (isLast) break
-      await clock.sleep(backoffMs(checks, { ...CHECK_BACKOFF, clock }), wakeUp.signal)
+      const backoff = isOut ? OUT_BACKOFF : CHECK_BACKOFF
+      await clock.sleep(backoffMs(checks, { ...backoff, clock }), wakeUp.signal)
     }
     isChecking = false
   }

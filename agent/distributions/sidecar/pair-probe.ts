@@ -4,6 +4,7 @@ import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term, tuple } from '../../../beam/etf/term.ts'
 import { callServer } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
@@ -29,6 +30,17 @@ interface PairProbeOptions {
   readonly sidecar: Pick<SidecarConnection, 'connection' | 'setReport' | 'onReport'>
   /** Rejects if a dial of the peer would hang. */
   readonly requireOpen: (peer: NodeName, signal: AbortSignal) => Promise<unknown>
+}
+
+interface Question {
+  readonly request: Term
+  /** The peers that the relay probes if they send no report. */
+  readonly suspects: readonly NodeName[]
+}
+
+interface Relayed {
+  readonly reports: UnreachableReport[]
+  readonly stopped: NodeName[]
 }
 
 // A healthy node responds within milliseconds.
@@ -57,6 +69,17 @@ function readReport(term: Term | undefined): UnreachableReport[] {
   const [node, apart, isOut] = isTuple(term, 3) ? term.elements : []
   if (!isAtom(node) || !Array.isArray(apart) || !apart.every((each) => isAtom(each))) return []
   return [{ node: node.name, apart: namesOf(apart), isOut: isAtom(isOut, 'true') }]
+}
+
+function withoutReport(peers: readonly NodeName[], reports: readonly UnreachableReport[]): NodeName[] {
+  return peers.filter((peer) => reports.every((report) => report.node !== peer))
+}
+
+/** Whether a relay finds that nothing listens for a peer. A probe that times out shows nothing. */
+async function hasStopped(relay: Connection, node: NodeName, signal: AbortSignal): Promise<boolean> {
+  const limits = { timeoutMs: RESPONSE_TIMEOUT_MS, signal }
+  const step = await runPreflight(relay, { node, rules: { hasAllowList: false } }, limits).catch(() => undefined)
+  return step === 'epmd' || step === 'port'
 }
 
 /** Creates the pair probe of one node. It opens no connection that `global` notices. */
@@ -90,7 +113,7 @@ export function createPairProbe({ cookie, port, tls }: BeamConfig, options: Pair
   }
 
   /** Asks all peers over one connection to a relay: a second one with the same name would replace it. */
-  async function askThrough(relay: NodeName, request: Term, signal: AbortSignal) {
+  async function askThrough(relay: NodeName, { request, suspects }: Question, signal: AbortSignal): Promise<Relayed> {
     const connection = await identity.dial(relay, { ...dialOptions, signal })
     const end = () => connection.close()
     signal.addEventListener('abort', end, { once: true })
@@ -103,7 +126,10 @@ export function createPairProbe({ cookie, port, tls }: BeamConfig, options: Pair
         else if (received.type !== 'message') reject(new Error(`${relay} is not an Erlang node.`))
       })
       const result = await callServer(connection, await started, request, { timeoutMs: RESPONSE_TIMEOUT_MS, signal })
-      return Array.isArray(result) ? result.flatMap(readReport) : []
+      const reports = Array.isArray(result) ? result.flatMap(readReport) : []
+      const silent = withoutReport(suspects, reports)
+      const verdicts = await Promise.all(silent.map((peer) => hasStopped(connection, peer, signal)))
+      return { reports, stopped: silent.filter((_, index) => verdicts[index]) }
     } finally {
       signal.removeEventListener('abort', end)
       end()
@@ -117,13 +143,22 @@ export function createPairProbe({ cookie, port, tls }: BeamConfig, options: Pair
       const own = tuple(atom(node), apart.map(atom), atom(String(isOut)))
       await sidecar.setReport(own)
       const reports: UnreachableReport[] = []
+      // The peers that this node is out for, and that no relay has found running.
+      let suspects = isOut ? peers.filter((peer) => failedSteps.has(peer)) : []
+      let stopped: NodeName[] = []
       for (const relay of relays.slice(0, MAX_RELAYS)) {
-        const silent = peers.filter((peer) => reports.every((report) => report.node !== peer))
+        const silent = withoutReport(peers, reports)
         if (silent.length === 0) break
-        reports.push(...(await askThrough(relay, tuple(silent.map(atom), own), signal).catch(() => [])))
+        const request = tuple(silent.map(atom), own)
+        const relayed = await askThrough(relay, { request, suspects }, signal).catch(() => undefined)
         signal.throwIfAborted()
+        if (relayed === undefined) continue
+        reports.push(...relayed.reports)
+        stopped = relayed.stopped
+        suspects = stopped
       }
-      return reports
+      // A peer that has stopped cannot withdraw its own report.
+      return [...reports, ...stopped.map((peer) => ({ node: peer, apart: [], isOut: false }))]
     },
 
     async canMeet(peer, signal) {

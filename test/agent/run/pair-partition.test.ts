@@ -60,6 +60,16 @@ test('of an unreachable pair the node whose name sorts last stays out, until the
   assert.deepEqual([woken, verdict.causes.size, clock.sleeping()], [[true, false], 0, 0])
 })
 
+test('a node rejoins within 5 s of the repair, however long it was out', async (t) => {
+  for (const outMs of [60_000, 65_000]) {
+    const { clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'] })
+    await clock.advance(outMs)
+    met.add('a@h')
+    await clock.advance(5_000)
+    assert.deepEqual(woken, [true, false])
+  }
+})
+
 test('a node rejoins without waiting for the probe of a dead peer', async (t) => {
   const { clock, met, woken } = await watch(t, 'b@h', { 'a@h': ['b@h'], [DEAD]: undefined })
   met.add('a@h')

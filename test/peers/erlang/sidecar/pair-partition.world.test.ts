@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
 import { type Agent, createAgent } from '../../../../agent/agent.ts'
+import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import { runChecks } from '../../../../cli/doctor/doctor.ts'
 import { describeStatus } from '../../../../cli/commands/status.ts'
 import type { AgentStatus } from '../../../../agent/status/status.ts'
@@ -121,6 +122,23 @@ for (const otp of releases) {
       // The other node can connect it for a moment before its agent checks again.
       await until('it to come back', () => ofB.missing().length === 0)
       await untilFullMesh(peers)
+    })
+
+    test('the report of a peer is withdrawn when it has stopped, but not while it is only silent', async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const [a, b, c] = await startFour(t, epmd)
+      await separate(a, b)
+      const config = { mode: 'sidecar' as const, cookie, epmd: { port: epmd.port } }
+      const { pairs = assert.fail(), close } = createSidecar(config, { self: b.node, log, env: {} })
+      t.after(close)
+      const { signal } = t
+      const own = { node: b.node, apart: [a.node], isOut: true }
+      const exchange = () => pairs.exchange(own, { peers: [a.node], witnesses: [c.node], signal })
+      assert.equal(await pairs.canMeet(a.node, signal), false)
+      assert.deepEqual(await exchange(), [])
+      await a.kill()
+      await until('an empty report', async () => (await exchange())[0]?.apart.length === 0)
     })
 
     test('a node that cannot reach two members asks both through the only relay, and stays out for both', async (t) => {
