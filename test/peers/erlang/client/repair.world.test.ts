@@ -110,7 +110,8 @@ for (const otp of releases) {
       const [first, wrong] = await Promise.all([lab.boot(1), lab.boot(2, { client: 'none', cookie: 'wrong' })])
       await lab.start(first)
       const rejected = (name: string) => wrong.output().split(`from node '${name}`).length - 1
-      await until('three dials', async () => rejected('app@') >= 3 && (await failedDials(first)) >= 3)
+      await until('two dials', () => rejected('app@') >= 2)
+      await until('attempts that it has not logged', async () => (await failedDials(first)) > rejected('app@') + 1)
       assert.equal(rejected('remsh'), 1)
       assert.match(await statusOf(first, 'troubles'), /same cookie/)
       await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
