@@ -43,7 +43,9 @@ function agentOf(self: string, nodes: string[], { responses, failed, rows }: Obs
   const listings = sources.map((source) => complete(source, STARTED_AT, nodes))
   const first = plan(undefined, inputOf(STARTED_AT, listings))
   const outcomes = Array.from(failed, ([node, { code }]) => ({ node, ok: false, code }))
-  const last = plan(first.state, { ...inputOf(NOW, responses), outcomes })
+  // The last dials began just now, so their nodes are in backoff.
+  const redialled = plan(first.state, inputOf(NOW - 1, []))
+  const last = plan(redialled.state, { ...inputOf(NOW, responses), outcomes })
 
   let time = STARTED_AT
   const events = createEvents(createFakeLog, () => time)
