@@ -47,7 +47,8 @@ export interface Agent {
   /** Watches the sources and keeps the node connected until `stop`. Waits for a node that is down. Rejects and stops if the config cannot work. */
   start(): Promise<void>
   /**
-   * Runs one round now, whether the agent was started or not: queries every source, plans, and dials every peer that is not in backoff.
+   * Runs one round now, whether the agent was started or not: queries every source, plans, and dials every missing
+   * peer, whatever its backoff.
    * `timeoutMs` limits the round. @default 30_000
    */
   discover(options?: { timeoutMs?: number }): Promise<Discovery>

@@ -3,9 +3,10 @@
 //
 // This file wires the parts together:
 // - node-table.ts has one record for each node. All other parts read it, and report to it.
-// - hidden-connections.ts keeps a hidden connection to each node, and watcher-process.ts is the process that reports the node's connections over it.
+// - connections/ keeps a hidden connection to each node, over which a watcher process reports the node's connections.
 // - connected-nodes.ts turns these reports into the list that the loop sees.
-// - plan-joins.ts decides joins, and run-joins.ts carries them out. boot-calls.ts joins the nodes that call while they boot.
+// - joins/ decides joins and carries them out, and boot/ joins the nodes that call while they boot.
+// - names/ finds the nodes at the addresses that a source lists.
 // - removals.ts removes nodes.
 //
 // The controller relies on these undocumented OTP internals. Tests cover them on OTP 25 and 29, and the full run adds 27 and 28.

@@ -84,7 +84,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
     "The dial timeout. The default outlasts Erlang's 7 s net_setuptime. A controller raises it to at least 1m. A duration of at least 100ms.",
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
   'topologies.policy.maxWait':
-    'The maximum backoff after a network failure. A peer that refuses, as for a wrong cookie, waits up to 30 times as long. A duration of at least 100ms.',
+    'The maximum backoff between two dials of a node, whatever the error. A duration of at least 100ms.',
   'topologies.policy.reconnect':
     'Redial lost connections. If false, wait until a source drops and relists the node, or gives it a new id.',
   'topologies.policy.minPeers':

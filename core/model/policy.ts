@@ -61,7 +61,7 @@ export interface Policy {
    */
   halfLife: number
   /**
-   * The maximum backoff between two dials of a peer, and so the longest delay after a network partition has healed.
+   * The maximum backoff between two dials of a peer, and so the longest delay after any repair.
    * @default 10_000
    */
   maxWait: number
