@@ -63,11 +63,14 @@ export interface Survey {
    * name sorts first.
    */
   missingConnections(): number
-  /** Makes a report each minute, if this agent is the one that does. Resolves when the agent stops. */
+  /**
+   * Makes a report each minute, and every 10 s while connections are missing, if this agent is the one that does.
+   * Resolves when the agent stops.
+   */
   run(): Promise<void>
 }
 
-// A report costs one call for each member, so one agent makes at most one a minute on its own.
+// A report costs one call for each member, so one agent makes one a minute while nothing is missing.
 const MAX_AGE_MS = 60_000
 // Someone who is watching a fault wants to see it clear, and a cluster that is starting has many.
 const MAX_FAULT_AGE_MS = 10_000
@@ -163,9 +166,11 @@ export function createSurvey(options: SurveyOptions): Survey {
     missingConnections: () => (isCollector() ? (last?.missingConnections ?? 0) : 0),
 
     async run() {
-      while (!signal.aborted) {
-        await clock.sleep(MAX_AGE_MS, signal)
-        if (signal.aborted || !isCollector()) continue
+      for (let waitedMs = MAX_FAULT_AGE_MS; !signal.aborted; waitedMs += MAX_FAULT_AGE_MS) {
+        await clock.sleep(MAX_FAULT_AGE_MS, signal)
+        const hasFault = (last?.missingConnections ?? 0) > 0
+        const isDue = hasFault || waitedMs % MAX_AGE_MS === 0
+        if (signal.aborted || !isDue || !isCollector()) continue
         try {
           await report()
         } catch (error) {

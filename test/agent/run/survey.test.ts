@@ -124,15 +124,20 @@ test('nodes need no connection if they share no topology, or if one of them leav
   assert.deepEqual([missingConnections, nodes.map(({ node }) => node)], [0, [A, B, C]])
 })
 
-test('the first of the connected members asks the others once a minute, and its metric has the result', async (t) => {
-  const { survey, clock, asked } = setUp(t, { views: { [B]: [A], [C]: [A, D], [D]: [A, C] } })
+test('the first of the connected members asks the others once a minute, and its metric has the result, and sooner while a connection is missing', async (t) => {
+  const views = { [B]: [A], [C]: [A, D], [D]: [A, C] }
+  const { survey, clock, asked } = setUp(t, { views })
   void survey.run()
   assert.equal(survey.missingConnections(), 0)
   await clock.advance(59_000)
   assert.equal(asked.length, 0)
-  await clock.advance(181_000)
+  await clock.advance(1_000)
+  assert.deepEqual([asked.length, survey.missingConnections()], [1, 2])
+  for (const node of [B, C, D]) views[node] = [A, B, C, D]
+  await clock.advance(10_000)
+  assert.deepEqual([asked.length, survey.missingConnections()], [2, 0])
+  await clock.advance(170_000)
   assert.equal(asked.length, 4)
-  assert.equal(survey.missingConnections(), 2)
 })
 
 test('the other agents ask only on request, and their metric stays 0', async (t) => {
