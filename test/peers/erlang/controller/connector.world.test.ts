@@ -48,3 +48,31 @@ test('a connected node at the address of a stopped one is not taken for the work
   await assert.rejects(watch('app@old.test'), { code: 'not_registered', message: /Another node has replaced it/ })
   await assert.rejects(watch('app@new.test'), { code: 'name_in_use' })
 })
+
+test('a node that keeps rejecting the cookie gets four handshakes in three dials', { skip }, async (t) => {
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+  const peer = await startErl({ name: 'app@127.0.0.1', cookie: 'another', epmdPort: epmd.port })
+  t.after(() => peer.kill())
+  let handshakes = 0
+  const openSocket: OpenSocket = (endpoint, wait) => {
+    if (endpoint.port !== epmd.port) handshakes++
+    return openTcp(endpoint, wait)
+  }
+  const config = { mode: 'controller', cookie: 'seam', epmd: { port: epmd.port } } as const
+  const log = createMemoryLog()
+  const identity = createIdentity(['remsh-rollcall@seam', 'rollcall@seam'])
+  const connector = createConnector(config, {
+    identity,
+    cookies: createCookies(config, log),
+    log,
+    clock,
+    env: {},
+    openSocket,
+  })
+  for (const count of [1, 2, 3]) {
+    const record = { node: peer.node, failure: { code: 'cookie_rejected', count } }
+    await assert.rejects(connector.watch(record, { signal: t.signal }), { code: 'cookie_rejected' })
+  }
+  assert.equal(handshakes, 4)
+})
