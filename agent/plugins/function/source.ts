@@ -171,7 +171,10 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
       const startedAt = clock.now()
       // All agents may have started together. A wide jitter on the first waits spreads them out.
       const vary = responses < 2 ? spread : jitter
-      const waitMs = Math.floor(vary(needsFastPoll() ? Math.min(intervalMs, longestMs) : longestMs, clock))
+      // A long poll whose connection has died hides new nodes until it times out. A node's agent can rely on their own
+      // dials meanwhile, but a controller cannot.
+      const isShort = context.self === undefined || needsFastPoll()
+      const waitMs = Math.floor(vary(isShort ? Math.min(intervalMs, longestMs) : longestMs, clock))
       let listing: Listing
       try {
         listing = await longPoll(waitMs)

@@ -20,7 +20,10 @@ interface WatchOptions extends Record<string, unknown> {
 }
 
 /** Watches a scripted function. The clock does not move, and its random value is always 1. */
-async function watch(t: TestContext, { members = [up(SELF), up(OTHER)], prepare, ...given }: WatchOptions = {}) {
+async function watch(
+  t: TestContext,
+  { members = [up(SELF), up(OTHER)], prepare, isController, ...given }: WatchOptions = {},
+) {
   const remote = await startFunction(t, members)
   prepare?.(remote)
   const clock = createManualClock()
@@ -29,7 +32,8 @@ async function watch(t: TestContext, { members = [up(SELF), up(OTHER)], prepare,
   const options = parseOptions('function', { url: remote.url, topology: 'web', ...given })
   const source = createFunctionSource({ clock, newId: () => ID })
   const address = () => ({ host: '10.0.0.1', port: 4370 })
-  const context = { source: 'function', self: SELF, address, now: clock.now, intervalMs: INTERVAL_MS, log, fetch }
+  const self = isController ? undefined : SELF
+  const context = { source: 'function', self, address, now: clock.now, intervalMs: INTERVAL_MS, log, fetch }
   const own = { ...context, signal: ended.signal }
   const iterator = source.watch?.(options as never, own)[Symbol.asyncIterator]() ?? assert.fail('expected a watch')
   t.after(async () => {
@@ -95,6 +99,15 @@ describe('the watch of a function', () => {
     await remote.came(4)
     remote.list([up(OTHER)])
     await waiting
+  })
+
+  it('always waits for one interval at a controller', async (t) => {
+    const { remote, clock, next, last } = await watch(t, { isController: true })
+    await next()
+    await clock.advance(600_000)
+    void next().catch(() => undefined)
+    await remote.came(2)
+    assert.match(last().url, /wait=5000ms$/)
   })
 
   it('waits for 25 s if no node was missing for ten minutes, and for one interval otherwise', async (t) => {
