@@ -112,7 +112,7 @@ export type Link =
 /** What the controller is doing with a node. */
 export interface NodeProgress {
   readonly address: NodeAddress
-  /** Whether a background dial has reached it since the plan's last dial. */
+  /** Whether a background dial has reached it, or found a larger mesh without it, since the plan's last dial. */
   readonly isAwake?: boolean
   /** Whether the node may not know yet that this controller has ended its last connection. */
   readonly isGivenUp?: boolean

@@ -119,8 +119,22 @@ export function createHiddenConnections(context: ClusterContext, options: Hidden
     if (phase !== 'starting') throw new RollcallError('connection_lost', `${record.node} closed the connection.`)
     phase = 'open'
     table.update(record, { isAwake: reason === 'redial' })
-    table.noteConnected(record, handle)
+    noteConnected(record, handle)
     return handle
+  }
+
+  /**
+   * A controller that was cut off takes the first nodes that respond for the mesh, until a larger one responds. The
+   * plan then counts them as lost. No connection of theirs has failed, so they skip its backoff.
+   */
+  function noteConnected(record: NodeRecord, handle: NodeHandle): void {
+    const mayDisplace = record.failure !== undefined && handle.links.size > 0
+    const before = mayDisplace ? table.groupOf(record.node).mesh() : []
+    table.noteConnected(record, handle)
+    for (const node of before) {
+      const displaced = views.has(node) && !table.isInMesh(node) ? records.get(node) : undefined
+      if (displaced !== undefined) table.update(displaced, { isAwake: true })
+    }
   }
 
   function noteFailure(record: NodeRecord, error: unknown, since: number): void {
