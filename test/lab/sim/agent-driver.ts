@@ -102,6 +102,7 @@ function distributionOf(environment: AgentEnvironment): Distribution {
     leave: async () => environment.leave(),
     stay: async () => environment.stay(),
     farewells: environment.farewells,
+    notePlan: environment.notePlan,
     ...(environment.pairs && { pairs: environment.pairs }),
     changes: (signal) => changesOf(environment, signal),
     close: async () => {},

@@ -14,16 +14,22 @@ const DEFAULT_INTERVAL_MS = 5_000
 
 /** What a check of the world gets. */
 export interface Due {
-  /** The nodes that run, respond and were not told to stop or leave, and that the sources have listed for long enough. */
+  /** The nodes that respond, were not told to stop or leave, and have been listed for long enough. */
   readonly members: readonly Machine[]
   /** `deadline`: the time for a recovery has just ended. */
   readonly occasion: 'deadline' | 'minute'
 }
 
-/** The slowest source's lag and TTL, and the part of the polling interval that exceeds the default. */
-function learningMs({ sources = {}, intervalMs = DEFAULT_INTERVAL_MS }: Scenario): number {
+/** The part of the polling interval that exceeds the default. */
+function slowPollMs({ intervalMs = DEFAULT_INTERVAL_MS }: Scenario): number {
+  return Math.max(0, intervalMs - DEFAULT_INTERVAL_MS)
+}
+
+/** The slowest source's lag and TTL, and the wait for a slow poll. */
+function learningMs(scenario: Scenario): number {
+  const { sources = {} } = scenario
   const ages = Object.values(sources).map(({ lagMs = 0, cache }) => lagMs + (cache?.ttlMs ?? 0))
-  return Math.max(0, ...ages) + Math.max(0, intervalMs - DEFAULT_INTERVAL_MS)
+  return Math.max(0, ...ages) + slowPollMs(scenario)
 }
 
 /** Calls `check` at each deadline, and every minute from then until the next step. Not while a source has a fault. */
@@ -70,8 +76,9 @@ export function watchDeadlines(world: World, check: (due: Due) => void): Monitor
 }
 
 /** Whether an agent runs, and neither an operator's pause nor a failing call stops it. */
-export function canAct(agent: AgentView, { time }: World): boolean {
-  return answers(agent.machine) && freeSince(agent) <= time.now()
+export function canAct(agent: AgentView, { time, scenario }: World): boolean {
+  // An agent that cannot plan does not poll either.
+  return answers(agent.machine) && freeSince(agent) + slowPollMs(scenario) <= time.now()
 }
 
 /** Whether a controller has a node's cookie: in its file, or from before a rotation. */

@@ -1,5 +1,6 @@
 import type { ControllerSeams } from '../../../agent/controller/controller.ts'
 import type { BootRules, PairProbe } from '../../../agent/distributions/distribution.ts'
+import type { PlannedMembers } from '../../../agent/state/inputs.ts'
 import type { Config } from '../../../core/config/config.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'
 import type { Observation } from '../../../core/model/member.ts'
@@ -48,6 +49,8 @@ export interface AgentEnvironment extends CallWatch {
   stay(): void
   /** How many ms ago other nodes said that they leave. */
   readonly farewells: () => Readonly<Record<NodeName, number>>
+  /** Asks the members that have left whether they have restarted. */
+  readonly notePlan: (members: PlannedMembers) => void
   /** What this node can find out about a peer that it cannot connect to. */
   readonly pairs: PairProbe | undefined
   readonly decide: Decide

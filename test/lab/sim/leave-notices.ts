@@ -1,13 +1,11 @@
-import {
-  createLeaveNotices,
-  type LeaveNotices,
-  type Intent,
-} from '../../../agent/distributions/erlang/leave-notices.ts'
+import type { Intent } from '../../../agent/distributions/erlang/leave-notices.ts'
+import { type CheckedNotices, createCheckedNotices } from '../../../agent/distributions/erlang/restarts.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import { type Machine, on } from './machine.ts'
 import type { Network } from './network.ts'
 import type { VirtualTime } from './virtual-time.ts'
+import { creationOf } from './watch.ts'
 
 /** Models the leave notice protocol: nodes with an agent tell their peers whether they intend to stay or leave. */
 export interface Intents {
@@ -21,7 +19,9 @@ export interface Intents {
   meet(a: NodeName, b: NodeName): void
   readonly hasLeft: (node: NodeName) => boolean
   /** The age of each leave notice that this node has received, in ms. */
-  heardBy(node: NodeName): ReturnType<LeaveNotices['ages']>
+  heardBy(node: NodeName): ReturnType<CheckedNotices['ages']>
+  /** The notices that the node's current agent has received. */
+  noticesOf(node: NodeName): CheckedNotices | undefined
 }
 
 interface AgentProcess {
@@ -30,7 +30,7 @@ interface AgentProcess {
   leaver?: symbol | undefined
   /** The peers that were connected since its last announcement. */
   told: Set<NodeName>
-  readonly farewells: LeaveNotices
+  readonly farewells: CheckedNotices
 }
 
 // The watcher's backoff, in ms.
@@ -50,9 +50,15 @@ export function createIntents(world: {
     const [intent, agent, target] = [processes.get(from)?.intent, machine(from), machine(to)]
     if (intent === undefined || agent === undefined || target === undefined || !processes.has(to)) return
     on(target, () => {
-      processes.get(to)?.farewells.note(from, intent)
+      processes.get(to)?.farewells.note({ node: from, creation: creationOf(agent) }, intent)
       if (intent === 'stays') return
       time.after(2 * network.latencyMs(), () => on(agent, () => leaveAgain(from, agent)))
+    })
+  }
+
+  function askCreation(from: NodeName, to: NodeName): Promise<number | undefined> {
+    return new Promise((resolve) => {
+      beam().meet(from, to, (error) => resolve(error === undefined ? creationOf(machine(to)) : undefined))
     })
   }
 
@@ -82,7 +88,8 @@ export function createIntents(world: {
 
   return {
     begin(node, wallClock) {
-      processes.set(node, { intent: 'stays', told: new Set(), farewells: createLeaveNotices(wallClock) })
+      const farewells = createCheckedNotices(wallClock, (peer) => askCreation(node, peer))
+      processes.set(node, { intent: 'stays', told: new Set(), farewells })
       for (const peer of beam().links(node)) tell(node, peer)
     },
     end: (node) => void processes.delete(node),
@@ -98,6 +105,7 @@ export function createIntents(world: {
       greet(b, a)
     },
     hasLeft: (node) => processes.get(node)?.intent === 'leaves',
+    noticesOf: (node) => processes.get(node)?.farewells,
     heardBy: (node) => processes.get(node)?.farewells.ages() ?? {},
   }
 }

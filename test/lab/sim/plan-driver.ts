@@ -10,8 +10,8 @@ import { type AgentEnvironment, configOf } from './environment.ts'
 import { LOOK_TIMEOUT_MS } from './source.ts'
 
 /**
- * The fast mode: runs the agent's real `step` with callbacks instead of promises. It has no controller, no operator and no protocol for unreachable
- * pairs. The tests run both drivers.
+ * The fast mode: runs the agent's real `step` with callbacks instead of promises. It has no controller, no operator, no
+ * protocol for unreachable pairs, and does not ask whether a node that left has restarted. The tests run both drivers.
  */
 export function startStepping(environment: AgentEnvironment): void {
   const { self, after, random, decide: plan } = environment

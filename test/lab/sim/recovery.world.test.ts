@@ -66,6 +66,31 @@ for (const { setup, agent, more } of SETUPS) {
   })
 }
 
+test('a node that left is dialled after its restart, although its own source is down', async () => {
+  const steps: Step[] = [
+    { at: AT, do: 'leave', node: N1 },
+    { at: AT, do: 'source', source: 'dns', fault: { kind: 'error' }, forMs: HOUR, seenBy: [N1] },
+    { at: MINUTE, do: 'start', node: N1 },
+    { at: MINUTE, do: 'restartAgent', node: N1, keepState: false },
+  ]
+  await assertRecovers(scenarioWith(steps, { durationMs: MINUTE + 15 * SECOND }))
+})
+
+test('a controller that was cut off and reaches a lone node before the mesh joins it without backoff', async () => {
+  const cutOff = (right: string[], forMs: number): Step => {
+    return { at: AT, do: 'network', fault: { kind: 'partition', left: [CONTROLLER], right }, forMs }
+  }
+  const steps: Step[] = [
+    // Each failed dial of the lone node raises its backoff.
+    { at: 0, do: 'network', fault: { kind: 'partition', left: [N1], right: [N2, N3, CONTROLLER] }, forMs: 90 * SECOND },
+    cutOff([N2, N3], 71 * SECOND),
+  ]
+  // This leaves time for a dial that hangs for 7 s, but not for the lone node's backoff.
+  const scenario = scenarioWith(steps, { controllers: [CONTROLLER], durationMs: AT + 79 * SECOND })
+  const { world } = await run(scenario, { seed: 1 })
+  assert.equal(world.beam.links(N1).size, 2)
+})
+
 describe('a restarted controller', () => {
   const controllers = [CONTROLLER]
   for (const keepState of [true, false]) {

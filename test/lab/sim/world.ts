@@ -339,6 +339,9 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
         if (isCurrent()) for (const monitor of monitors) monitor.warned?.(view, message)
       },
       farewells: () => intents.heardBy(self),
+      notePlan(members) {
+        if (isCurrent()) intents.noticesOf(self)?.check(members)
+      },
       // Members have no `global`, so a pair that cannot meet costs the others nothing.
       pairs:
         scenario.mesh === 'members' || scenario.older?.includes(self)
@@ -358,6 +361,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
         if (!isCurrent()) return
         log.note(`dial ${self} ${node}`)
         for (const monitor of monitors) monitor.dialled?.(self, node)
+        intents.noticesOf(self)?.noteDial(node)
         beam.dial(self, node, (error) => here(() => ended(error)))
       },
       cut,
