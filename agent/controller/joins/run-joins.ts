@@ -181,6 +181,8 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
     const alone = admit.filter((node) => connectedPeers(node, group).length === 0)
     const failed = new Set<NodeName>()
     await forEachPair(connect, async ([a, b]) => {
+      // A handshake since the admission may have shown that one of the two has another cookie.
+      if (records.has(a) && records.has(b) && table.groupOf(a) !== table.groupOf(b)) return
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)
     })
     const isDecided = (node: NodeName) => group.mesh().has(node) || failed.has(node) || !group.records.has(node)

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { invariants } from './invariants/all.ts'
 import { run } from './run.ts'
-import { runSeed } from './seed-run.ts'
+import { scenarioOf, sizeOf } from './size.ts'
 import { MINUTE, nodes, SECOND, type Step } from './step.ts'
 
 const SIX = nodes(6)
@@ -27,6 +27,12 @@ async function play(steps: Step[], controllers: readonly NodeName[] = [FIRST]) {
   )
   assert.deepEqual(violations, [])
   return { lost, links: SIX.map((node) => world.beam.links(node).size) }
+}
+
+/** The violations in the first minutes of a seed's random scenario. */
+async function violationsOf(seed: number, durationMs: number) {
+  const scenario = { ...scenarioOf(seed, sizeOf(seed, true)), durationMs }
+  return (await run(scenario, { seed, invariants })).violations
 }
 
 const partition = (left: readonly NodeName[], right: readonly NodeName[], forMs: number): Step => {
@@ -127,7 +133,11 @@ describe('a controller of six nodes without agents', () => {
   })
 
   test('makes one cluster in a cold start with another controller, which has reached one node first', async () => {
-    assert.deepEqual((await runSeed(175, { isControlled: true, explains: false })).violations, [])
+    assert.deepEqual(await violationsOf(175, 10 * MINUTE), [])
+  })
+
+  test('does not have the members dial an admitted node that turns out to have a new cookie', async () => {
+    assert.deepEqual(await violationsOf(292, 6 * MINUTE), [])
   })
 
   test('passes its work on to another controller when it hangs', async () => {
