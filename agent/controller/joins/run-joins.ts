@@ -186,7 +186,10 @@ function createGroupJoins(group: NodeGroup, context: ClusterContext, onAdmit: ()
       if ((await pairs.connect(a, b)) === 'failed') failed.add(a).add(b)
     })
     const isDecided = (node: NodeName) => group.mesh().has(node) || failed.has(node) || !group.records.has(node)
-    await table.settle(() => admit.every(isDecided), GLOBAL_MS)
+    const areAllDecided = () => admit.every(isDecided)
+    // The replies to the dials can precede the first report, so the quiet time begins only now.
+    await table.settle(areAllDecided, Infinity, GLOBAL_MS)
+    await table.settle(areAllDecided, GLOBAL_MS)
     const undo = planUndo(
       alone.filter((node) => failed.has(node)),
       { views, mesh: group.mesh() },
