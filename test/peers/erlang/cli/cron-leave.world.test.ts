@@ -48,7 +48,11 @@ async function setUp(t: TestContext) {
 
   async function leave(node: string): Promise<void> {
     const agent = createAgent(configOf(node), { log })
-    await agent.leave().finally(() => agent.stop())
+    try {
+      await agent.leave()
+    } finally {
+      await agent.stop()
+    }
   }
 
   const listed = async (node: string) => (await client.members()).members.find((member) => member.node === node)

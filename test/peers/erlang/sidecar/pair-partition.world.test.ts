@@ -130,8 +130,9 @@ for (const otp of releases) {
       const [a, b, c] = await startFour(t, epmd)
       await separate(a, b)
       const config = { mode: 'sidecar' as const, cookie, epmd: { port: epmd.port } }
-      const { pairs = assert.fail(), close } = createSidecar(config, { self: b.node, log, env: {} })
-      t.after(close)
+      const sidecar = createSidecar(config, { self: b.node, log, env: {} })
+      t.after(() => sidecar.close())
+      const pairs = sidecar.pairs ?? assert.fail()
       const { signal } = t
       const own = { node: b.node, apart: [a.node], isOut: true }
       const exchange = () => pairs.exchange(own, { peers: [a.node], witnesses: [c.node], signal })
