@@ -70,6 +70,18 @@ test('nodes connect after the rollback of a wrong cookie, and after the next res
   }
 })
 
+test('the leave notice of a node ends when it restarts without an agent', options, async (t) => {
+  const { mesh, startAll } = await openMesh(t)
+  const [leaver, ...others] = await startAll()
+  const controller = await mesh.control()
+  await controller.emits('nodeup', NAMES.length)
+  await mesh.untilFullMesh([leaver, ...others])
+  await leaver.evaluate(`{rollcall_agent, 'rollcall@127.0.0.1'} ! {says, node(), leaves, self()}, global:disconnect()`)
+  await controller.emits('nodedown')
+  await leaver.kill()
+  await mesh.untilFullMesh([await mesh.start(leaver.node), ...others])
+})
+
 test('a member whose first dial was closed is dialled again, marked as joined, and removed', options, async (t) => {
   const { mesh } = await openMesh(t)
   const port = await freePort()
@@ -82,7 +94,7 @@ test('a member whose first dial was closed is dialled again, marked as joined, a
   let refusals = 5
   const proxy = createServer((socket) => {
     socket.on('error', () => socket.destroy())
-    if (refusals-- > 0) return socket.destroy()
+    if (refusals-- > 0) return void socket.destroy()
     const upstream = connect(port, '127.0.0.1').on('error', () => socket.destroy())
     socket.pipe(upstream).pipe(socket)
   })
