@@ -5,8 +5,9 @@
 // - member.ts is a JavaScript node in the agent's own process.
 // - exec.ts runs the user's programs.
 //
-// run/open-driver.ts picks one from the config, and erlang/ has what the Erlang ones share. `Distribution` combines three interfaces: what all distributions
-// have, what only the agent of a single node has, and what only a program's own controller has.
+// run/open-driver.ts picks one from the config, and erlang/ has what the Erlang ones share. `Distribution` combines
+// three interfaces: what all distributions have, what only the agent of a single node has, and what only a program's
+// own controller has.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
