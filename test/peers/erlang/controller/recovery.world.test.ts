@@ -94,7 +94,10 @@ test('a member whose first dial was closed is dialled again, marked as joined, a
   let refusals = 5
   const proxy = createServer((socket) => {
     socket.on('error', () => socket.destroy())
-    if (refusals-- > 0) return void socket.destroy()
+    if (refusals-- > 0) {
+      socket.destroy()
+      return
+    }
     const upstream = connect(port, '127.0.0.1').on('error', () => socket.destroy())
     socket.pipe(upstream).pipe(socket)
   })
@@ -135,7 +138,7 @@ test('a node that was replaced while its source is suspect is in no report', opt
   }
 })
 
-test('a restarted controller reports a dead member, and admits its replacement', options, async (t) => {
+test('a restarted controller reports a dead member as silent, and admits its replacement', options, async (t) => {
   const lab = await openLab(t, 4)
   const agent = { state: join(lab.directory, 'state.json') }
   const nodes = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'app', NO_TICKS)))
@@ -145,11 +148,10 @@ test('a restarted controller reports a dead member, and admits its replacement',
   lab.hosts[3].plug(false)
   await lab.list('delete', 3)
   const restarted = await lab.control({ agent })
+  await restarted.emits('node_silent', ({ node }) => node === nodes[2].node)
   const replacement = await lab.start(4, 'app', NO_TICKS)
   const survivors = `['${nodes[0].node}','${nodes[1].node}']`
   await until('the join', async () => (await replacement.evaluate('lists:sort(nodes())')) === survivors)
-  const isAboutDead = ({ type, node }) => node === nodes[2].node && (type === 'node_silent' || type === 'nodedown')
-  await until('the report', () => restarted.events().some(isAboutDead))
 })
 
 for (const command of ['agent', 'once']) {
