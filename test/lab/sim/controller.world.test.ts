@@ -87,6 +87,13 @@ describe('a controller of six nodes without agents', () => {
     assert.deepEqual([back.lost.length, back.links], [5, WHOLE])
   })
 
+  // A known limit. If a new rule removes it, remove its exemption from invariant (c) too.
+  test('keeps a node that was delisted on the far side of a netsplit', async () => {
+    const split = partition(LEFT, [...RIGHT, FIRST], 10 * MINUTE)
+    const { links } = await play([split, { at: 5 * MINUTE, do: 'delist', nodes: [N1] }])
+    assert.deepEqual(links, WHOLE)
+  })
+
   test('leaves out one of two nodes that cannot connect to each other, at no cost for the others', async () => {
     const { lost, links } = await play([refuse(N1, N2), refuse(N2, N1), ...restart(N1, 3 * MINUTE)])
     assert.deepEqual([lost.length, links], [5, [0, 4, 4, 4, 4, 4]])

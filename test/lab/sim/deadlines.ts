@@ -77,8 +77,10 @@ export function watchDeadlines(world: World, check: (due: Due) => void): Monitor
 
 /** Whether an agent runs, and neither an operator's pause nor a failing call stops it. */
 export function canAct(agent: AgentView, { time, scenario }: World): boolean {
-  // An agent that cannot plan does not poll either.
-  return answers(agent.machine) && freeSince(agent) + slowPollMs(scenario) <= time.now()
+  // An agent that cannot plan does not poll either. A sidecar needs no poll, because its peers dial it.
+  const pollMs = agent.host === undefined ? 0 : slowPollMs(scenario)
+  const freeAt = Math.max(freeSince(agent), agent.machine.resumedAt)
+  return answers(agent.machine) && freeAt + pollMs <= time.now()
 }
 
 /** Whether a controller has a node's cookie: in its file, or from before a rotation. */

@@ -14,7 +14,7 @@ export const converges: Invariant = {
   name: '(c) After a calm period, each controller is connected to every member that it can reach, and removed nodes are disconnected.',
   watch(world, report, checked) {
     const { scenario, time, agents, machines, platform, network, beam, hidden } = world
-    /** For each agent, the nodes that a source has listed to it since it last lost its state. */
+    /** For each agent, the nodes that a source has listed to it since it lost its state, or took them for dead. */
     const told = new Map<NodeName, Set<NodeName>>()
     const controllers = () => (scenario.controllers === undefined ? [] : [...agents.values()])
 
@@ -30,7 +30,7 @@ export const converges: Invariant = {
       }
     }
 
-    /** The known limits of removals. scenarios/limits.ts shows them. */
+    /** The known limits of removals. limits.world.test.ts and controller.world.test.ts show them. */
     function mayStay(node: NodeName): boolean {
       // A response that lists no other node stays suspect forever.
       if (platform.members(0).length < 3) return true
@@ -59,9 +59,13 @@ export const converges: Invariant = {
       agentStarted({ self }, remembers) {
         if (remembers !== 'all') told.set(self, new Set())
       },
-      planned({ self }, { topologies }) {
+      planned({ self }, { topologies }, { events }) {
         for (const { members = [] } of topologies.web?.observations ?? []) {
           for (const { node } of members) told.get(self).add(node)
+        }
+        // Across a netsplit, a delisted node looks like a dead host. Its side brings it back as an unlisted node.
+        for (const { type, node } of events) {
+          if (type === 'member_forgotten' && network.canFail(self, node)) told.get(self).delete(node)
         }
       },
       everyMinute() {
