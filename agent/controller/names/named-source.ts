@@ -21,7 +21,7 @@ import { emitEvent } from '../../../runtime/emit-event.ts'
 import { describeCookieOrigin } from '../../config/cookie-origin.ts'
 import { type OpenSource, type OpenSourceOptions, openSource } from '../../plugins/open.ts'
 import type { ScannedObservation } from '../../state/facts.ts'
-import type { ClusterDriver, RelayedScan } from '../../distributions/driver.ts'
+import type { ClusterDriver } from '../../distributions/driver.ts'
 import { createBalancerCheck } from '../../distributions/erlang/balancer.ts'
 import { epmdOf } from '../../distributions/erlang/diagnosis.ts'
 import { wireNames, withRingPrefix } from '../../distributions/erlang/identity.ts'
@@ -29,7 +29,7 @@ import type { Cookies } from '../cookies.ts'
 import { createDirectory, createWarningLimit, type ListedAddress, type NamedMembers } from './directory.ts'
 import { type HostedNode, NO_SCAN, type ScanOptions, scanHost } from './host-scan.ts'
 import { createNameProbe } from './name-probe.ts'
-import { needsRelay, withRelayed } from './relayed-scan.ts'
+import { createRelayedScans, needsRelay } from './relayed-scan.ts'
 import { createScanSchedule, SCAN_TICK_MS } from './scan-schedule.ts'
 
 /** What the sources need to know about their controller. */
@@ -109,8 +109,7 @@ async function openNamedSource(
   const directory = createDirectory({ isSplit, requiresCookie, cookieOrigin, isConnected, now })
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
-  /** What members have found at the addresses that do not reply. */
-  let relayed: ReadonlyMap<string, RelayedScan | undefined> = new Map()
+  const relayed = createRelayedScans(async (host) => await options.relayScan?.(host, options.isWanted))
   let lastLookup: Observation | undefined
   let addresses: readonly ListedAddress[] = []
   /** The members that are not scanned: those that the source has named itself, and those outside `hosts`, which the plan reports. */
@@ -151,7 +150,7 @@ async function openNamedSource(
       })
       scanning.delete(host)
       if (signal.aborted) return false
-      const result = withRelayed(own, host, relayed.get(host))
+      const result = relayed.addTo(own, host)
       directory.set(host, result)
       schedule.noteScan(host)
       return !isDeepStrictEqual(before, result)
@@ -166,13 +165,12 @@ async function openNamedSource(
     const silent = addresses.filter(
       ({ host, status }) => status === 'up' && needsRelay(directory.scans.get(host) ?? NO_SCAN),
     )
-    const scans = silent.map(async ({ host }) => [host, await options.relayScan?.(host, options.isWanted)] as const)
-    relayed = new Map(await Promise.all(scans))
-    for (const [host, found] of relayed) {
+    const found = await relayed.refresh(silent.map(({ host }) => host))
+    for (const host of found) {
       const own = directory.scans.get(host)
-      if (own !== undefined) directory.set(host, withRelayed(own, host, found))
+      if (own !== undefined) directory.set(host, relayed.addTo(own, host))
     }
-    return [...relayed.values()].some(Boolean)
+    return found.length > 0
   }
 
   /** The source's observation with the current names. Its time always advances, because the plan ignores one that is not newer than the last. */

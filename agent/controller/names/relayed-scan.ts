@@ -16,6 +16,8 @@ import type { HostedNode, HostScan } from './host-scan.ts'
 const PROBE_MS = 2_000
 // An epmd can claim any number of nodes, and each probe creates an atom in the member.
 const MAX_PROBES = 8
+// Each address takes one of the member's sockets, and a wrong source can list thousands.
+const MAX_ADDRESSES = 32
 
 /** Creates the `relayScan` of a controller. With `isSplit`, each basename is a cluster of its own. */
 export function createRelayScan(
@@ -54,8 +56,32 @@ export function needsRelay({ hostError, nodes }: HostScan): boolean {
   return hostError?.reach === 'silent' && nodes.every(({ state }) => state === 'stopped')
 }
 
-/** Adds what a member has found to the controller's own scan of an address. */
-export function withRelayed(scan: HostScan, host: string, relayed: RelayedScan | undefined): HostScan {
+/** Keeps what members have found at the addresses of one source. */
+export function createRelayedScans(relayScan: (host: string) => Promise<RelayedScan | undefined>) {
+  /** The oldest result comes first. */
+  const results = new Map<string, RelayedScan | undefined>()
+
+  return {
+    /** Of all silent addresses, scans those that have waited longest. Resolves with those that have a node. */
+    async refresh(hosts: readonly string[]): Promise<string[]> {
+      const wanted = new Set(hosts)
+      for (const host of results.keys()) if (!wanted.has(host)) results.delete(host)
+      const unscanned = hosts.filter((host) => !results.has(host))
+      const due = [...unscanned, ...results.keys()].slice(0, MAX_ADDRESSES)
+      const scans = await Promise.all(due.map(relayScan))
+      for (const [index, host] of due.entries()) {
+        results.delete(host)
+        results.set(host, scans[index])
+      }
+      return due.filter((host) => results.get(host) !== undefined)
+    },
+
+    /** Adds what a member has found to the controller's own scan of an address. */
+    addTo: (scan: HostScan, host: string): HostScan => withRelayed(scan, host, results.get(host)),
+  }
+}
+
+function withRelayed(scan: HostScan, host: string, relayed: RelayedScan | undefined): HostScan {
   if (relayed === undefined || scan.hostError === undefined || !needsRelay(scan)) return scan
   const { relay, nodes } = relayed
   if (nodes.length === 0) {
