@@ -21,13 +21,22 @@ export interface NodeHandle extends JoinView {
   handshakeRules(peer: NodeName, signal: AbortSignal): Promise<HandshakeRules>
   /** The hash of the cookie that it would require of the controller now. */
   cookieHash(signal: AbortSignal): Promise<number | undefined>
-  /** Makes the node check that it can connect to a peer with these rules. Resolves with the step that fails, if one does. */
+  /**
+   * Makes the node check that it can connect to a peer with these rules. Resolves with the step that fails, if one
+   * does.
+   */
   preflight(peer: { node: NodeName; rules: HandshakeRules }, signal: AbortSignal): Promise<FailedStep | undefined>
   /** Makes the node close its connection to a peer, if that connection is hidden. */
   disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
-  /** Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which decides for it. */
+  /**
+   * Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which
+   * decides for it.
+   */
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
-  /** Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within `timeoutMs`. */
+  /**
+   * Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within
+   * `timeoutMs`.
+   */
   refresh(timeoutMs: number): Promise<void>
   /** Makes the node ask these peers, to which it is connected, for their connections. */
   askPeers(
@@ -49,8 +58,9 @@ export interface NodeHandle extends JoinView {
   /** Whether the sources of another controller list the node. The result is correct only for the owner. */
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
   /**
-   * Waits until a boot caller, which is this node or one of its peers, has exchanged its `global` names with those of `members` that it is connected
-   * to. Resolves with them. If they include all of `required`, and that is not empty, the caller also gets `rollcall_joined`.
+   * Waits until a boot caller, which is this node or one of its peers, has exchanged its `global` names with those of
+   * `members` that it is connected to. Resolves with them. If they include all of `required`, and that is not empty,
+   * the caller also gets `rollcall_joined`.
    */
   syncGlobal(sync: GlobalSync, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
   /** Sets the persistent term `rollcall_joined` in the node. Resolves when the node has acknowledged that. */

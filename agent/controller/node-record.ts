@@ -60,7 +60,10 @@ interface PendingJoin {
   readonly isNew: boolean
 }
 
-/** One side of a partition, or a whole cluster. Nodes are on the same side if they have the same object. See healed-partitions.ts. */
+/**
+ * One side of a partition, or a whole cluster. Nodes are on the same side if they have the same object. See
+ * healed-partitions.ts.
+ */
 export interface PartitionSide {
   readonly since: number
   /** Whether the controller saw it separate from another side. */
@@ -117,7 +120,9 @@ export interface NodeProgress {
   /** Whether the node may not know yet that this controller has ended its last connection. */
   readonly isGivenUp?: boolean
   readonly join?: PendingJoin | undefined
-  /** The probes of the current attempt to join it, by peer. Unlike the other fields, run-joins.ts changes it in place. */
+  /**
+   * The probes of the current attempt to join it, by peer. Unlike the other fields, run-joins.ts changes it in place.
+   */
   readonly probes?: Map<NodeName, ProbeState> | undefined
   /** When a probe of it last passed. */
   readonly probedAt?: number

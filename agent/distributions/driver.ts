@@ -1,5 +1,6 @@
-// A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are two kinds, and neither has an
-// optional method. ../controller/ implements `ClusterDriver`. Everything else is a public `Distribution`, which adapter.ts turns into a driver.
+// A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are
+// two kinds, and neither has an optional method. ../controller/ implements `ClusterDriver`. Everything else is a public
+// `Distribution`, which adapter.ts turns into a driver.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { BootRules, Distribution, PairProbe } from './distribution.ts'

@@ -1,9 +1,10 @@
-// Detects dead hosts. A host that loses power closes no connection, and OTP's ticks need a minute to notice. So the controller sends heartbeats, and
-// closes a connection that stays silent: while a host is down, TCP backs off its retransmissions.
+// Detects dead hosts. A host that loses power closes no connection, and OTP's ticks need a minute to notice. So the
+// controller sends heartbeats, and closes a connection that stays silent: while a host is down, TCP backs off its
+// retransmissions.
 //
-// A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore gets few. TCP keepalives
-// (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset the old connection.
-// The heartbeat is a plain message to the watcher, because a remote call would spawn a process.
+// A heartbeat wakes the node's VM, which is most of what a controller costs at rest. A node that responds therefore
+// gets few. TCP keepalives (connector.ts) fill the gaps: they wake no process, and make a host that has restarted reset
+// the old connection. The heartbeat is a plain message to the watcher, because a remote call would spawn a process.
 import { hostOf } from '../../../core/model/node-name.ts'
 import { handleOf, type NodeAddress, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
@@ -15,7 +16,9 @@ const REPEAT_MS = 1_000
 const REPEATS_PER_BEAT = 4
 const MAX_MISSED = 3
 
-/** Sends heartbeats to all nodes until the signal aborts. One timer serves them all, so that the process seldom wakes. */
+/**
+ * Sends heartbeats to all nodes until the signal aborts. One timer serves them all, so that the process seldom wakes.
+ */
 export async function sendHeartbeats(context: ClusterContext): Promise<void> {
   const { table, clock, signal } = context
   for (let repeat = 1; ; repeat++) {

@@ -1,5 +1,5 @@
-// Probes and connects pairs of nodes for run-joins.ts. Firewalls can be asymmetric, so each attempt is made from one node and, if that fails, from the
-// other. A pair is dialled in the direction in which its probe passed.
+// Probes and connects pairs of nodes for run-joins.ts. Firewalls can be asymmetric, so each attempt is made from one
+// node and, if that fails, from the other. A pair is dialled in the direction in which its probe passed.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import {

@@ -12,8 +12,9 @@
 // Invariant: while a cluster exists, a newcomer gets its first connection only after it, and every node that it would pull in, has passed a probe
 // with each member and with each newcomer admitted before it.
 //
-// There are gaps. A member that does not reply to its peers is not probed, and neither is a pair of which the controller can reach neither node. In a cold
-// start, where no two nodes are connected, there is no cluster to protect, and most probes are skipped.
+// There are gaps. A member that does not reply to its peers is not probed, and neither is a pair of which the
+// controller can reach neither node. In a cold start, where no two nodes are connected, there is no cluster to protect,
+// and most probes are skipped.
 //
 // Two limits follow in a netsplit. When it ends, one broken pair keeps the whole smaller half out, because that half is one component. And if the
 // controller reaches only a node that bridges the two sides, their pairs cannot be probed, so that node can alternate between the sides.
