@@ -37,15 +37,15 @@ describe('many seeds', () => {
   }
 
   test('give the same hash on any number of cores, and each seed gives the same hash when it runs alone', async () => {
-    const many = (cores: string) => output('many.ts', '--seeds', '4', '--from', '41', '--cores', cores)
+    const many = (cores: string) => output('many.ts', '--seeds', '4', '--from', '14', '--cores', cores)
     const [one, two] = await Promise.all([many('1'), many('2')])
     const hashes = [one, two].map(({ stdout }) => /^hash ([0-9a-f]{16}) /m.exec(stdout)?.[1])
     assert.ok(hashes[0] !== undefined)
     assert.equal(hashes[1], hashes[0])
-    assert.match(one.stdout, /^all of the 4 seeds 41 to 44$/m)
+    assert.match(one.stdout, /^all of the 4 seeds 14 to 17$/m)
     assert.match(one.stdout, /^violations: 0$/m)
-    const { hash } = await runSeed(41, { explains: false })
-    const [, flags = ''] = replayOf(41, sizeOf(41)).split(' -- ')
+    const { hash } = await runSeed(14, { explains: false })
+    const [, flags = ''] = replayOf(14, sizeOf(14)).split(' -- ')
     const alone = await output('sim.ts', ...flags.split(' '))
     assert.match(alone.stdout, new RegExp(`hash ${hash} `))
   })

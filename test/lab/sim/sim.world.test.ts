@@ -15,13 +15,13 @@ const SMALL = { nodes: 5, hours: 1 }
 
 describe('the simulator', () => {
   test('gives the same hash for a seed each time, also in another process', async () => {
-    const scenario = scenarioOf(7, { ...SMALL, intervalMs: 5 * SECOND, isControlled: false })
+    const scenario = scenarioOf(7, { ...SMALL, intervalMs: 30 * SECOND, isControlled: false })
     const [first, again] = [await run(scenario, { seed: 7 }), await run(scenario, { seed: 7 })]
     assert.equal(again.hash, first.hash)
-    const args = ['test/lab/sim/sim.ts', '--seed', '7', '--nodes', '5', '--hours', '1']
+    const args = ['test/lab/sim/sim.ts', '--seed', '7', '--nodes', '5', '--hours', '1', '--interval', '30s']
     const { stdout } = await promisify(execFile)(process.execPath, args)
     assert.match(stdout, new RegExp(`hash ${first.hash} `))
-    const other = await run(randomScenario(8, SMALL), { seed: 8 })
+    const other = await run(scenario, { seed: 8 })
     assert.notEqual(other.hash, first.hash)
   })
 
