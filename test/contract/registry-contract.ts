@@ -129,7 +129,7 @@ export function describeRegistry({ host, waits }: RegistryContractOptions): void
       assert.equal((await put(node, body, { topology: 'crowded' })).status, 200)
     }
     const full = await put('c@h', body, { topology: 'crowded' })
-    assert.equal(full.headers.get('retry-after'), '600')
+    assert.equal(full.headers.get('retry-after'), '5')
     assert.deepEqual(await refusal(full), [503, 'registry_full'])
   })
 
