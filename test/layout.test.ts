@@ -14,6 +14,7 @@ const BEAM_NEEDS = [
   'core/common/error.ts',
   'core/common/host-port.ts',
   'core/common/excerpt.ts',
+  'core/model/dial-errors.ts',
   'core/model/node-name.ts',
   'core/common/glob.ts',
 ]
