@@ -1,5 +1,6 @@
 // The controller's handle on one node: what the node has reported over the hidden connection, and the calls that the
 // controller can make. connections/remote-calls.ts implements it, and the simulator has its own.
+import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 import type { FailedStep, HandshakeRules } from '../distributions/erlang/preflight.ts'
@@ -80,4 +81,9 @@ export interface GlobalSync {
   readonly caller: { readonly name: NodeName; readonly creation: number }
   readonly members: readonly NodeName[]
   readonly required: readonly NodeName[]
+}
+
+/** The error for a node that the controller cannot ask. */
+export function notResponding(node: NodeName): RollcallError {
+  return new RollcallError('peer_silent', `${node} does not respond to the controller.`)
 }

@@ -336,8 +336,3 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 export function notListed(node: NodeName): RollcallError {
   return new RollcallError('not_listed', `${node} is not listed by any source.`)
 }
-
-/** The error for a node that the controller cannot ask. */
-export function notResponding(node: NodeName): RollcallError {
-  return new RollcallError('peer_silent', `${node} does not respond to the controller.`)
-}

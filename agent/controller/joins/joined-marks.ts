@@ -9,7 +9,8 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
 import { expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
 import { handleOf, type NodeRecord, reachOfRecord } from '../node-record.ts'
-import { type ClusterContext, notResponding } from '../node-table.ts'
+import { notResponding } from '../node-handle.ts'
+import type { ClusterContext } from '../node-table.ts'
 import { refreshCookies } from '../connections/cookie-rotation.ts'
 
 /** Tells nodes that they have joined. */
