@@ -156,6 +156,8 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
   /** Has the members join a node that the controller could not dial. */
   async function joinThroughMembers(node: NodeName, dialError: unknown): Promise<void> {
+    // The first node that responds would vouch for it alone.
+    await connected.untilListable(node)
     if (table.isInMesh(node)) return
     if (!table.groupOf(node).unreachable().has(node)) throw dialError
     const startedAt = clock.now()
