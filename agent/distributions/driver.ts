@@ -53,7 +53,7 @@ export interface ClusterDriver extends BaseDriver {
   creationOf(node: NodeName): number | undefined
   /** The label of a node's cookie in reports, if it is not the current cookie. */
   cookieLabelOf(node: NodeName): string | undefined
-  /** Has a member scan an address. Resolves with undefined if it finds no node, or there is no member to ask. */
+  /** Scans an address through a member. Resolves with undefined if it finds no node, or no member responds. */
   relayScan(host: string, isWanted: (basename: string) => boolean): Promise<RelayedScan | undefined>
   /** Joins the nodes that call while they boot, until `close`. */
   answerBootCalls(rules: BootRules): Promise<void>
