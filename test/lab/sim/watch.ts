@@ -60,7 +60,10 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
     node.joinedAt ??= time.now()
   }
 
-  /** As `SYNC_GLOBAL` in watcher-process.ts. `global` waits for each connected node that does not respond. Replies with undefined if it fails. */
+  /**
+   * As `SYNC_GLOBAL` in watcher-process.ts. `global` waits for each connected node that does not respond. Replies with
+   * undefined if it fails.
+   */
   function sync(via: Machine, { caller, members, required }: GlobalSync, reply: (peers?: Set<NodeName>) => void): void {
     const target = machine(caller.name)
     const isThere = () => target.power === 'up' && (target === via || beam.links(via.node).has(caller.name))
