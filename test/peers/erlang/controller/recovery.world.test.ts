@@ -140,6 +140,7 @@ test('a node that was replaced while its source is suspect is in no report', opt
 
 test('a restarted controller reports a dead member as silent, and admits its replacement', options, async (t) => {
   const lab = await openLab(t, 4)
+  await lab.list('delete', 4)
   const agent = { state: join(lab.directory, 'state.json') }
   const nodes = await Promise.all([1, 2, 3].map((number) => lab.start(number, 'app', NO_TICKS)))
   const first = await lab.control({ agent })
@@ -150,6 +151,8 @@ test('a restarted controller reports a dead member as silent, and admits its rep
   const restarted = await lab.control({ agent })
   await restarted.emits('node_silent', ({ node }) => node === nodes[2].node)
   const replacement = await lab.start(4, 'app', NO_TICKS)
+  // List it only now. After the join, its application's `global:register_name` would wait for the dead member.
+  await lab.list('add', 4)
   const survivors = `['${nodes[0].node}','${nodes[1].node}']`
   await until('the join', async () => (await replacement.evaluate('lists:sort(nodes())')) === survivors)
 })
