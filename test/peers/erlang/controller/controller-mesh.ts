@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { type Ended, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, freeze, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { compile } from '../client/erlang-client.ts'
-import { until } from '../../../support/until.ts'
+import { soon, until } from '../../../support/until.ts'
 
 const APP = fileURLToPath(new URL('controller_app.erl', import.meta.url))
 const CLI = fileURLToPath(new URL('../../../../cli/main.ts', import.meta.url))
@@ -94,7 +94,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     const flags = ['-pa', directory.path, ...(options.flags ?? [])]
     const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, ...options, flags })
     peers.push(peer)
-    await peer.evaluate('controller_app:start()')
+    await soon(`the application on ${name} to start`, peer.evaluate('controller_app:start()'))
     return peer
   }
 
@@ -177,7 +177,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
       hint: () => [...results, ...members.map(({ output }) => output()), ...logs()].join('\n'),
     })
     // Later messages of `global` would connect a node again that has just left.
-    await Promise.all(members.map(({ evaluate }) => evaluate('global:sync()')))
+    await Promise.all(members.map(({ node, evaluate }) => soon(`global:sync() on ${node}`, evaluate('global:sync()'))))
   }
 
   return {
