@@ -3,15 +3,21 @@ import { setTimeout } from 'node:timers/promises'
 /** Only a test that hangs reaches this limit, also on a busy machine. */
 export const HANG_MS = 180_000
 
+interface UntilOptions {
+  timeoutMs?: number
+  intervalMs?: number
+  hint?: () => string
+}
+
 /**
- * Resolves when `condition` holds. Checks every 50 ms, because other processes send no notification. If the condition throws, it does not
+ * Resolves when `condition` holds. Polls (by default every 50 ms), because other processes send no notification. If the condition throws, it does not
  * hold yet. Rejects after `timeoutMs` (by default 3 min). The error contains the awaited condition, the
  * last error and the result of `hint`.
  */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
-  { timeoutMs = HANG_MS, hint = () => '' }: { timeoutMs?: number; hint?: () => string } = {},
+  { timeoutMs = HANG_MS, intervalMs = 50, hint = () => '' }: UntilOptions = {},
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
   let last: unknown
@@ -21,7 +27,7 @@ export async function until(
     } catch (error) {
       last = error
     }
-    await setTimeout(50)
+    await setTimeout(intervalMs)
   }
   throw new Error(`waited ${timeoutMs} ms in vain for: ${what}\n${hint()}`, { cause: last })
 }

@@ -22,6 +22,8 @@ export interface Named {
   /** Stops the process. Queries still arrive, but get no response until `resume`. */
   pause(): Promise<void>
   resume(): void
+  /** The client's address for each A query so far. Needs `logsQueries`. */
+  queries(): string[]
   stop(): Promise<void>
 }
 
@@ -40,12 +42,14 @@ export interface NamedOptions {
   host?: { readonly address: string; readonly enter: readonly string[] }
   /** @default a free one */
   port?: number
+  logsQueries?: boolean
 }
 
 const LOOPBACK = { address: '127.0.0.1', enter: [] }
 
 /** Starts named and waits until it has loaded its zones. If it ends before that, the error contains its log. */
-export async function startNamed({ zones, config = '', host = LOOPBACK, port: wanted }: NamedOptions): Promise<Named> {
+export async function startNamed(options: NamedOptions): Promise<Named> {
+  const { zones, config = '', host = LOOPBACK, port: wanted, logsQueries = false } = options
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-named-'))
   const { address, enter } = host
   const port = wanted ?? (await freePort())
@@ -54,7 +58,8 @@ export async function startNamed({ zones, config = '', host = LOOPBACK, port: wa
   for (const [origin, records] of Object.entries(zones)) {
     await writeFile(join(directory, origin), zoneText(origin, records))
   }
-  await writeFile(configFile, configText({ directory, address, port, origins: Object.keys(zones), broken, config }))
+  const settings = { directory, address, port, origins: Object.keys(zones), broken, config, logsQueries }
+  await writeFile(configFile, configText(settings))
 
   const child = start('named', ['-g', '-c', configFile, '-n', '1'], enter)
   const log = collect(child)
@@ -69,7 +74,7 @@ export async function startNamed({ zones, config = '', host = LOOPBACK, port: wa
   }
 
   async function reload(): Promise<void> {
-    await writeFile(configFile, configText({ directory, address, port, origins: Object.keys(zones), broken, config }))
+    await writeFile(configFile, configText(settings))
     const done = logged(child, / all zones loaded$/m)
     child.kill('SIGHUP')
     await done
@@ -86,6 +91,7 @@ export async function startNamed({ zones, config = '', host = LOOPBACK, port: wa
       const [code] = await once(nsupdate, 'close')
       if (code !== 0) throw new Error(`nsupdate ended with ${code}: ${output()}`)
     },
+    queries: () => Array.from(log().matchAll(/ (\S+)#\d+ \S+ query: \S+ IN A /g), ([, client = '']) => client),
     async breakZone(origin) {
       broken.add(origin)
       await reload()
@@ -174,9 +180,10 @@ interface ConfigText {
   origins: readonly string[]
   broken: ReadonlySet<string>
   config: string
+  logsQueries: boolean
 }
 
-function configText({ directory, address, port, origins, broken, config }: ConfigText): string {
+function configText({ directory, address, port, origins, broken, config, logsQueries }: ConfigText): string {
   const zone = (origin: string) =>
     broken.has(origin)
       ? `zone "${origin}" { type secondary; primaries port 1 { 127.0.0.1; }; };`
@@ -186,7 +193,7 @@ function configText({ directory, address, port, origins, broken, config }: Confi
   directory "${directory}"; pid-file "${directory}/named.pid"; session-keyfile "${directory}/session.key";
   managed-keys-directory "${directory}"; ${own} port ${port} { ${address}; }; ${other} { none; };
   recursion no; dnssec-validation no; notify no; empty-zones-enable no; max-udp-size 1232;
-  max-records-per-type 0;
+  max-records-per-type 0; querylog ${logsQueries ? 'yes' : 'no'};
 };
 controls { };
 ${origins.map(zone).join('\n')}
