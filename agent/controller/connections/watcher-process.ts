@@ -8,7 +8,7 @@
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
-import { monitor, sendTo } from '../../../beam/gen.ts'
+import { sendTo } from '../../../beam/gen.ts'
 import { evaluateLinked } from '../../../beam/rpc.ts'
 import {
   ALL_LINKS,
@@ -18,6 +18,7 @@ import {
   readLinks,
 } from '../../distributions/erlang/link-types.ts'
 import { PREFLIGHT_FUN, RULES_FUN } from '../../distributions/erlang/preflight.ts'
+import { onShutdown } from '../../distributions/erlang/shutdown.ts'
 
 /** What a watcher has reported about its node. It changes as reports arrive. */
 interface ControllerWatcher {
@@ -45,10 +46,6 @@ export interface WatcherListeners {
 // Without a message for 10 s the watcher ends the connection, which frees the controller's name. It counts two waits instead of one long one, so a
 // VM that was suspended does not take its own pause for silence.
 const SILENCE = { waits: 2, eachMs: 5_000 }
-
-// In a shutdown the watcher may not run again before its connection ends. The VM itself reports the end of this process, which the kernel stops just
-// before the distribution.
-const ENDS_BEFORE_DISTRIBUTION = 'erl_signal_server'
 
 // Runs in the target, or in one of its peers. There it makes sure that the connection is to the right incarnation, and opens none.
 // global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
@@ -157,9 +154,7 @@ export async function startWatcher(
     }
   }
 
-  monitor(connection, { node: connection.peer, name: ENDS_BEFORE_DISTRIBUTION }, (reason) => {
-    if (isAtom(reason, 'shutdown')) receive(atom('stopping'))
-  })
+  onShutdown(connection, () => receive(atom('stopping')))
   await evaluateLinked(
     connection,
     WATCHER,
