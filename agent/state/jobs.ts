@@ -54,16 +54,20 @@ export function wakeTime(jobs: readonly Job[]): number {
 }
 
 /** When a round is due if nothing changes. `hasPlanned` says whether the last round made a plan. */
-export function nextDeadline(state: Readonly<AgentState>, { hasPlanned }: { hasPlanned: boolean }): number {
-  const { plan, connections, disconnects, leave, formed } = state
-  const deadlines = [connections.fault?.retryAt ?? Infinity]
-  // All other work needs a plan.
-  if (hasPlanned && plan !== undefined) {
+function nextDeadline(state: Readonly<AgentState>, { hasPlanned }: { hasPlanned: boolean }): number {
+  return Math.min(state.connections.fault?.retryAt ?? Infinity, hasPlanned ? plannedDeadline(state) : Infinity)
+}
+
+/** The first deadline of the work that needs a plan, which is everything but the retry of a list. */
+export function plannedDeadline(state: Readonly<AgentState>): number {
+  const { plan, disconnects, leave, formed } = state
+  const deadlines: number[] = []
+  if (plan !== undefined) {
     deadlines.push(plan.recheckAt)
     for (const { unformedAt, isReported } of formed.topologies.values())
       if (unformedAt !== undefined && !isReported) deadlines.push(unformedAt + NOT_FORMED_AFTER_MS)
   }
-  if (hasPlanned && !state.isPaused) {
+  if (!state.isPaused) {
     for (const [node, { retryAt }] of disconnects.results) if (!disconnects.running.has(node)) deadlines.push(retryAt)
     if ('retryAt' in leave.removal) deadlines.push(leave.removal.retryAt)
   }

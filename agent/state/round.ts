@@ -9,7 +9,7 @@ import { applyDials } from './dials.ts'
 import { applyDisconnects } from './disconnects.ts'
 import { resetFormed, updateFormed } from './formed-history.ts'
 import type { ConnectionReport, PlannedMembers, QueuedObservation } from './inputs.ts'
-import { nextDeadline } from './jobs.ts'
+import { plannedDeadline } from './jobs.ts'
 import { applyLeave, endRequestIfRestarted } from './leave.ts'
 import { addressesIn, listedNodes, membersOf } from './members.ts'
 import { allowedDisconnects, recordObservations } from './observations.ts'
@@ -99,10 +99,14 @@ export function hasRun({ plan }: Readonly<AgentState>): boolean {
   return plan !== undefined && sourceReports(plan).every(({ outcome }) => outcome !== undefined)
 }
 
-/** `plannedAt` is undefined if the round has made no plan. A round does everything that is due at that time, so an earlier deadline is a fault. */
+/**
+ * `plannedAt` is undefined if the round has made no plan. A plan does everything that is due at its time, so an earlier
+ * deadline is a fault. The retry of a list does not count: it was set earlier, and the host may have stalled since.
+ */
 function endRound(state: AgentState, plannedAt: number | undefined, turn: Turn): void {
   const hasPlanned = plannedAt !== undefined
-  const overdueMs = (plannedAt ?? turn.now) - nextDeadline(state, { hasPlanned })
+  // The clock may have been set back since the plan.
+  const overdueMs = hasPlanned ? Math.min(plannedAt, turn.now) - plannedDeadline(state) : -Infinity
   // NaN is overdue too.
   const isOverdue = !(overdueMs < 0)
   if (isOverdue && !state.isOverdue)
