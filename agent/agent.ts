@@ -118,7 +118,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
   const { state, post, snapshot } = runner
   const pause = () => post({ type: 'pause' })
   const resume = () => post({ type: 'resume' })
-  const stop = () => loop.stop(leaveOnExit)
+  const stop = () => loop.stop(isDaemon ? leaveOnExit : undefined)
   let started: Promise<void> | undefined
   let isDaemon = false
   let leaveCount = 0
@@ -165,7 +165,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
 
   /** Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is. */
   async function leaveOnExit({ driver }: AgentResources): Promise<void> {
-    if (isDaemon && driver.kind === 'node' && (config.agent.leaveOnExit || driver.stopsWithAgent))
+    if (driver.kind === 'node' && (config.agent.leaveOnExit || driver.stopsWithAgent))
       await leaveCluster(driver).catch(() => undefined) // the `leave_failed` event reports it
   }
 
@@ -199,7 +199,7 @@ export interface AgentLoop {
   /** Opens the resources and starts the rounds, at the first call only. */
   readonly open: () => Promise<AgentResources>
   readonly discover: Agent['discover']
-  /** Stops everything, at the first call only. `prepare` runs while the rounds still do. */
+  /** Stops everything, at the first call only. A daemon passes `prepare`, which runs while the rounds still do. */
   readonly stop: (prepare?: (opened: AgentResources) => Promise<void>) => Promise<void>
 }
 
@@ -256,10 +256,14 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
     return await discover(sources, { ...running, timeoutMs })
   }
 
-  async function shutDown(prepare?: (opened: AgentResources) => Promise<void>): Promise<void> {
+  async function endSingleRun({ writer }: AgentResources): Promise<void> {
+    if (writer === undefined) runner.post({ type: 'flush_warnings' })
+  }
+
+  async function shutDown(prepare = endSingleRun): Promise<void> {
     // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
     const opened = await opening?.catch(() => undefined)
-    if (opened !== undefined) await prepare?.(opened)
+    if (opened !== undefined) await prepare(opened)
     shutdown.abort()
     await Promise.all(tasks)
     if (opened !== undefined) await closeResources(opened, { clock, log })

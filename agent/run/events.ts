@@ -11,7 +11,8 @@ export type Listener = (event: RecentEvent) => void | Promise<void>
 
 /** Sends events to the log, to listeners and to streams, and counts them for the metrics. */
 export interface Events {
-  readonly emit: (event: AgentEvent) => void
+  /** With `info`, the log gets that message at the level `info`. */
+  readonly emit: (event: AgentEvent, info?: string) => void
   /** A log for one part of the agent. Each of its lines and events has `fields`. */
   readonly logFor: (fields?: { topology?: string }) => EventLog
   /** Calls `listener` for each event of the type, or for every event with `*`. Returns a function that removes the listener. */
@@ -79,9 +80,10 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
   return {
     on,
 
-    emit(event) {
+    emit(event, info) {
       const { message, ...fields } = event
-      log()[EVENT_LEVELS[event.type]](fields, message)
+      if (info === undefined) log()[EVENT_LEVELS[event.type]](fields, message)
+      else log().info(fields, info)
       publish(event)
     },
 

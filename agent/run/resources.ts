@@ -18,6 +18,7 @@ import type { StateWriter } from './state-file.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
 import type { GroupOf } from '../state/facts.ts'
 import { configuredGroups } from '../state/groups.ts'
+import type { DeferredWarning } from '../state/inputs.ts'
 import { addressesIn, isMember } from '../state/members.ts'
 import type { Role } from '../state/role.ts'
 import type { AgentState } from '../state/state.ts'
@@ -32,6 +33,7 @@ export interface AgentResources {
   readonly sources: readonly OpenSource[]
   /** The state of an earlier run, and the writer of this one's. Undefined without a state file. */
   readonly saved: State | undefined
+  readonly deferred: readonly DeferredWarning[] | undefined
   readonly writer: StateWriter | undefined
 }
 
@@ -74,7 +76,7 @@ export async function openResources(
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
-  const saved = await stateFile?.readState(stateFile.file, log)
+  const { saved, deferred } = (await stateFile?.readStateFile(stateFile.file, log)) ?? {}
   const beam = controllerOf(config)
   const creationOf = (node: NodeName) => (opened?.kind === 'cluster' ? opened.creationOf(node) : undefined)
   const controller =
@@ -121,6 +123,7 @@ export async function openResources(
     sources,
     saved:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
+    deferred,
     writer: stateFile?.createStateWriter(stateFile.file, { signal, clock, log }),
   }
 }

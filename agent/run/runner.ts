@@ -63,7 +63,7 @@ export function createRunner(config: Config, { clock, signal, events, ...setting
     if (wakeAt !== timer.at) void setTimer(wakeAt)
     for (const waiter of waiters) if (waiter.predicate() && waiters.delete(waiter)) waiter.resolve()
     for (const effect of effects) {
-      if (effect.type === 'emit') events.emit(effect.event)
+      if (effect.type === 'emit') events.emit(effect.event, effect.info)
       else if (resources !== undefined) perform(effect, resources)
     }
   }
@@ -133,7 +133,7 @@ export function createRunner(config: Config, { clock, signal, events, ...setting
         return post({ type: 'continue' })
       case 'planned':
         driver.track(effect.members)
-        return writer?.offer(effect.state)
+        return writer?.offer(effect.state, [...state.warnings.deferred.values()])
       case 'warn':
         return log.warn(effect.fields, effect.message)
     }
@@ -177,7 +177,7 @@ export function createRunner(config: Config, { clock, signal, events, ...setting
           onVerdict,
         })
       }
-      post({ type: 'start', self, saved: opened.saved })
+      post({ type: 'start', self, saved: opened.saved, deferred: opened.deferred })
     },
 
     async until(predicate) {

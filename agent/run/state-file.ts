@@ -1,6 +1,7 @@
 // The file `agent.state`, which carries the state of `plan()` across restarts and between the runs of a cron job. It is only a cache: without it, an
 // agent starts again from its sources.
 import { open, readFile, rename, stat, unlink } from 'node:fs/promises'
+import * as z from 'zod/mini'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -10,6 +11,23 @@ import { parseState } from '../../core/plan/state-schema.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
+import type { DeferredWarning } from '../state/inputs.ts'
+
+/** The contents of the file. Older versions ignore the warnings. */
+type StoredState = State & { readonly deferredWarnings?: readonly DeferredWarning[] }
+
+const field = z.optional(z.string())
+const warningSchema = z.object({
+  type: field,
+  topology: field,
+  source: field,
+  node: field,
+  code: field,
+  message: z.string(),
+})
+const deferredSchema = z.object({
+  deferredWarnings: z.array(z.object({ warning: warningSchema, since: z.optional(z.number()) })),
+})
 
 // The state of 50,000 nodes has about 20 MB. A larger file is something else, and the first write would replace it.
 const MAX_BYTES = 64 * 1024 * 1024
@@ -19,12 +37,21 @@ const MAX_BYTES = 64 * 1024 * 1024
  * Does not check the version and the node: `plan` discards a state that does not fit. Throws `state_unreadable`.
  */
 export async function readState(file: string, log: Log): Promise<State | undefined> {
+  return (await readStateFile(file, log)).saved
+}
+
+/** As {@link readState}, with the warnings that the earlier run has deferred. */
+export async function readStateFile(
+  file: string,
+  log: Log,
+): Promise<{ saved?: State | undefined; deferred?: DeferredWarning[] | undefined }> {
   const text = await readText(file)
-  if (text === undefined) return undefined
-  const state = parseState(parseJson(text))
+  if (text === undefined) return {}
+  const stored = parseJson(text)
+  const state = parseState(stored)
   if (state === undefined)
     emitEvent(log, { type: 'state_discarded', file }, 'state file is not valid, starting without it')
-  return state
+  return { saved: state, deferred: deferredSchema.safeParse(stored).data?.deferredWarnings }
 }
 
 /**
@@ -80,7 +107,7 @@ function ageSource(source: SourceState, ms: number, self: NodeName): SourceState
  * Writes the state into a file with mode 0600. Replaces the file atomically, so a crash leaves the old or the new state. Throws
  * `state_not_written`.
  */
-export async function writeState(file: string, state: State): Promise<void> {
+export async function writeState(file: string, state: StoredState): Promise<void> {
   // Use the global `crypto`: an import of node:crypto costs each agent 1.5 MB of memory.
   const temporary = `${file}.${crypto.randomUUID()}.tmp`
   try {
@@ -100,7 +127,7 @@ export async function writeState(file: string, state: State): Promise<void> {
 /** Writes the newest state to a file, at most once a second. */
 export interface StateWriter {
   /** Writes this state soon, unless a later call replaces it. */
-  offer(state: State): void
+  offer(state: State, deferred?: readonly DeferredWarning[]): void
   /** Writes the last offered state now, if it is not written yet. */
   flush(): Promise<void>
 }
@@ -112,7 +139,7 @@ export function createStateWriter(
   file: string,
   { signal, clock, log }: { signal: AbortSignal; clock: Clock; log: Log },
 ): StateWriter {
-  let offered: State | undefined
+  let offered: StoredState | undefined
   let writing: Promise<void> | undefined
   let failing = false
 
@@ -140,8 +167,9 @@ export function createStateWriter(
   }
 
   return {
-    offer(state) {
-      offered = state
+    offer(state, deferred = []) {
+      const deferredWarnings = deferred.map(({ warning, since }) => ({ warning, since }))
+      offered = deferred.length === 0 ? state : { ...state, deferredWarnings }
       writing ??= writeWhileOffered()
     },
     async flush() {

@@ -21,7 +21,10 @@ export type AgentEvent =
 /** The type of an event, such as `nodeup`. */
 export type AgentEventType = AgentEvent['type']
 
-/** The log level of each event. `warn` is for what a person should check. `debug` is for events that come once for each member: a start would log them all. */
+/**
+ * The log level of each event. `warn` is for what a person should check, and warnings.ts defers it where a deploy may
+ * be the cause. `debug` is for events that come once for each member: a start would log them all.
+ */
 export const EVENT_LEVELS = {
   member_listed: 'debug',
   member_absent: 'info',

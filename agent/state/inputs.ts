@@ -12,8 +12,15 @@ import type { ScannedObservation } from './facts.ts'
 
 /** Something that has happened. */
 export type AgentInput =
-  // The agent's life. `saved` is the plan's state from an earlier run.
-  | { readonly type: 'start'; readonly self: NodeName; readonly saved?: State | undefined }
+  // The agent's life. `saved` is the plan's state from an earlier run, and `deferred` are that run's warnings.
+  | {
+      readonly type: 'start'
+      readonly self: NodeName
+      readonly saved?: State | undefined
+      readonly deferred?: readonly DeferredWarning[] | undefined
+    }
+  // A single run ends, and has no state file in which a warning could wait.
+  | { readonly type: 'flush_warnings' }
   | { readonly type: 'stop' }
   // The time that the last step returned as `wakeAt` has come.
   | { readonly type: 'timer' }
@@ -59,8 +66,27 @@ export type Effect =
   | { readonly type: 'continue' }
   // A plan has been applied: save its state, and tell the driver.
   | { readonly type: 'planned'; readonly state: State; readonly members: PlannedMembers }
-  | { readonly type: 'emit'; readonly event: AgentEvent }
+  // With `info`, the log gets that message at the level `info`, in place of the event's warning (warnings.ts).
+  | { readonly type: 'emit'; readonly event: AgentEvent; readonly info?: string }
   | { readonly type: 'warn'; readonly fields: object; readonly message: string }
+
+/** A line for the log. Most are events. */
+export interface Warning {
+  readonly type?: string | undefined
+  readonly topology?: string | undefined
+  readonly source?: string | undefined
+  readonly node?: string | undefined
+  readonly code?: string | undefined
+  readonly message: string
+}
+
+/** A warning that is logged only if its cause lasts. */
+export interface DeferredWarning {
+  readonly warning: Warning
+  /** When the wait began, in ms since the Unix epoch. Absent while the cause is harmless. */
+  readonly since?: number | undefined
+  readonly isLogged?: boolean
+}
 
 /** What an effect has thrown. It is wrapped because anything can be thrown, even `undefined`. */
 export interface Thrown {

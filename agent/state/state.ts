@@ -9,7 +9,15 @@ import type { State } from '../../core/plan/state.ts'
 import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
 import type { AgentEvent } from './event-types.ts'
 import { type Facts, type FailedDial, type GroupOf, type ScannedObservation, unnamedIn } from './facts.ts'
-import type { BootResult, ConnectionReport, Effect, PairVerdict, QueuedObservation, Thrown } from './inputs.ts'
+import type {
+  BootResult,
+  ConnectionReport,
+  DeferredWarning,
+  Effect,
+  PairVerdict,
+  QueuedObservation,
+  Thrown,
+} from './inputs.ts'
 import type { Role } from './role.ts'
 
 /** Everything that the loop remembers. */
@@ -22,7 +30,7 @@ export interface AgentState {
   isRoundRequested: boolean
   /** Whether the last round left a deadline in the past, which is a bug. */
   isOverdue: boolean
-  /** The state of the last plan, or that of an earlier run. It is all that the state file stores. */
+  /** The state of the last plan, or that of an earlier run. The state file stores it. */
   planState: State | undefined
   /** The last result of `plan()`, unchanged, and what it has thrown since. */
   plan: Plan | undefined
@@ -35,6 +43,7 @@ export interface AgentState {
   readonly leave: LeaveState
   readonly formed: FormedHistory
   readonly boot: BootState
+  readonly warnings: WarningState
 }
 
 /** A round lists the connections, plans, and applies the plan. Each round ends in a new `idle` phase. */
@@ -165,6 +174,13 @@ export interface BootState {
   lastStrangerEventAt: number
 }
 
+/** warnings.ts */
+export interface WarningState {
+  readonly deferred: Map<string, DeferredWarning>
+  /** At a controller: the nodes that dropped out of the mesh while they were listed, and did not shut down in order. */
+  readonly lost: Set<NodeName>
+}
+
 /** What a step reads besides the state. Only `now` changes from one step to the next. */
 export interface StepContext {
   readonly config: Pick<Config, 'topologies'>
@@ -232,6 +248,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       admitted: new Set(),
       lastStrangerEventAt: -Infinity,
     },
+    warnings: { deferred: new Map(), lost: new Set() },
   }
 }
 

@@ -17,6 +17,7 @@ import { dueJobs, wakeTime } from './jobs.ts'
 import { checkLeft, disconnectAgain, endAnnouncing, endDisconnecting, requestLeave } from './leave.ts'
 import { continueRound, endListing, startRound } from './round.ts'
 import { type AgentState, emit, type StepContext, type Turn } from './state.ts'
+import { deferWarnings, restoreWarnings, reviewWarnings } from './warnings.ts'
 
 /** What a step asks of its runner. */
 export interface StepResult {
@@ -28,7 +29,10 @@ export interface StepResult {
 /** Applies one input to the state. */
 export function step(state: AgentState, input: AgentInput, context: StepContext): StepResult {
   const turn: Turn = { ...context, effects: [] }
+  const { round } = state
   handle(state, input, turn)
+  deferWarnings(state, turn)
+  if (state.round !== round && state.round.phase === 'idle') reviewWarnings(state, turn)
   return { effects: turn.effects, wakeAt: wakeTime(dueJobs(state, turn)) }
 }
 
@@ -38,8 +42,11 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       if (state.life === 'new') state.life = 'running'
       state.self = input.self
       state.planState = input.saved
+      restoreWarnings(state, input.deferred)
       skipBackoff(state)
       return resetFormed(state, turn)
+    case 'flush_warnings':
+      return reviewWarnings(state, turn, { isFinal: true })
     case 'stop':
       state.life = 'stopped'
       state.observations.queued = []

@@ -106,7 +106,7 @@ function startAgent(words: readonly string[]) {
     if (type === 'stay') hasLeft = false
     if (type === 'cancel_dials') for (const each of hanging) if (each.name === 'connect') each.at = now
     if (type === 'restart_sources' || type === 'cancel_dials') note(type.replace('_', ' '))
-    if (type === 'warn') note(`warning: ${effect.message}`)
+    if (type === 'warn') note(`warning: ${effect.fields.type ?? effect.message}`, effect.fields.node)
     if (type === 'emit' && !/^(member|source)_/.test(event.type))
       note(`event ${event.type}`, event.node, detailOf(event))
     return undefined
