@@ -21,7 +21,7 @@ import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
-import { createStaleCheck } from './stale-connections.ts'
+import { createDialCheck } from './dial-check.ts'
 import { askCreation } from '../erlang/creation.ts'
 import { createCheckedNotices } from '../erlang/restarts.ts'
 import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
@@ -58,7 +58,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const identity = createIdentity(names, log)
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
   const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
-  const staleCheck = createStaleCheck(config, self)
+  const dialCheck = createDialCheck(config, self)
   const evictions = createEvictions()
   const closing = new AbortController()
   const leaveNotices = createCheckedNotices(clock.now, (node) =>
@@ -78,7 +78,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
 
   function noteUp(node: NodeName): void {
     diagnosis.forget(node)
-    staleCheck.forget(node)
+    dialCheck.forget(node)
     const waitMs = evictions.noteUp(node, clock.now())
     if (waitMs === undefined) return
     emitEvent(
@@ -141,7 +141,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   async function prepareDial(peer: NodeName, signal: AbortSignal): Promise<void> {
     const openPort = await requireOpen(peer, signal)
     if (openPort === undefined || isPartial) return
-    await staleCheck.run(await sidecar.connection(), { peer, port: openPort, signal })
+    await dialCheck.run(await sidecar.connection(), { peer, port: openPort, signal })
   }
 
   async function list(): Promise<NodeName[]> {

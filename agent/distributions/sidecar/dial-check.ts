@@ -19,7 +19,7 @@ import { namesOf } from '../erlang/peer-links.ts'
 import { pingPeers } from '../erlang/ping-peers.ts'
 
 /** The check before each dial of one node. */
-export interface StaleCheck {
+export interface DialCheck {
   /** Rejects only with the signal's reason, or with `handshake_timeout`. A check that cannot be made passes. */
   run(own: Connection, target: Target): Promise<void>
   /** Call it when a peer is connected. */
@@ -39,7 +39,7 @@ const CALL_MS = 2_000
 const MAX_REMEMBERED = 1_000
 
 /** Creates the check for the BEAM node `self`. */
-export function createStaleCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tls'>, self: NodeName): StaleCheck {
+export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tls'>, self: NodeName): DialCheck {
   // Under the agent's own name, this connection would replace the one over which it asks a relay.
   const local = createNode(withRingPrefix(`rollcall-dial-${self}`))
   /** The peers that have refused this check. They log each refusal, so they are not asked again. */
