@@ -47,6 +47,8 @@ export interface OpenSource {
   readonly hasListed: () => boolean
   /** A watch that is silent for longer counts as dead, in ms. */
   readonly silenceMs: number
+  /** Whether a lookup or a watch may register this node, or send heartbeats for it. */
+  readonly mayAnnounce: boolean
   /** Tells others that this node leaves the cluster; absent if the source cannot do so. */
   readonly leave?: (signal: AbortSignal) => Promise<void>
   /** Reloads the source after the node has left and restarted, so that the source announces it under a new id. */
@@ -137,6 +139,8 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     topology,
     look,
     hasListed: () => hasListed,
+    // A source that announces a node can also announce its leave. What a plugin does is not known.
+    mayAnnounce: self !== undefined && (source.leave !== undefined || isPlugin(config.kind)),
     watch(signal) {
       // With `watch: false` a source that could watch is polled.
       const isPolled = intervalMs === 0 || (config.options.watch === false && source.look !== undefined)

@@ -5,7 +5,7 @@ import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { deliver } from './watch.ts'
+import { deliver, untilNodeRuns } from './watch.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import { isDiallingSince } from '../state/dials.ts'
 import { unnamedIn } from '../state/facts.ts'
@@ -40,7 +40,7 @@ export async function discover(
 ): Promise<Discovery> {
   const { state } = runner
   const errors: AgentFailure[] = []
-  const pending = new Set(sources)
+  const pending = new Set<OpenSource>()
   const startedAt = clock.now()
 
   async function nextRound(): Promise<void> {
@@ -50,6 +50,9 @@ export async function discover(
 
   async function query(source: OpenSource, childSignal: AbortSignal): Promise<void> {
     const { topology, id } = source
+    if (source.mayAnnounce) await untilNodeRuns(runner, childSignal)
+    if (childSignal.aborted) return
+    pending.add(source)
     const observation = await source.look(childSignal)
     if (childSignal.aborted) return
     pending.delete(source)

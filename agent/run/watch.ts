@@ -21,8 +21,31 @@ export async function deliver(runner: Runner, { topology, id }: OpenSource, obse
   await runner.until(() => !runner.state.observations.queued.includes(input))
 }
 
-/** Delivers the observations of a source until `signal` aborts. A stream that ends counts as a failed lookup, and is opened again. */
-export function watchSource(source: OpenSource, { runner, clock, signal }: WatchContext): Promise<void> {
+/**
+ * Delivers the observations of a source until `signal` aborts. A source that may announce the node runs only while the
+ * node does. That loses nothing, because no plan is made without the node.
+ */
+export async function watchSource(source: OpenSource, context: WatchContext): Promise<void> {
+  const { runner, signal } = context
+  if (!source.mayAnnounce) return await superviseSource(source, context)
+  while (!signal.aborted) {
+    await untilNodeRuns(runner, signal)
+    if (signal.aborted) return
+    const nodeDown = new AbortController()
+    const watching = superviseSource(source, { ...context, signal: nodeDown.signal })
+    await runner.until(() => signal.aborted || runner.state.connections.isNodeDown === true)
+    nodeDown.abort()
+    await watching
+  }
+}
+
+/** Resolves when a list has ended without showing that the node is down, or at the first step after `signal` aborts. */
+export function untilNodeRuns(runner: Runner, signal: AbortSignal): Promise<void> {
+  return runner.until(() => signal.aborted || runner.state.connections.isNodeDown === false)
+}
+
+/** A stream that ends counts as a failed lookup, and is opened again. */
+function superviseSource(source: OpenSource, { runner, clock, signal }: WatchContext): Promise<void> {
   return supervise((childSignal) => source.watch(childSignal), {
     name: source.id,
     signal,

@@ -1,9 +1,12 @@
 // The connections, as the loop sees them: the last report of the driver, and the events that follow from it.
 import { backoffMs } from '../../core/common/backoff.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
+import { traitsOf } from '../../core/model/dial-errors.ts'
 import type { ConnectionReport, ListPurpose, Thrown } from './inputs.ts'
 import { isMember } from './members.ts'
+import { markAllLate } from './observations.ts'
 import { describeSilence } from './peers.ts'
+import { isAbsent, reachOf } from './reach.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 const LIST_TIMEOUT_MS = 10_000
@@ -21,6 +24,8 @@ export function recordList(
   result: ConnectionReport | Thrown,
   turn: Turn,
 ): ConnectionReport | undefined {
+  if (state.connections.isNodeDown) markAllLate(state, turn)
+  state.connections.isNodeDown = turn.role.kind === 'node' && 'thrown' in result && showsNoNode(result.thrown)
   if ('thrown' in result) {
     recordFault(state, describeError(result.thrown), turn)
     return undefined
@@ -31,6 +36,13 @@ export function recordList(
   emitConnectionChanges(state, turn)
   emitSilence(state, result, turn)
   return result
+}
+
+/** A node that hangs or refuses its agent still runs. If it lost its registration, its peers would disconnect it. */
+function showsNoNode(thrown: unknown): boolean {
+  const { code } = describeError(thrown)
+  // The `list` program of `exec` can only exit with an error.
+  return isAbsent(reachOf(thrown)) || traitsOf(code).cause === 'other_node' || code === 'program_failed'
 }
 
 /**

@@ -30,6 +30,13 @@ export function recordObservations(
   observations.isQueueLate = false
 }
 
+/** While the node is down, a source that announces it is stopped, and may have no response in the queue. */
+export function markAllLate({ observations }: AgentState, { config, now }: StepContext): void {
+  observations.late = Object.entries(config.topologies).flatMap(([topology, { sources }]) =>
+    sources.map(({ id }) => ({ topology, id, at: now })),
+  )
+}
+
 /** The disconnects of a plan, without those of the nodes that a pending or late source knows. */
 export function allowedDisconnects(state: AgentState, plan: Plan, context: StepContext): Plan['disconnect'] {
   const outdated = [...state.observations.pending, ...lateSources(state, plan, context)].flatMap(

@@ -83,6 +83,8 @@ export interface ConnectionState {
   links: ReadonlySet<NodeName>
   /** Why the last list failed or may be stale, how many in a row did, and when to list again. */
   fault: { readonly error: ErrorInfo; readonly count: number; readonly retryAt: number } | undefined
+  /** Whether the last list has shown that the agent's own node is not running. Undefined before the first list. */
+  isNodeDown: boolean | undefined
   /** The nodes whose last event was `nodeup`, and those whose last event was `node_silent`. */
   readonly reportedUp: Set<NodeName>
   reportedSilent: ReadonlySet<NodeName>
@@ -222,6 +224,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       report: undefined,
       links: new Set(),
       fault: undefined,
+      isNodeDown: undefined,
       reportedUp: new Set(),
       reportedSilent: new Set(),
     },

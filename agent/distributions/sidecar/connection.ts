@@ -122,11 +122,13 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
   async function stayConnected(signal: AbortSignal): Promise<void> {
     let failures = 0
     let downSince = clock.now()
+    let wasConnected = false
     while (!signal.aborted) {
       const openedAt = clock.now()
       let isBooting: boolean
       try {
         const { closed } = await connection()
+        wasConnected = true
         await clock.sleep(Infinity, AbortSignal.any([closed, signal]))
         // If a long-lived connection ends, the node has probably restarted. One that closes at once has another cause.
         isBooting = clock.now() - openedAt > RECONNECT.maxMs
@@ -137,6 +139,9 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
       } catch (error) {
         const described = describeError(error)
         log.debug({ node: self, ...described }, 'sidecar cannot reach its node')
+        // The agent should stop registering the node now, however long its polling interval is.
+        if (wasConnected) notifyAll({ node: self, up: false })
+        wasConnected = false
         isBooting = isDown(described.code) && clock.now() - downSince < BOOTING.forMs
       }
       await clock.sleep(isBooting ? BOOTING.everyMs : backoffMs(failures++, { ...RECONNECT, clock }), signal)
