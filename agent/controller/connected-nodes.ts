@@ -20,7 +20,7 @@ import type { HiddenConnections } from './connections/hidden-connections.ts'
 interface ConnectedNodesOptions {
   readonly connections: HiddenConnections
   readonly joins: Joins
-  readonly minPeers: number
+  readonly minPeers: number | undefined
   /** The nodes that an earlier run listed. */
   readonly known: readonly NodeName[]
   /** Where that run found a node. */
@@ -119,14 +119,18 @@ export function createConnectedNodes({ table, facts, clock }: ClusterContext, op
       return [...connected]
     },
 
-    /** Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the cause if not. */
+    /**
+     * Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the
+     * cause if not. Without `minPeers`, only a new node needs a peer: one that has joined may be the last one left.
+     */
     async confirm(this: void, node: NodeName): Promise<void> {
       const peers = await confirmedPeers(node)
       const isIn = isStillIn(node) && (table.isInMesh(node) || peers.length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
       const others = runningWithout(node, facts()).filter((other) => !peers.includes(other))
-      if (peers.length >= minPeers || others.length === 0) return
-      const shortage = `${node} has ${peers.length} of the ${minPeers} peers that minPeers requires`
+      const required = minPeers ?? (records.get(node)?.joinedAt === undefined ? 1 : 0)
+      if (peers.length >= required || others.length === 0) return
+      const shortage = `${node} has ${peers.length} of the ${required} peers that minPeers requires`
       throw new RollcallError('not_connected', `${shortage}, and ${listNames(others)} may be running.`)
     },
 

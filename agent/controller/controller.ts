@@ -71,7 +71,7 @@ export interface ControllerSeams extends SocketSeam {
   addressOf?: ((node: NodeName) => NodeAddress) | undefined
   /** Set if the sources list only addresses, and the controller asks the nodes for their names. With `isSplit`, each basename is a group. */
   naming?: { readonly isSplit: boolean } | undefined
-  /** The `minPeers` of the topology. @default 1 */
+  /** The `minPeers` of the topology, if the config sets it. */
   minPeers?: number | undefined
   /** The `maxWait` of the topology. @default that of the default policy */
   maxWaitMs?: number | undefined
@@ -90,7 +90,7 @@ const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses
 /** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
   const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
-  const { cookies = createCookies(config, log), minPeers = 1, maxWaitMs = defaultPolicy.maxWait, addressOf } = seams
+  const { cookies = createCookies(config, log), minPeers, maxWaitMs = defaultPolicy.maxWait, addressOf } = seams
   const discoversNames = naming !== undefined
   const ending = new AbortController()
   const { signal } = ending
