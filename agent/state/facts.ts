@@ -6,7 +6,7 @@ import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { DialFailure } from './agent-plan.ts'
-import type { Reach } from './reach.ts'
+import type { EpmdNames, Reach } from './reach.ts'
 import type { Role } from './role.ts'
 
 /** What is known at one moment. An absent field means that there is nothing of its kind. */
@@ -36,6 +36,16 @@ export interface Facts {
   readonly disputes?: ReadonlyMap<NodeName, number> | undefined
   /** The topologies that have been formed since the node last started. */
   readonly wasFormed?: ReadonlySet<string> | undefined
+  /** The topologies in which it was the first node (first-node.ts) at the last plan. */
+  readonly wasFirst?: ReadonlySet<string> | undefined
+  /** When the node last started, left or did not respond. */
+  readonly watchedSince?: number | undefined
+  /** The topologies with a source that has neither responded nor failed since the agent started. */
+  readonly pendingTopologies?: ReadonlySet<string> | undefined
+  /** The sightings at the last plan. */
+  readonly sightings?: Sightings | undefined
+  /** What the last dial of each peer found in its place. */
+  readonly epmdNames?: ReadonlyMap<NodeName, EpmdNames> | undefined
   /** Why this node stays out of its cluster, one message for each peer that it cannot connect to. */
   readonly outFor?: readonly string[] | undefined
   /** Only at a controller. */
@@ -56,6 +66,27 @@ export interface FailedDial {
   /** Whether an earlier dial found it stopped, and none has reached it since. Its host may be off by now. */
   readonly wasStopped?: boolean
 }
+
+/** What was last seen of an expected member or an unnamed address: see sightings.ts. */
+export interface Sighting {
+  /** The node's name, or the address. */
+  readonly name: string
+  /** Its group at a controller, and otherwise its topology. Undefined for an address. */
+  readonly group: string | undefined
+  readonly reach: Reach
+  readonly isListed: boolean
+  /** What the last complete responses said about it. */
+  readonly listing: 'listed' | 'delisted' | 'unknown'
+  /** Whether it has shut down in order. */
+  readonly hasEnded: boolean
+  /** Whether it is or was connected, and has not been seen to stop since. */
+  readonly wasConnected: boolean
+  /** Set if it was running and could not be connected. Only a lasting refusal is remembered during silence. */
+  readonly refusal: { readonly code: string; readonly since: number; readonly isLasting: boolean } | undefined
+}
+
+/** The sightings of each topology. */
+export type Sightings = ReadonlyMap<string, readonly Sighting[]>
 
 /**
  * A listed address at which a controller has found no node that it could name, and why. It counts like a member that is not connected, so a verdict

@@ -71,6 +71,12 @@ export function describeSilentSources({ sources }: PlanTopologyReport): string[]
   })
 }
 
+function describeStaleSources({ sources }: PlanTopologyReport): string[] {
+  return Object.entries(sources).flatMap(([id, { staleSince, error }]) =>
+    staleSince === undefined ? [] : `The ${id} source is failing. ${error?.message}`,
+  )
+}
+
 interface FormationState {
   /** The roster of this topology. */
   readonly roster: Roster
@@ -84,7 +90,10 @@ export function whyNotFormed(
   report: PlanTopologyReport,
   { roster, groups, role, minPeers = 1 }: FormationState,
 ): string {
-  const silentSources = describeSilentSources(report)
+  const counts = countConnected(roster)
+  // With no node missing, a failing source is the only clue.
+  const staleSources = counts.connected === counts.total ? describeStaleSources(report) : []
+  const silentSources = [...describeSilentSources(report), ...staleSources]
   const required = role.required(minPeers)
 
   function describeShortage(part: Roster, prefix = ''): string[] {

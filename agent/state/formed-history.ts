@@ -1,10 +1,12 @@
 // The history of `formed`. A snapshot says whether a topology is formed right now. This file remembers whether it ever was, so that readiness can
-// latch (ready.ts), and emits `formed` and `not_formed`.
+// latch (ready.ts), and emits `formed` and `not_formed`. It also carries the sightings from one plan to the next.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { describeConnected } from './formation.ts'
+import type { Thrown } from './inputs.ts'
 import { NOT_FORMED_AFTER_MS } from './jobs.ts'
 import { rosterOf } from './peers.ts'
+import { epmdNamesOf } from './reach.ts'
 import { type Snapshot, snapshotOf } from './snapshot.ts'
 import type { Condition } from './ready.ts'
 import { type AgentState, emit, factsOf, type Formation, type Turn } from './state.ts'
@@ -13,14 +15,26 @@ import { type AgentState, emit, factsOf, type Formation, type Turn } from './sta
 export function resetFormed({ formed }: AgentState, { now }: Turn): void {
   formed.since = now
   formed.topologies.clear()
+  formed.firstIn = new Set()
+}
+
+/** Keeps the other nodes that a failed dial has found on the peer's host, for first-node.ts. */
+export function recordEpmdNames(
+  { formed }: AgentState,
+  { node, failure }: { node: NodeName; failure?: Thrown | undefined },
+): void {
+  if (failure !== undefined) formed.epmdNames.set(node, epmdNamesOf(failure.thrown))
 }
 
 /** Compares the history with the snapshot after a plan, and emits `formed` and `not_formed`. */
 export function updateFormed(state: AgentState, turn: Turn): void {
   // A node that is leaving loses its peers on purpose. That is not a reason for `not_formed`.
   if (state.plan?.leave) return resetFormed(state, turn)
-  const { since, topologies } = state.formed
+  const { since, topologies, epmdNames } = state.formed
   const current = snapshotOf(factsOf(state, turn))
+  state.formed.firstIn = current.firstIn
+  state.formed.sightings = current.sightings
+  for (const node of epmdNames.keys()) if (!state.dials.failures.has(node)) epmdNames.delete(node)
   for (const [topology, formed] of current.formed) {
     const before = topologies.get(topology) ?? { unformedAt: since, wasFormed: false, isReported: false }
     topologies.set(topology, nextFormation(before, { topology, formed, current }, turn))
@@ -43,7 +57,8 @@ function nextFormation(
     return { wasFormed: true, isReported: false }
   }
   if (isReported || now - unformedAt < NOT_FORMED_AFTER_MS) return { unformedAt, wasFormed, isReported }
-  const advice = wasFormed || role.answersForAll ? [] : [advise(topology, current, turn)]
+  const advice =
+    wasFormed || role.answersForAll || current.firstIn.has(topology) ? [] : [advise(topology, current, turn)]
   const message = `${topology} has not been formed for 2 min: ${joinMessages([formed.message, ...advice])}`
   emit(turn, { type: 'not_formed', topology, message })
   return { unformedAt, wasFormed, isReported: true }

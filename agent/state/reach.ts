@@ -11,11 +11,16 @@ import { traitsOf } from '../../core/model/dial-errors.ts'
  */
 export type Reach = 'responds' | 'refuses' | 'stopped' | 'silent' | 'pending'
 
+/** The basenames that an epmd lists in place of the node that was dialled. */
+export type EpmdNames = readonly string[] | 'unknown'
+
 interface Evidence {
   readonly code?: string
   readonly cause?: unknown
   /** Set by `markRegistered` in beam/dial.ts. */
   readonly isRegistered?: boolean
+  /** Set by `lookUpPort` in beam/epmd/client.ts. */
+  readonly epmdNames?: EpmdNames
 }
 
 /** Classifies the error of a dial. Pass the thrown error itself: its causes tell a closed port from one that does not reply. */
@@ -27,6 +32,11 @@ export function reachOf(error: unknown): Reach {
   if (chain.some(({ isRegistered }) => isRegistered)) return 'refuses'
   const isClosed = chain.some((each) => each.code === 'ECONNREFUSED')
   return isClosed || shows === 'stopped' ? 'stopped' : 'silent'
+}
+
+/** The other nodes that a failed dial has found on the peer's host. Pass the thrown error itself. */
+export function epmdNamesOf(error: unknown): EpmdNames {
+  return causesOf(error).find(({ epmdNames }) => epmdNames !== undefined)?.epmdNames ?? []
 }
 
 /** Whether no node is known to run there. */

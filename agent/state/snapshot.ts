@@ -16,15 +16,16 @@ import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { type AgentPlan, withOutcomes } from './agent-plan.ts'
-import type { Facts, UnnamedAddress } from './facts.ts'
+import type { Facts, Sighting, Sightings, UnnamedAddress } from './facts.ts'
 import { describeConnected } from './formation.ts'
 import { judgeGroups } from './groups.ts'
 import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
 import { describeSilence, isMissing, type PeerReport, peersOf, type Roster } from './peers.ts'
-import type { Reach } from './reach.ts'
+import { isAbsent, type Reach } from './reach.ts'
 import { type Condition, HAS_LEFT, isNot, judgeReadiness, NO_PLAN, type Readiness, TRUE, unknownIf } from './ready.ts'
 import { excuseRetired, retiredNodes } from './retired.ts'
 import type { Role } from './role.ts'
+import { keepsRefusing, missingUnlisted, sightingsOf, sourcesOf } from './sightings.ts'
 
 /** A member other than this node. */
 export interface MemberView extends PeerReport {
@@ -64,6 +65,7 @@ export interface Snapshot extends Roster, Readiness {
   readonly expected: ReadonlyMap<string, ReadonlySet<NodeName>>
   readonly unnamed: readonly UnnamedAddress[]
   readonly outsiders: readonly Outsider[]
+  readonly sightings: Sightings
   /** Nodes that an operator should know about: see {@link Facts}. */
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
@@ -84,9 +86,11 @@ export function snapshotOf(facts: Facts): Snapshot {
   const expected = expectedMembers(peers, facts)
   const members = viewMembers(peers, { expected, connections, facts })
   const excused = decided && excuseRetired(decided, retired, { roster, facts })
-  const plan = excused && withGroups({ ...excused, ...(facts.isPaused && { paused: true }) }, members, facts)
+  const grouped = excused && withGroups({ ...excused, ...(facts.isPaused && { paused: true }) }, members, facts)
+  const sightings = sightingsOf(members, facts)
+  const plan = grouped && withSightings(grouped, sightings, facts)
   const error = facts.linksError ?? facts.planError
-  const readiness = judgeReadiness(plan, roster, facts)
+  const readiness = judgeReadiness({ plan, roster, sightings, facts })
   const outsiders = outsidersOf(members, unnamed)
   return {
     at: now,
@@ -101,6 +105,7 @@ export function snapshotOf(facts: Facts): Snapshot {
     members,
     expected,
     outsiders,
+    sightings,
     unlisted,
     hidden,
     isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),
@@ -181,6 +186,30 @@ function withGroups(plan: AgentPlan, members: Snapshot['members'], facts: Facts)
   const minPeers = ownEntry(facts.topologies, topology)?.policy.minPeers
   const { groups, formed } = judgeGroups(report, { wanted, groupOf, minPeers }, facts)
   return { ...plan, topologies: { [topology]: { ...report, formed } }, groups }
+}
+
+/** Returns the plan with the `formed` that follows from the sightings. */
+function withSightings(plan: AgentPlan, sightings: Sightings, facts: Facts): AgentPlan {
+  const reports = Object.entries(plan.topologies).map(([topology, report]) => {
+    const seen = sightings.get(topology) ?? []
+    const required = facts.role.required(ownEntry(facts.topologies, topology)?.policy.minPeers ?? 1)
+    const isFormed = report.formed && missingUnlisted(seen, required).length === 0
+    return [topology, { ...report, formed: isFormed || isScaledToZero(topology, seen, facts) }]
+  })
+  return { ...plan, topologies: Object.fromEntries(reports) }
+}
+
+/**
+ * Whether `minPeers` is 0, the sources list no node, and none is known to run. An empty response is suspect, so the
+ * former nodes are still dialled for a while. Their hosts may be gone by then.
+ */
+function isScaledToZero(topology: string, sightings: readonly Sighting[], facts: Facts): boolean {
+  return (
+    ownEntry(facts.topologies, topology)?.policy.minPeers === 0 &&
+    !facts.pendingTopologies?.has(topology) &&
+    sourcesOf(topology, facts).every(({ outcome, skipped }) => outcome === 'complete' && !skipped) &&
+    sightings.every((each) => !each.isListed && isAbsent(each.reach) && !keepsRefusing(each))
+  )
 }
 
 function judgeAllConnected(

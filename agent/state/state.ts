@@ -8,7 +8,14 @@ import type { plan } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
 import type { AgentEvent } from './event-types.ts'
-import { type Facts, type FailedDial, type GroupOf, type ScannedObservation, unnamedIn } from './facts.ts'
+import {
+  type Facts,
+  type FailedDial,
+  type GroupOf,
+  type ScannedObservation,
+  type Sightings,
+  unnamedIn,
+} from './facts.ts'
 import type {
   BootResult,
   ConnectionReport,
@@ -18,6 +25,7 @@ import type {
   QueuedObservation,
   Thrown,
 } from './inputs.ts'
+import type { EpmdNames } from './reach.ts'
 import type { Role } from './role.ts'
 
 /** Everything that the loop remembers. */
@@ -157,6 +165,12 @@ export interface FormedHistory {
   /** When the node last started, left or did not respond. */
   since: number
   readonly topologies: Map<string, Formation>
+  /** The topologies in which this is the first node (first-node.ts). */
+  firstIn: ReadonlySet<string>
+  /** What the last dial of each peer found in its place. */
+  readonly epmdNames: Map<NodeName, EpmdNames>
+  /** They are about other nodes, so they outlast a restart of this one. */
+  sightings: Sightings
 }
 
 /** What is remembered of one topology. */
@@ -245,7 +259,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       isWithdrawn: false,
       history: undefined,
     },
-    formed: { since: 0, topologies: new Map() },
+    formed: { since: 0, topologies: new Map(), firstIn: new Set(), epmdNames: new Map(), sightings: new Map() },
     boot: {
       stats: { calls: { joined: 0, refused: 0, failed: 0 }, waitedMs: 0 },
       admitted: new Set(),
@@ -281,6 +295,11 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     failures: state.dials.failures,
     disputes: new Map(disputed.map(([node, { retryAt }]) => [node, retryAt])),
     wasFormed: new Set(onceFormed.map(([topology]) => topology)),
+    wasFirst: state.formed.firstIn,
+    watchedSince: state.formed.since,
+    pendingTopologies: new Set(state.observations.pending.map(({ topology }) => topology)),
+    sightings: state.formed.sightings,
+    epmdNames: state.formed.epmdNames,
     outFor: state.pair.isOut ? Array.from(state.pair.causes.values(), ({ message }) => message) : [],
     groupOf,
     unnamed: unnamedIn(state.observations.scanned.values()),

@@ -11,7 +11,7 @@ import { recordBootCall } from './boot-rules.ts'
 import { recordList } from './connections.ts'
 import { endDial, skipBackoff } from './dials.ts'
 import { endDisconnect } from './disconnects.ts'
-import { resetFormed } from './formed-history.ts'
+import { recordEpmdNames, resetFormed } from './formed-history.ts'
 import type { AgentInput, Effect } from './inputs.ts'
 import { dueJobs, wakeTime } from './jobs.ts'
 import { checkLeft, disconnectAgain, endAnnouncing, endDisconnecting, requestLeave } from './leave.ts'
@@ -85,6 +85,7 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       return continueRound(state, turn)
     case 'dialled':
       endDial(state, input, turn)
+      recordEpmdNames(state, input)
       return requestRound(state)
     case 'disconnected':
       endDisconnect(state, input, turn)

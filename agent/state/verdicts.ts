@@ -1,22 +1,66 @@
 // What the commands and routes conclude from a snapshot. They differ on purpose:
 //
 // - /readyz is `ready` (ready.ts). It does not need all members, because one bad pod must not make the others unready.
-// - `status` and the page's headline are `healthOf`: ready, and at a controller no node is known to run and stay outside.
+// - `status` and the page's headline are `healthOf`: ready, formed at least once, and not cut off from most of the
+//   cluster. At a controller, also no node was running and outside when it was last seen.
 // - `once` is `whyRoundFailed`: ready and, at a controller, every running node is connected. A stopped node is no failure there.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import type { Sighting } from './facts.ts'
 import { describeSilentSources, firstMessages, listWithCodes } from './formation.ts'
 import type { Snapshot } from './snapshot.ts'
 import { type Condition, describeCause, isNot, TRUE } from './ready.ts'
+import { rosterOf } from './peers.ts'
 import { isAbsent } from './reach.ts'
 
 /** Whether nothing needs an operator: the verdict of `status` and of the page. */
-export function healthOf({ role, ready, error, outsiders }: Snapshot): Condition {
+export function healthOf(snapshot: Snapshot): Condition {
+  const { role, ready, error, outsiders, formed, firstIn, sightings } = snapshot
   if (ready.status !== 'true') return ready
   if (error !== undefined)
     return { status: 'unknown', code: error.code, message: `The plan is out of date: ${error.message}` }
-  return role.answersForAll ? judgeRefusals(outsiders.filter(({ reach }) => reach === 'refuses')) : TRUE
+  const refusing = outsiders.filter(({ reach }) => reach === 'refuses')
+  const conditions = [
+    ...Array.from(firstIn, (topology) => formed.get(topology) ?? TRUE),
+    ...(role.answersForAll ? [judgeRefusals(refusing), ...Array.from(sightings.values(), judgeEarlierRefusals)] : []),
+    ...Array.from(sightings, ([topology, seen]) => judgeMajority(topology, seen, snapshot)),
+  ]
+  return conditions.find(({ status }) => status !== 'true') ?? TRUE
+}
+
+/** A node that refused and then fell silent is not known to be repaired. */
+function judgeEarlierRefusals(sightings: readonly Sighting[]): Condition {
+  const refused = sightings.flatMap(({ name, listing, refusal }) =>
+    refusal?.isLasting && listing !== 'delisted' ? { name, code: refusal.code } : [],
+  )
+  if (refused.length === 0) return TRUE
+  return mayBeSplit(`Last seen running outside the cluster: ${listWithCodes(refused)}.`)
+}
+
+/** Hosts without power look like the other side of a partition. So this tolerates the loss of half of a cluster. */
+function judgeMajority(topology: string, sightings: readonly Sighting[], snapshot: Snapshot): Condition {
+  // Without redials, nothing would ever show that a lost peer has stopped.
+  if (ownEntry(snapshot.topologies, topology)?.policy.reconnect === false) return TRUE
+  const own = snapshot.role.kind === 'node' ? 1 : 0
+  const indirect = rosterOf(topology, snapshot).peers.filter(({ state }) => state === 'not_chosen').length
+  for (const nodes of Map.groupBy(sightings, ({ group }) => group).values()) {
+    const reached = own + indirect + nodes.filter(({ reach }) => reach === 'responds').length
+    const lost = nodes.filter(
+      ({ wasConnected, reach, listing }) => wasConnected && reach !== 'responds' && listing !== 'delisted',
+    )
+    // Whether a group may have no node at all is part of `formed`.
+    if (reached === 0 || lost.length <= reached) continue
+    const count = `${lost.length} of ${lost.length + reached} nodes`
+    return mayBeSplit(`${count} are out of reach, and were not seen to stop: ${listWithCodes(lost)}.`)
+  }
+  return TRUE
+}
+
+function mayBeSplit(reason: string): Condition {
+  const message = `The cluster may be split. ${reason} Check the network and the sources, and delist any node that is gone.`
+  return { status: 'unknown', code: 'not_connected', message }
 }
 
 /** Holds unless there is a running node that cannot be connected: `2 running nodes refuse the connection: …`. */
@@ -64,7 +108,7 @@ export function whyRoundFailed(snapshot: Snapshot): string | undefined {
 
 /**
  * Whether a controller's cluster is not formed only because nodes are known to have stopped, as one of two may have. That is not so if no node runs,
- * or if the config demands `minPeers`. A node on its own is never excused: its peers may only be listed under wrong names.
+ * or if the config demands `minPeers`. For the agent of one node, see first-node.ts.
  */
 function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, peers, outsiders }: Snapshot): boolean {
   return (

@@ -78,15 +78,16 @@ export async function lookUpPort(basename: string, options: EpmdOptions): Promis
   const reply = await query(PORT_PLEASE2_REQ, basename, options, MAX_PORT_REPLY_BYTES)
   if (reply.length < 2 || reply[0] !== PORT2_RESP) throw garbled(options, 'a port reply', reply)
   if (reply[1] !== 0) {
-    // The list of names only improves the message, so it may fail.
+    // The other names show whether the node may run under one of them. The error is the same if this query fails.
     const known = await registeredNames(options).catch(() => undefined)
     options.signal?.throwIfAborted()
     const names = known?.length === 0 ? 'none' : known && listNames(known.map(({ name }) => name).toSorted())
     const others = names === undefined ? '' : ` (registered: ${names})`
-    throw new RollcallError(
+    const error = new RollcallError(
       'not_registered',
       `Node "${basename}" is not registered with epmd at ${at(options)}${others}. Check that it is running and that it uses this epmd.`,
     )
+    throw Object.defineProperty(error, 'epmdNames', { value: known?.map(({ name }) => name) ?? 'unknown' })
   }
   if (reply.length < 4) throw garbled(options, 'a port', reply)
   return reply.readUInt16BE(2)

@@ -13,7 +13,13 @@ export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, 
   const connected = review.connected - (isController ? 1 : 0)
   const unconnected = review.unlinked.filter(({ wanted }) => wanted).length
   const hasEnoughPeers = connected >= (policy.minPeers ?? 1)
-  const isAlone = policy.minPeers === undefined && connected === 0 && unconnected === 0
+  // The nodes of a source that has failed for too long are forgotten, which does not show that they are gone. A
+  // response with an error comes from a discovery function that has such a source.
+  const hasExpiredSource = Object.values(state.sources).some(({ outcome, error, answeredClock = 0 }) =>
+    outcome === 'failed' ? state.clock - answeredClock >= policy.stale : error !== undefined,
+  )
+  const hasNoPeers = connected === 0 && unconnected === 0
+  const isAlone = policy.minPeers === undefined && hasNoPeers && (state.formed || !hasExpiredSource)
   // A source that never responded may list other nodes. So without a connected peer, its failure does not mean that this node is alone.
   const hasResponses = Object.values(state.sources).every(
     ({ outcome, answeredAt }) => answeredAt !== undefined || (outcome === 'failed' && hasEnoughPeers),

@@ -54,7 +54,7 @@ ${listPairs(peers, now)}${listUnnamed(status.unnamed)}${listRemovals(peers, now)
 }
 
 function summarize(status: AgentStatus, { sources: configured, mesh }: StatusOptions): Html {
-  const { self, health, groups = [] } = status
+  const { self, groups = [] } = status
   const labels = LABELS[roleOf(status.controller).kind]
   const { connected, total } = countConnected(status)
   const reports = Object.values(status.topologies)
@@ -66,13 +66,18 @@ function summarize(status: AgentStatus, { sources: configured, mesh }: StatusOpt
     typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, absent)
   return html`<section class="summary"><h1>${self}</h1>
 ${describeHealth(status)}
-${groups.length > 0 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed && health.status !== 'unknown' ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
+${groups.length > 0 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed && isUpToDate(status) ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
 ${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isFullyConnected(report)).map(summarizeGroup)}
 ${describeUnexpectedNodes(status).map(({ message }) => html`<p class="wait">${message}</p>`)}
-<dl>${health.status === 'unknown' ? fact(labels.connected, 'unknown', true) : fact(labels.connected, `${connected} of ${total}`, connected < total)}
+<dl>${!isUpToDate(status) ? fact(labels.connected, 'unknown', true) : fact(labels.connected, `${connected} of ${total}`, connected < total)}
 ${fact('Sources responding', `${responding} of ${all}`, responding < all)}
 ${fact('Nodes not responding', silent ?? 'unknown', (silent ?? 0) > 0)}
 ${fact('Kept by mass-removal protection', kept, kept > 0)}</dl></section>`
+}
+
+/** Whether the agent knows its own connections. It does when only the other side of a partition is unknown. */
+function isUpToDate({ health }: AgentStatus): boolean {
+  return health.status !== 'unknown' || health.code === 'not_connected'
 }
 
 function fact(term: string, value: string | number, isBad: boolean): Html {
@@ -86,10 +91,10 @@ function describeHealth(status: AgentStatus): Html {
   if (missing.length > 0) {
     return html`<p class="bad">${role.words.notReady}.</p><ul class="causes">${missing.map((cause) => html`<li>${cause}</li>`)}</ul>`
   }
-  if (health.status === 'unknown') return html`<p class="bad">${health.message}</p>`
+  if (health.status !== 'true' && !isUpToDate(status)) return html`<p class="bad">${health.message}</p>`
   const state = groups.length > 0 ? `There are ${groups.length} groups, each a cluster of its own` : role.words.ready
   const summary = `${state}: ${describeConnected(status, role)}.`
-  if (health.status === 'false') return html`<p class="bad">${health.message}</p><p>${summary}</p>${paused && PAUSED}`
+  if (health.status !== 'true') return html`<p class="bad">${health.message}</p><p>${summary}</p>${paused && PAUSED}`
   if (paused) return PAUSED
   const { connected, total } = countConnected(status)
   return html`<p class="${connected < total ? 'wait' : 'ok'}">${summary}</p>`
@@ -99,7 +104,7 @@ function listSources(topology: string, ids: readonly string[], status: AgentStat
   const { at: now } = status
   const { formed = false, guard, sources = {} } = ownEntry(status.topologies, topology) ?? {}
   const formation = describeTopology(topology, { formed, roster: status, role: roleOf(status.controller) })
-  const isKnown = status.health.status !== 'unknown'
+  const isKnown = isUpToDate(status)
   const until = guard?.limited
     ? 'while that many are missing'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`

@@ -60,6 +60,7 @@ describe("a controller's verdicts are the same whether or not the failing nodes 
     [['responds', 'stopped'], false, false, false, { minPeers: 1 }],
     [['responds', 'refuses'], true, false, false, { minPeers: 0 }],
     [['stopped'], false, false, false],
+    [['stopped'], false, false, false, { minPeers: 0 }],
     [['stopped', 'stopped', 'stopped'], false, false, false],
   ]) {
     test(`${reaches.join(', ')}${policy ? ` with minPeers ${policy.minPeers}` : ''}`, () => {
@@ -91,10 +92,32 @@ test('a disputed disconnect is shown as a hold, and not as a disconnect', () => 
   assert.deepEqual(shown.hold, [{ node: B, reason: 'disputed', until: 61_000 }])
 })
 
-test('a peer that refuses is no failure of a sidecar, and stopped peers do not excuse one that is alone', () => {
+test('a peer that refuses is no failure of a sidecar, and silent peers do not excuse one that is alone', () => {
   const refused = snapshotOf(factsOf(NODE_ROLE, { [A]: 'responds', [B]: 'refuses' }))
   assert.deepEqual([healthOf(refused).status, whyRoundFailed(refused)], ['true', undefined])
-  assert.match(whyRoundFailed(snapshotOf(factsOf(NODE_ROLE, { [A]: 'stopped' }))), /has not joined.* 0 of 1 /)
+  assert.match(whyRoundFailed(snapshotOf(factsOf(NODE_ROLE, { [A]: 'silent' }))), /has not joined.* 0 of 1 /)
+})
+
+test('a node is ready beside stopped peers only on current and complete evidence', () => {
+  const facts = factsOf(NODE_ROLE, { [A]: 'stopped', [B]: 'stopped' })
+  const readiness = (more) => snapshotOf({ ...facts, ...more }).ready.status
+  assert.equal(readiness({}), 'true')
+  assert.equal(readiness({ epmdNames: new Map([[A, ['app']]]) }), 'true')
+  assert.equal(readiness({ epmdNames: new Map([[A, ['old']]]) }), 'false')
+  assert.equal(readiness({ epmdNames: new Map([[A, 'unknown']]) }), 'false')
+  assert.equal(readiness({ pendingTopologies: new Set(['web']) }), 'false')
+  assert.equal(readiness({ watchedSince: 1 }), 'false')
+  for (const outcome of ['partial', 'failed']) {
+    facts.plan.state.topologies.web.sources.dns.outcome = outcome
+    assert.equal(readiness({}), 'false')
+  }
+})
+
+test('an app is not scaled to zero if its list is from an earlier run, or has only invalid entries', () => {
+  const policy = { minPeers: 0 }
+  const stored = { ...factsOf(CLUSTER_ROLE, {}, { policy }), pendingTopologies: new Set(['web']) }
+  assert.equal(snapshotOf(stored).ready.status, 'false')
+  assert.equal(snapshotOf(factsOf(CLUSTER_ROLE, { 'no name': 'stopped' }, { policy })).ready.status, 'false')
 })
 
 for (const role of [NODE_ROLE, CLUSTER_ROLE]) {

@@ -13,11 +13,13 @@
 //   > apart n2                              The peers for which the protocol for unreachable pairs keeps this node out, or none.
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
+//   > verdicts                              What `status` and `once` conclude.
 import { roleOf } from '../../../agent/state/role.ts'
 import { snapshotOf } from '../../../agent/state/snapshot.ts'
 import { describeCause } from '../../../agent/state/ready.ts'
 import { createState, factsOf } from '../../../agent/state/state.ts'
 import { step } from '../../../agent/state/step.ts'
+import { healthOf, whyRoundFailed } from '../../../agent/state/verdicts.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { parseDuration } from '../../../core/schema/duration.ts'
@@ -173,6 +175,7 @@ function startAgent(words: readonly string[]) {
   return (command: string, given: readonly string[]): string[] => {
     const snapshot = () => snapshotOf(factsOf(state, context()))
     if (command === 'peers') return describePeers(snapshot())
+    if (command === 'verdicts') return describeVerdicts(snapshot())
     const ms = parseDuration(command)
     happened = []
     rounds = 0
@@ -215,6 +218,12 @@ function describeHappenings(happened: readonly Happening[]): string[] {
     const nodes = same.flatMap(({ node }) => (node === undefined ? [] : ` ${short(node)}`))
     return same[0].head + nodes.toSorted().join('') + same[0].tail
   })
+}
+
+function describeVerdicts(snapshot): string[] {
+  const { status, message } = healthOf(snapshot)
+  const once = whyRoundFailed(snapshot) === undefined ? 'passes' : 'fails'
+  return [`once ${once}; health is ${status}${message === undefined ? '' : `: ${message}`}`]
 }
 
 function describePeers({ peers }): string[] {

@@ -85,6 +85,11 @@ function rulesOf(
   const isRefused =
     status.controller === true && missing.some(({ lastError }) => traitsOf(lastError?.code).shows === 'running')
   const areAllAbsent = missing.every(({ state, lastError }) => state === 'silent' || ABSENT.has(lastError?.code))
+  const isListIncomplete = Object.values(status.topologies.web?.sources ?? {}).some(
+    ({ outcome }) => outcome !== 'complete',
+  )
+  const mayBeSplit = status.health.status === 'unknown' && (missing.length > 0 || isListIncomplete)
+  const isFirstNode = status.health.code === 'not_formed' && !status.controller && !isFormed
   const names = (peers) => peers.map(({ node }) => node).join()
   return {
     'a failed list makes the connections unknown': listed !== undefined || !isUp || mayHang,
@@ -105,7 +110,8 @@ function rulesOf(
         : isReady || !isFormed,
     '/readyz/<node> follows the status':
       names(readyPeers) === names(isUp ? connected.filter(({ removal }) => removal?.reason !== 'leaving') : []),
-    'status fails exactly if it is not ready or a running node refuses': isHealthy === (isReady && !isRefused),
+    'status fails exactly if it is not ready, a running node refuses, it may be split, or it was never formed':
+      isHealthy === (isReady && !isRefused && !mayBeSplit && !isFirstNode),
     'the headline is red exactly if status fails': (headline === 'bad') === !isHealthy,
     'the headline is green only if no peer is missing': headline !== 'ok' || missing.length === 0,
     "a node's round passes exactly if it is ready": status.controller || hasRoundPassed === isReady,

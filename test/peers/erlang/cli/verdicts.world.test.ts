@@ -176,10 +176,11 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
           mesh: whole,
           doctor: whole,
           headline: isFormed ? (failing === 0 ? 'ok' : 'wait') : 'bad',
-          isReady: isFormed,
+          // A node whose peers have all stopped is ready too.
+          isReady: healthy > 0,
           formed: Number(isFormed),
           connected: Math.max(0, healthy - 1),
-          readyNodes: isFormed ? inside : [],
+          readyNodes: inside,
         })
       })
     })

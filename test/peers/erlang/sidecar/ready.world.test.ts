@@ -234,7 +234,7 @@ test('if one of two nodes is killed and stays listed for ten minutes, the other 
   assert.match(messages.join('\n'), /^web is formed.*\nweb .*\b2 min\b.* 0 of 1 .*$/)
 })
 
-test('if only one of three listed nodes runs, it is not ready, continues to dial, and says after two minutes what to do', {
+test('if only one of three listed nodes runs, it is ready, continues to dial, and says after two minutes that it is alone', {
   skip,
 }, async (t) => {
   const { start, epmdPort } = await setUp(t)
@@ -247,11 +247,11 @@ test('if only one of three listed nodes runs, it is not ready, continues to dial
   const before = dials()
   assert.deepEqual(messages, [])
   await pass(10 * MINUTE)
-  assert.equal((await get('/readyz')).status, 503)
+  assert.equal((await get('/readyz')).status, 200)
   assert.equal(messages.length, 1)
-  assert.match(messages[0] ?? '', /minPeers: 0/)
+  assert.match(messages[0] ?? '', /not been formed.* 0 of 2 /)
   assert.ok(dials().length === 2 && Math.min(...dials()) > Math.max(...before))
   await start('b@127.0.0.42')
   await pass(MINUTE)
-  assert.equal((await get('/readyz')).status, 200)
+  assert.equal(agent.plan()?.topologies.web?.formed, true)
 })

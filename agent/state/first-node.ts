@@ -1,0 +1,41 @@
+// The *first node* of a cluster has found all its listed peers stopped. It has no cluster to join, so it is ready
+// although its topology is not formed. Otherwise a rollout that repairs crashing pods would wait for it forever.
+//
+// It stays ready while peers come and go, because each new pod is unreachable for a moment. One peer that refuses it
+// changes nothing either: that peer is not ready, so no node would be left to serve. Two such peers can be a cluster
+// of their own, and then this node is the one that has to join.
+import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import type { Facts, Sighting } from './facts.ts'
+import type { Roster } from './peers.ts'
+import { keepsRefusing, sourcesOf } from './sightings.ts'
+
+/** Whether this node is the first one of a topology. `roster` and `sightings` are those of the topology. */
+export function isFirstNode(
+  topology: string,
+  { roster, sightings, facts }: { roster: Roster; sightings: readonly Sighting[]; facts: Facts },
+): boolean {
+  if (ownEntry(facts.topologies, topology)?.policy.minPeers !== undefined) return false
+  if (facts.wasFirst?.has(topology)) return sightings.filter(keepsRefusing).length < 2
+
+  const sources = sourcesOf(topology, facts)
+  const knowsAllPeers =
+    !facts.pendingTopologies?.has(topology) &&
+    sources.every(({ outcome, listens }) => outcome === 'complete' || (outcome === 'partial' && listens))
+  const basenames = new Set(sources.flatMap(({ listed }) => listed.map(basenameOf)))
+
+  /** An unlisted node on a peer's host may be that peer, listed under a wrong name. */
+  function isHostEmpty(node: NodeName): boolean {
+    const names = facts.epmdNames?.get(node) ?? []
+    return names !== 'unknown' && names.every((name) => basenames.has(name))
+  }
+
+  const peers = roster.peers.filter(({ state }) => state !== 'leaving')
+  return (
+    knowsAllPeers &&
+    sightings.length > 0 &&
+    sightings.every(({ reach }) => reach === 'stopped') &&
+    // In a partial mesh, only the chosen peers have sightings.
+    peers.every(({ node }) => facts.failures?.get(node)?.reach === 'stopped' && isHostEmpty(node))
+  )
+}
