@@ -30,7 +30,7 @@
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
-    %% The node has had its peers with `global' synced, or was the only one listed, and has not left since.
+    %% For readiness: the node has had its peers with `global' synced, or no other was running, and it has not left.
     joined := boolean(),
     %% Every source has responded, and enough members are connected.
     formed := boolean(),
@@ -38,7 +38,7 @@
     left := boolean(),
     %% The last outcome of each source of the function: complete, partial or failed.
     sources := #{binary() => binary()},
-    %% The current errors: `plan', `register', `wait' (long polling), or a node that cannot be connected.
+    %% The current errors: `plan', `register', `wait' (long polling), or a peer that is not connected.
     troubles := #{plan | register | wait | node() => unicode:chardata()}
 }.
 

@@ -6,9 +6,11 @@
 %% emits no `nodeup'. The protocol: https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html
 -module(rollcall_handshake).
 
--export([is_supported/1, is_alias/1, probe/1, probe_port/2, greet/2, authenticate/1]).
--export_type([failure/0, greeting/0]).
+-export([is_supported/1, is_alias/1, probe/1, probe_port/2, reach/2, greet/2, authenticate/1]).
+-export_type([failure/0, greeting/0, reach/0]).
 
+%% What a host says about its node. A silent host may be off, or a firewall may hide a running node.
+-type reach() :: running | stopped | unknown.
 %% With `refused', the peer runs but does not accept the alias.
 -type failure() :: {failed, resolution | epmd | refused | {port | tls | handshake | silence, inet:port_number()}}.
 -type greeting() :: #{
@@ -25,6 +27,10 @@
 -define(FLAGS, 16#2D075F0FBC).
 %% A peer closes a handshake while it has another under the same name. Each alias costs the peer an atom.
 -define(ALIASES, 3).
+%% epmd's default port, and the tags of the query for a node's port.
+-define(EPMD_PORT, 4369).
+-define(PORT_PLEASE2_REQ, 122).
+-define(PORT2_RESP, 119).
 
 %% Whether these steps are those of a real dial. Allow lists and per-node cookies depend on the real name.
 -spec is_supported(node()) -> boolean().
@@ -36,11 +42,11 @@ is_supported(Node) ->
 carrier() ->
     HasOptionFile = ets:whereis(ssl_dist_opts) =/= undefined andalso init:get_argument(ssl_dist_opt) =:= error,
     case init:get_argument(proto_dist) of
-        error -> {inet, tcp};
-        {ok, [["inet_tcp"]]} -> {inet, tcp};
-        {ok, [["inet6_tcp"]]} -> {inet6, tcp};
-        {ok, [["inet_tls"]]} when HasOptionFile -> {inet, tls};
-        {ok, [["inet6_tls"]]} when HasOptionFile -> {inet6, tls};
+        error -> tcp;
+        {ok, [["inet_tcp"]]} -> tcp;
+        {ok, [["inet6_tcp"]]} -> tcp;
+        {ok, [["inet_tls"]]} when HasOptionFile -> tls;
+        {ok, [["inet6_tls"]]} when HasOptionFile -> tls;
         _ -> unknown
     end.
 
@@ -66,6 +72,53 @@ probe_port(Call, Node) ->
         _ClosedWithItsProcess -> ok
     catch
         {failed, _} = Failure -> Failure
+    end.
+
+%% Asks the host whether the node runs: its epmd, or without one the node's port.
+-spec reach(node(), non_neg_integer()) -> reach().
+reach(Node, Timeout) ->
+    Ask = fun() ->
+        try
+            ask_host(Node)
+        catch
+            _:_ -> unknown
+        end
+    end,
+    rollcall_parallel:within(Timeout, Ask, unknown).
+
+%% `erl_epmd:port_please/2' has the same result for a missing name as for an unreachable host.
+ask_host(Node) ->
+    [Name, Host] = string:split(atom_to_list(Node), "@"),
+    case net_kernel:epmd_module() =:= erl_epmd andalso erl_epmd:listen_port_please(Name, Host) of
+        {ok, 0} -> ask_port({Host, epmd_port()}, fun(Socket) -> ask_epmd(Socket, list_to_binary(Name)) end);
+        _ -> ask_port(locate(fun erlang:apply/3, Node, deadline()), fun(_) -> running end)
+    end.
+
+ask_port({Host, Port}, Ask) ->
+    case gen_tcp:connect(Host, Port, [family(), binary, {active, false}]) of
+        {ok, Socket} -> Ask(Socket);
+        {error, econnrefused} -> stopped;
+        {error, _} -> unknown
+    end.
+
+ask_epmd(Socket, Name) ->
+    gen_tcp:send(Socket, <<(byte_size(Name) + 1):16, ?PORT_PLEASE2_REQ, Name/binary>>),
+    case gen_tcp:recv(Socket, 2) of
+        {ok, <<?PORT2_RESP, 0>>} -> running;
+        {ok, <<?PORT2_RESP, _>>} -> stopped;
+        _ -> unknown
+    end.
+
+family() ->
+    case init:get_argument(proto_dist) of
+        {ok, [["inet6" ++ _]]} -> inet6;
+        _ -> inet
+    end.
+
+epmd_port() ->
+    case init:get_argument(epmd_port) of
+        {ok, [[Port | _] | _]} -> list_to_integer(Port);
+        _ -> ?EPMD_PORT
     end.
 
 %% Makes the handshake up to the peer's challenge. The socket belongs to the caller.
@@ -95,7 +148,6 @@ greet(Node, {_, Port} = Address, [Alias | Others], Deadline) ->
 
 locate(Call, Node, Deadline) ->
     [Name, Host] = string:split(atom_to_list(Node), "@"),
-    {Family, _} = carrier(),
     Epmd = Call(net_kernel, epmd_module, []),
     Resolver =
         case Epmd =/= erl_epmd andalso Call(erlang, function_exported, [Epmd, address_please, 3]) of
@@ -113,7 +165,7 @@ locate(Call, Node, Deadline) ->
         end,
         rollcall_parallel:within(remaining(Deadline), Try, timeout)
     end,
-    case Ask(Resolver, address_please, [Name, Host, Family]) of
+    case Ask(Resolver, address_please, [Name, Host, family()]) of
         {ok, Ip, Port, _} ->
             {Ip, Port};
         {ok, Ip} ->
@@ -135,10 +187,10 @@ open_port(Call, {Ip, Port}, Deadline) ->
 
 secure(Socket, Node, Port, Deadline) ->
     case carrier() of
-        {_, tcp} ->
+        tcp ->
             inet:setopts(Socket, [{packet, 2}]),
             {gen_tcp, Socket};
-        {_, tls} ->
+        tls ->
             case ssl:connect(Socket, tls_options(Node), remaining(Deadline)) of
                 {ok, Secure} -> {ssl, Secure};
                 {error, timeout} -> throw({failed, {silence, Port}});

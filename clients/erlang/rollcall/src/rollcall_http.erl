@@ -4,7 +4,7 @@
 %% delays that the server has asked for.
 -module(rollcall_http).
 
--export([open/1, call/2, retry_after/2]).
+-export([open/1, call/2, retry_after/2, revision/1]).
 -export_type([http/0]).
 
 -opaque http() :: #{
@@ -16,6 +16,7 @@
 }.
 -type call() ::
     {plan, map()}
+    | {members}
     | {wait, Revision :: string(), IsLong :: boolean()}
     | {register, Id :: string(), true | map()}
     | {deregister, Id :: string()}.
@@ -114,12 +115,22 @@ call(#{table := Table} = Http, Call) ->
     end.
 
 %% How much longer the server wants no call of this kind, in ms.
--spec retry_after(http(), plan | register | wait) -> non_neg_integer().
+-spec retry_after(http(), plan | members | register | wait) -> non_neg_integer().
 retry_after(#{table := Table}, Kind) ->
     lists:max([0 | [At - now_ms() || {_, At} <- ets:lookup(Table, {retry_at, Kind})]]).
 
+%% The revision in the headers of a list of members.
+-spec revision(Headers :: list()) -> string() | none.
+revision(Headers) ->
+    case proplists:get_value("etag", Headers) of
+        "W/" ++ Quoted -> string:trim(Quoted, both, "\"");
+        _ -> none
+    end.
+
 request({plan, Request}) ->
     with_body("POST", "/plan", rollcall_text:plan_request(Request));
+request({members}) ->
+    {"GET", "/members", [], <<>>};
 request({wait, Revision, IsLong}) ->
     {"GET", ["/members", ["?wait=25s" || IsLong]], [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
 request({register, Id, Register}) ->

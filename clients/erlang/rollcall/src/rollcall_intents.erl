@@ -6,9 +6,13 @@
 %%
 %% A notice ends when its node restarts. The new node may have no client, or get no plan, so its peers ask it for its
 %% creation, the number that differs at each start.
+%%
+%% A node that shuts down sends `{node_stopping, Pid}', which clients acknowledge too. That only tells the shutdown from
+%% a crash. The node keeps its connections for the applications that stop later, and its peers keep dialling it.
 -module(rollcall_intents).
 
--export([announce/2, announce_leave/0, record/2, has_left/2, leave_notices/1, leavers/1, has_restarted/1]).
+-export([announce/2, announce_leave/0, announce_shutdown/0, acknowledge/1]).
+-export([record/2, has_left/2, leave_notices/1, leavers/1, has_restarted/1]).
 -export_type([intents/0]).
 
 -type notice() :: {leaves, At :: integer(), Sender :: pid()}.
@@ -31,6 +35,17 @@ announce_leave() ->
     announce(leaves, Nodes),
     await_acks(Nodes).
 
+%% Sends nothing if only the client stops, or if a crashed application halts the node.
+-spec announce_shutdown() -> ok.
+announce_shutdown() ->
+    Nodes = [Node || {stopping, _} <- [init:get_status()], Node <- nodes(connected)],
+    [send({rollcall_agent, Node}, {node_stopping, self()}) || Node <- Nodes],
+    await_acks(Nodes).
+
+-spec acknowledge(pid()) -> term().
+acknowledge(Sender) ->
+    send(Sender, heard).
+
 await_acks([]) ->
     ok;
 await_acks([_ | Others]) ->
@@ -39,11 +54,11 @@ await_acks([_ | Others]) ->
     after ?ACK_TIMEOUT -> ok
     end.
 
-%% Records the intent of a node. It counts only if it comes from a process on that node.
-record({Node, leaves, Sender}, Intents) when node(Sender) =:= Node ->
-    send(Sender, heard),
+%% Records the intent of a node.
+record({Node, leaves, Sender}, Intents) ->
+    acknowledge(Sender),
     Intents#{Node => {leaves, now_ms(), Sender}};
-record({Node, stays, Sender}, Intents) when node(Sender) =:= Node ->
+record({Node, stays, _}, Intents) ->
     Intents#{Node => stays};
 record(_, Intents) ->
     Intents.

@@ -1,31 +1,44 @@
-%% @private The peers of the last plan, and what follows from them while the function gives no new one.
+%% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/0, update/2, add/2, is_known/2, listed/1, to_redial/2, is_formed/2]).
+-export([new/0, update/3, add/2, is_known/2, listed/1, to_redial/2, missing/3]).
+-export([was_formed/1, is_formed/2, is_last/3, check_join/3]).
 -export_type([peers/0]).
 
 -record(peers, {
     listed = [] :: [binary()],
     min_peers = none :: non_neg_integer() | none | unknown,
     reconnect = false :: boolean(),
-    was_formed = false :: boolean()
+    was_formed = false :: boolean(),
+    has_failed_source = false :: boolean(),
+    %% The connections that the plan has judged.
+    judged = [] :: [binary()]
 }).
 -opaque peers() :: #peers{}.
 -type intents() :: rollcall_intents:intents().
+-type absences() :: rollcall_absence:absences().
 
 -spec new() -> peers().
 new() ->
     #peers{}.
 
--spec update(map(), peers()) -> peers().
-update(#{peers := Listed, policy := {MinPeers, Reconnect}, formed := Formed}, _) ->
-    #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect, was_formed = Formed};
+%% `Connected' has the connections in the plan's request.
+-spec update(map(), [binary()], peers()) -> peers().
+update(#{formed := Formed, sources := Sources} = Plan, Connected, #peers{was_formed = WasFormed} = Before) ->
+    #peers{listed = Listed, min_peers = MinPeers} = Peers = read(Plan, Before),
+    HasFailed = lists:member(<<"failed">>, maps:values(Sources)),
+    %% A plan forgets the peers of a source that fails for long. That does not show that this node is the only one.
+    IsBlind = HasFailed andalso Listed =:= [] andalso MinPeers =/= 0 andalso not WasFormed,
+    Peers#peers{was_formed = Formed andalso not IsBlind, has_failed_source = HasFailed, judged = Connected}.
+
+read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _) ->
+    #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect};
 %% A function before 0.4.0 sends neither line, but its state has the name of each node that it has not forgotten. Its
 %% policy may forbid redials, so there are none.
-update(#{connect := Connect, state := State, formed := Formed}, #peers{listed = Before}) ->
+read(#{connect := Connect, state := State}, #peers{listed = Before}) ->
     Strings = sets:from_list(binary:split(State, <<"\"">>, [global]), [{version, 2}]),
     Known = [Name || Name <- Before ++ names(nodes(connected)), sets:is_element(Name, Strings)],
-    #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown, was_formed = Formed}.
+    #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown}.
 
 %% Adds a peer until the next plan.
 -spec add(node(), peers()) -> peers().
@@ -49,18 +62,64 @@ to_redial(#peers{reconnect = false}, _) ->
 to_redial(Peers, Intents) ->
     lists:filter(fun rollcall_text:is_name/1, staying(Peers, Intents) -- names(nodes(connected))).
 
-%% A node with a client or an agent counts as a member too, because it may have joined since the last plan.
+%% The peers that should be connected and are not. A name that is not an atom yet has never been dialled.
+-spec missing(peers(), intents(), absences()) -> [node()].
+missing(Peers, Intents, Absences) ->
+    Names = to_redial(Peers, Intents) -- rollcall_absence:retired(Absences),
+    lists:flatmap(fun existing_node/1, Names).
+
+existing_node(Name) ->
+    try
+        [binary_to_existing_atom(Name)]
+    catch
+        error:badarg -> []
+    end.
+
+-spec was_formed(peers()) -> boolean().
+was_formed(#peers{was_formed = WasFormed}) ->
+    WasFormed.
+
+%% Judges the connections without a new plan. A node with a client or an agent counts as a member too, because it may
+%% have joined since the last plan. Only a new connection can improve on that plan's verdict.
 -spec is_formed(peers(), intents()) -> boolean().
-is_formed(#peers{min_peers = MinPeers, was_formed = WasFormed} = Peers, Intents) ->
+is_formed(#peers{min_peers = MinPeers, was_formed = WasFormed, judged = Judged} = Peers, Intents) ->
     Wanted = staying(Peers, Intents),
     IsMember = fun(Node) ->
         maps:get(Node, Intents, none) =:= stays orelse lists:member(atom_to_binary(Node), Wanted)
     end,
-    Connected = length(lists:filter(IsMember, nodes(connected))),
+    Members = names(lists:filter(IsMember, nodes(connected))),
+    Connected = length(Members),
+    HasGrown = Members -- Judged =/= [],
     case MinPeers of
+        _ when not WasFormed, not HasGrown -> false;
         none -> Connected > 0 orelse (WasFormed andalso Wanted =:= []);
         unknown -> WasFormed andalso (Connected > 0 orelse Wanted =:= []);
         _ -> Connected >= MinPeers
+    end.
+
+%% Whether this node lacks only retired peers. It is then formed, as it will be when the function has forgotten them.
+-spec is_last(peers(), intents(), absences()) -> boolean().
+is_last(#peers{min_peers = none, has_failed_source = false} = Peers, Intents, Absences) ->
+    Retired = rollcall_absence:retired(Absences),
+    Retired =/= [] andalso staying(Peers, Intents) -- Retired =:= [];
+is_last(_, _, _) ->
+    false.
+
+%% Whether a node whose dials are over has joined with these connections. A node is in epmd before it dials, so two that
+%% start together cannot each find the other stopped. New nodes that share a wrong cookie connect to each other, so a
+%% group must also outnumber the running nodes that it cannot connect.
+-spec check_join([node()], peers(), absences()) -> joined | {unjoined, iodata()}.
+check_join(Connected, #peers{min_peers = MinPeers}, _) when is_integer(MinPeers), length(Connected) < MinPeers ->
+    {unjoined, io_lib:format("minPeers is ~b, and it is connected to ~b", [MinPeers, length(Connected)])};
+check_join([], #peers{listed = Listed}, Absences) ->
+    case lists:all(fun(Name) -> rollcall_absence:is_gone(Name, Absences) end, Listed) of
+        true -> joined;
+        false -> {unjoined, "none of the listed nodes could be connected"}
+    end;
+check_join(Connected, #peers{listed = Listed}, Absences) ->
+    case length([Name || Name <- Listed, rollcall_absence:is_refusing(Name, Absences)]) of
+        Refusing when Refusing =< length(Connected) -> joined;
+        Refusing -> {unjoined, io_lib:format("~b running nodes could not be connected", [Refusing])}
     end.
 
 staying(#peers{listed = Listed}, Intents) ->

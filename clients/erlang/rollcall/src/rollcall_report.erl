@@ -1,14 +1,19 @@
 %% @private What the client tells its user: the current errors, the log and the events.
 -module(rollcall_report).
 
--export([new/1, troubles/1, is_failing/2, failed/3, succeeded/2, retain/2, emit/4]).
+-export([new/1, troubles/2, is_failing/2, failed/4, planned/2, succeeded/2, retain/2, emit/4]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
 -type subject() :: plan | register | wait | {dial | evict, node()}.
+-type level() :: info | warning.
 -record(report, {
     on_event :: none | fun(([atom()], map(), map()) -> term()),
-    errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer()}}
+    errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
+    %% The error code of each failing source of the function.
+    failures = #{} :: #{binary() => binary()},
+    %% How many entries of the sources the last plan skipped.
+    skipped = 0 :: non_neg_integer()
 }).
 -opaque report() :: #report{}.
 
@@ -19,9 +24,11 @@
 new(OnEvent) ->
     #report{on_event = OnEvent}.
 
--spec troubles(report()) -> #{atom() => binary()}.
-troubles(#report{errors = Errors}) ->
-    maps:from_list([{key(Subject), Message} || {Subject, {_, Message, _}} <- maps:to_list(Errors)]).
+%% A dial can take seconds to fail, so the `Missing' peers count before it has.
+-spec troubles(Missing :: [node()], report()) -> #{atom() => binary()}.
+troubles(Missing, #report{errors = Errors}) ->
+    Pending = [{Node, <<(atom_to_binary(Node))/binary, " is not connected.">>} || Node <- Missing],
+    maps:from_list(Pending ++ [{key(Subject), Message} || {Subject, {_, Message, _, _}} <- maps:to_list(Errors)]).
 
 key({_, Node}) -> Node;
 key(Call) -> Call.
@@ -30,23 +37,48 @@ key(Call) -> Call.
 is_failing(Subject, #report{errors = Errors}) ->
     is_map_key(Subject, Errors).
 
-%% Records an error, and logs it if it is new.
--spec failed(subject(), {error, atom() | binary(), unicode:chardata()}, report()) -> report().
-failed(Subject, {error, Code, Text}, #report{errors = Errors} = Report) ->
+%% Records an error, and logs it if it is new or has become a warning.
+-spec failed(subject(), {error, atom() | binary(), unicode:chardata()}, level(), report()) -> report().
+failed(Subject, {error, Code, Text}, Level, #report{errors = Errors} = Report) ->
     Message = unicode:characters_to_binary(Text),
     Now = erlang:monotonic_time(millisecond),
-    Next = Report#report{errors = Errors#{Subject => {Code, Message, Now}}},
     case Errors of
-        #{Subject := {Code, _, _}} ->
-            Next;
+        #{Subject := {Code, _, _, Logged}} when Logged =:= Level; Logged =:= warning ->
+            Report#report{errors = Errors#{Subject := {Code, Message, Now, Logged}}};
         %% On a node of the broken pair its own dial fails too, with an error that explains less.
-        #{Subject := {pair_apart, _, At}} when Now - At < ?HELD ->
+        #{Subject := {pair_apart, _, At, warning}} when Now - At < ?HELD ->
             Report;
         _ ->
-            [?LOG_WARNING("rollcall: ~ts", [Message]) || not lists:keymember(Message, 2, maps:values(Errors))],
+            Warnings = [Warning || {_, Warning, _, warning} <- maps:values(Errors)],
+            [?LOG(Level, "rollcall: ~ts", [Message]) || not lists:member(Message, Warnings)],
             [emit([Subject, error], #{}, #{reason => Code}, Report) || is_atom(Subject)],
-            Next
+            Report#report{errors = Errors#{Subject => {Code, Message, Now, Level}}}
     end.
+
+%% Logs what has changed about the function's sources since the last plan.
+-spec planned(map(), report()) -> report().
+planned(#{sources := Sources, failures := Codes, skipped := Skipped}, #report{failures = Before} = Report) ->
+    [log_skipped(Skipped) || Skipped > 0, Skipped =/= Report#report.skipped],
+    %% A function that has just started may still wait for its first lookup.
+    Failures = maps:filter(fun(_, Code) -> Code =/= <<"no_answer_yet">> end, Codes),
+    [log_source_failure(Id, Code) || {Id, Code} <- maps:to_list(Failures) -- maps:to_list(Before)],
+    Recovered = [Id || {Id, Outcome} <- maps:to_list(Sources), Outcome =/= <<"failed">>, is_map_key(Id, Before)],
+    [?LOG_NOTICE("rollcall: the function's ~ts source responds again", [Id]) || Id <- Recovered],
+    Failing = maps:with(maps:keys(Sources) -- Recovered, maps:merge(Before, Failures)),
+    Report#report{failures = Failing, skipped = Skipped}.
+
+log_skipped(Count) ->
+    ?LOG_WARNING(
+        "rollcall: skipped ~b of the listed nodes: not an Erlang node name (for example with a port), "
+        "or outside hosts. Check the members of the topology",
+        [Count]
+    ).
+
+log_source_failure(Id, Code) ->
+    ?LOG_WARNING(
+        "rollcall: the function's ~ts source failed (~ts), so new nodes may be missed. See the function's log",
+        [Id, Code]
+    ).
 
 -spec succeeded(subject(), report()) -> report().
 succeeded(Call, #report{errors = Errors} = Report) when is_atom(Call), is_map_key(Call, Errors) ->

@@ -1,8 +1,9 @@
-%% @private Watches a node until it has joined: it has its peers and `global' is synced, or it is the only one listed.
+%% @private Watches a node until it has joined.
 %%
-%% The client then gets `{Pid, joined}'. Before that it gets `{Pid, {unjoined, Message}}' if the application should not
-%% wait any longer, because the nodes that are missing seem to be dead. A dead node cannot be told from a slow one, so
-%% each wait is a share of `join_timeout'.
+%% The client gets `{Pid, {settled, Peers}}' whenever the dials are over and `global' is synced. It stops this process
+%% once those peers are enough (`rollcall_peers:check_join/3'). It gets `{Pid, {unjoined, Message}}' if the application
+%% should not wait any longer for a member that seems to be dead. A dead node cannot be told from a slow one, so each
+%% wait is a share of `join_timeout'.
 -module(rollcall_start).
 
 -export([start_link/1, stop/1, planned/3]).
@@ -44,15 +45,9 @@ planned(Pid, Listed, IsComplete) ->
     ok.
 
 watch(#start{client = Client} = Start) ->
-    case verdict(Start) of
-        joined ->
-            Client ! {self(), joined};
-        alone ->
-            give_up("none of the listed nodes could be connected", Start),
-            wait(Start);
-        waiting ->
-            wait(Start)
-    end.
+    Peers = peers(Start),
+    [Client ! {self(), {settled, Peers}} || is_settled(Peers, Start)],
+    wait(Start).
 
 wait(#start{timeout = Timeout, began_at = BeganAt, plan = Previous} = Start) ->
     Tick =
@@ -69,22 +64,15 @@ wait(#start{timeout = Timeout, began_at = BeganAt, plan = Previous} = Start) ->
     after Tick -> watch(Start)
     end.
 
-verdict(#start{plan = Plan} = Start) ->
-    Peers = peers(Start),
-    case {are_dials_over(Peers, Start), Peers, Plan} of
-        {true, [], {[], true}} ->
-            joined;
-        {true, [], {_, true}} ->
-            alone;
-        {true, [_ | _], _} ->
-            IsSynced = sync(nodes(), Start),
-            case IsSynced andalso peers(Start) =:= Peers andalso are_dials_over(Peers, Start) of
-                true -> joined;
-                false -> waiting
-            end;
-        _ ->
-            waiting
-    end.
+is_settled([], #start{plan = {_, true}} = Start) ->
+    are_dials_over([], Start);
+is_settled([], _) ->
+    false;
+is_settled(Peers, Start) ->
+    are_dials_over(Peers, Start) andalso
+        sync(nodes(), Start) andalso
+        peers(Start) =:= Peers andalso
+        are_dials_over(Peers, Start).
 
 peers(#start{plan = Plan}) ->
     Hidden = [Node || {Listed, _} <- [Plan], Node <- nodes(hidden), lists:member(atom_to_binary(Node), Listed)],

@@ -104,7 +104,7 @@ for (const otp of releases) {
       const first = await start(t, FIRST)
       const redials = (policy: string) =>
         first.evaluate(`{ok, Plan} = rollcall_text:plan(<<"peers b@h c~@h\n${policy}\nrecheck 1\nstate {}\n">>),
-          rollcall_peers:to_redial(rollcall_peers:update(Plan, rollcall_peers:new()), #{})`)
+          rollcall_peers:to_redial(rollcall_peers:update(Plan, [], rollcall_peers:new()), #{})`)
       assert.equal(await redials('policy - yes'), '[<<"b@h">>]')
       assert.equal(await redials('policy - no'), '[]')
     })

@@ -1,0 +1,128 @@
+%% @private Why each peer is not connected. That decides what is reported, and never what is dialled or removed.
+%%
+%% Sources lag behind a deploy, so dials fail although nothing is wrong. A failed dial deserves a warning only if the
+%% node is running, if it has gone without a notice, or if it stays listed and away.
+%%
+%% A *retired* node is delisted and known to have stopped, so it is not missing. Plans still dial it while the source is
+%% suspect, which it is after a scale-down to one node.
+%%
+%% Invariant: silence changes nothing that is known about a node. Only the node or its host can say that it has stopped.
+-module(rollcall_absence).
+
+-export([new/1, connected/2, announced/3, dial_failed/4, retain/2, unchecked/2, checked/4]).
+-export([retired/1, is_retired/2, is_gone/2, is_refusing/2]).
+-export_type([absences/0]).
+
+%% How long a listed node may be away without a warning. It covers a boot, and the usual TTL of a cluster's DNS.
+-define(GRACE, 30000).
+
+-record(absence, {
+    reach = unknown :: rollcall_handshake:reach(),
+    %% Whether the last dial showed nothing, so that `reach' may be outdated.
+    is_silent = false :: boolean(),
+    %% Whether the node has a client or an agent, and has not announced that it leaves or stops.
+    is_staying = false :: boolean(),
+    %% The first failed dial since the node was connected or delisted.
+    failing_since = none :: none | integer(),
+    %% With `omitted', the sources lack this node too, so their list may be wrong.
+    listing = listed :: listed | delisted | omitted,
+    %% The revision of the members that `listing' comes from.
+    revision = none :: none | string()
+}).
+-opaque absences() :: #{Name :: binary() => #absence{}}.
+
+%% The nodes that are already connected have announced their intent before the client could receive it.
+-spec new([node()]) -> absences().
+new(Connected) ->
+    maps:from_keys(names(Connected), #absence{is_staying = true}).
+
+-spec connected(node(), absences()) -> absences().
+connected(Node, Absences) ->
+    maps:remove(atom_to_binary(Node), Absences).
+
+-spec announced(node(), stays | leaves | node_stopping, absences()) -> absences().
+announced(Node, node_stopping, Absences) ->
+    Absences#{atom_to_binary(Node) => #absence{reach = stopped}};
+announced(Node, Intent, Absences) ->
+    Absences#{atom_to_binary(Node) => #absence{is_staying = Intent =:= stays}}.
+
+%% Records a failed dial, and returns its log level.
+-spec dial_failed(node(), rollcall_handshake:reach(), Now :: integer(), absences()) -> {info | warning, absences()}.
+dial_failed(Node, Reach, Now, Absences) ->
+    Name = atom_to_binary(Node),
+    #absence{reach = Known, is_staying = IsLost} = Before = find(Name, Absences),
+    Since = failing_since(Before, Now),
+    IsOverdue = Since =/= none andalso Now - Since >= ?GRACE,
+    Absence = Before#absence{
+        reach = if Reach =:= unknown -> Known; true -> Reach end,
+        is_silent = Reach =:= unknown,
+        is_staying = false,
+        failing_since = Since
+    },
+    case lists:member(Node, nodes(connected)) of
+        true -> {info, Absences};
+        false when Reach =:= running; IsLost; IsOverdue -> {warning, Absences#{Name => Absence}};
+        false -> {info, Absences#{Name => Absence}}
+    end.
+
+failing_since(#absence{listing = listed, failing_since = none}, Now) -> Now;
+failing_since(#absence{listing = listed, failing_since = Since}, _) -> Since;
+failing_since(_, _) -> none.
+
+%% Forgets the nodes that are neither connected nor among the peers of a plan.
+-spec retain([binary()], absences()) -> absences().
+retain(Peers, Absences) ->
+    maps:with(Peers ++ names(nodes(connected)), Absences).
+
+%% The absent nodes that have not been looked up in this revision of the members.
+-spec unchecked(none | string(), absences()) -> [binary()].
+unchecked(Revision, Absences) ->
+    [Name || {Name, #absence{revision = Own}} <- maps:to_list(absent(Absences)), Own =/= Revision].
+
+%% Records which of these nodes the sources list. Without a complete list, all count as listed.
+-spec checked([binary()], none | string(), {complete, [binary()]} | unknown, absences()) -> absences().
+checked(Names, Revision, Members, Absences) ->
+    Check = fun(Name, Absence) -> Absence#absence{listing = listing(Name, Members), revision = Revision} end,
+    maps:merge(Absences, maps:map(Check, maps:with(Names, absent(Absences)))).
+
+listing(_, unknown) ->
+    listed;
+listing(Name, {complete, Members}) ->
+    case {lists:member(Name, Members), lists:member(atom_to_binary(node()), Members)} of
+        {true, _} -> listed;
+        {false, true} -> delisted;
+        {false, false} -> omitted
+    end.
+
+-spec retired(absences()) -> [binary()].
+retired(Absences) ->
+    [Name || Name <- maps:keys(Absences), is_retired(Name, Absences)].
+
+-spec is_retired(binary(), absences()) -> boolean().
+is_retired(Name, Absences) ->
+    #absence{reach = Reach, listing = Listing} = find(Name, Absences),
+    Reach =:= stopped andalso Listing =/= listed.
+
+%% Whether a new node need not wait for this one. A delisted node counts even if it is silent: a node that started a
+%% moment later would not know of it.
+-spec is_gone(binary(), absences()) -> boolean().
+is_gone(Name, Absences) ->
+    case find(Name, Absences) of
+        #absence{reach = running} -> false;
+        #absence{reach = stopped, is_silent = false} -> true;
+        #absence{listing = Listing} -> Listing =:= delisted
+    end.
+
+%% Whether the node runs and cannot be connected, as with another cookie.
+-spec is_refusing(binary(), absences()) -> boolean().
+is_refusing(Name, Absences) ->
+    (find(Name, Absences))#absence.reach =:= running.
+
+find(Name, Absences) ->
+    maps:get(Name, Absences, #absence{}).
+
+absent(Absences) ->
+    maps:without(names(nodes(connected)), Absences).
+
+names(Nodes) ->
+    [atom_to_binary(Node) || Node <- Nodes].

@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
+import { serveLoopback } from '../../../support/loopback.ts'
+import { defaultRelease } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { createMemoryLog } from '../../../support/scripted.ts'
+import { until } from '../../../support/until.ts'
+import { type Peer, startEpmd, startErl } from '../erlang.ts'
+import { clientFlags, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { meshOf, startClient } from './erlang-client.ts'
+
+const nameOf = (basename: string) => `${basename}@127.0.0.1`
+
+/** The client's warnings so far. */
+async function warningsOf(peer: Peer): Promise<string> {
+  const mark = crypto.randomUUID()
+  await peer.evaluate(`logger:notice("${mark}")`)
+  await until('the end of the log', () => peer.output().includes(mark))
+  return [...peer.output().matchAll(/WARNING REPORT.*\s+(rollcall: .*)/g)].map(([, message]) => message).join('\n')
+}
+
+/** Starts a function whose source lists these nodes. */
+async function openCluster(t: TestContext, listed: readonly string[], policy = {}) {
+  const source = { listed, status: 200 }
+  const api = await serveLoopback(t, (_request, response) => {
+    response.writeHead(source.status).end(JSON.stringify(source.listed.map((each) => ({ name: nameOf(each) }))))
+  })
+  const web = { interval: '200ms', sources: [{ http: { url: api.url, node: '{name}' } }], policy }
+  const config = parseConfig({ topologies: { web } }, { file: 'test', env: {} })
+  const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
+  t.after(close)
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+
+  async function start(basename: string, cookie = 'right'): Promise<Peer> {
+    const flags = await clientFlags(defaultRelease)
+    const peer = await startErl({ name: nameOf(basename), cookie, epmdPort: epmd.port, flags })
+    t.after(() => peer.kill())
+    await startClient(peer, `url => "${url}", topology => web, ${PATIENT}`)
+    return peer
+  }
+
+  return { source, start, stopFunction: close }
+}
+
+describe('the reports of the client', { skip: missingPrograms('erl'), concurrency: 3, timeout: 600_000 }, () => {
+  it('count the first node as joined while the others are stopped, but no nodes with a wrong cookie', async (t) => {
+    const { start } = await openCluster(t, ['a', 'b', 'c', 'd'])
+    const first = await start('a')
+    assert.deepEqual([await statusOf(first, 'joined'), await statusOf(first, 'formed')], ['true', 'false'])
+    await start('b')
+    assert.equal(await warningsOf(first), '')
+    for (const basename of ['c', 'd']) {
+      const wrong = await start(basename, 'wrong')
+      assert.equal(await statusOf(wrong, 'joined'), 'false')
+      assert.match(await warningsOf(wrong), /same cookie/)
+    }
+  })
+
+  it('count a node as joined once it has minPeers', async (t) => {
+    const { start } = await openCluster(t, ['a', 'b'], { minPeers: 1 })
+    const first = await start('a')
+    assert.equal(await statusOf(first, 'joined'), 'false')
+    await start('b')
+    await untilStatus(first, 'joined', 'true')
+  })
+
+  it('warn of a crash but not of a shutdown, and miss neither node once it is delisted', async (t) => {
+    const { start, source } = await openCluster(t, ['a', 'b', 'c'])
+    const [last, stopped, killed] = await Promise.all(source.listed.map((basename) => start(basename)))
+    await meshOf([last, stopped, killed])
+    stopped.signal('SIGTERM')
+    await untilStatus(last, 'troubles', /node b in epmd/)
+    assert.equal(await warningsOf(last), '')
+    await killed.kill()
+    await untilStatus(last, 'troubles', /node c in epmd/)
+    assert.match(await warningsOf(last), /node c in epmd|connect to c@/)
+    assert.deepEqual([await statusOf(last, 'joined'), await statusOf(last, 'formed')], ['true', 'false'])
+    source.listed = ['a']
+    await untilStatus(last, 'formed', 'true')
+    assert.equal(await statusOf(last, 'troubles'), '#{}')
+    source.listed = ['a', 'b']
+    await untilStatus(last, 'formed', 'false')
+    assert.match(await statusOf(last, 'troubles'), /b@/)
+  })
+
+  it('name a failing source, and do not improve when the function is down', async (t) => {
+    const { start, source, stopFunction } = await openCluster(t, ['a', 'b'])
+    const first = await start('a')
+    await start('unlisted')
+    source.status = 500
+    await untilStatus(first, 'sources', /failed/)
+    assert.match(await warningsOf(first), /^.*http source failed \(http_500\).*$/)
+    source.status = 200
+    await until('the recovery', () => first.output().includes('http source responds again'))
+    await stopFunction()
+    await untilStatus(first, 'troubles', /plan =>/)
+    assert.equal(await statusOf(first, 'formed'), 'false')
+  })
+
+  it('follow from what is known about an absent node', async (t) => {
+    const { start } = await openCluster(t, ['a'])
+    const { evaluate } = await start('a')
+    const none = 'rollcall_absence:new([])'
+    const dial = (reach: string, before = none, ms = 0) =>
+      `rollcall_absence:dial_failed(b@h, ${reach}, ${ms}, ${before})`
+    const after = (reach: string, before = none) => `element(2, ${dial(reach, before)})`
+    const delisted = (before: string, members = 'atom_to_binary(node())') =>
+      `rollcall_absence:checked([<<"b@h">>], "1", {complete, [${members}]}, ${before})`
+    const shutDown = `rollcall_absence:announced(b@h, node_stopping, ${none})`
+    // Whether it is gone, whether it is retired, and the log level of a silent dial 30 s later.
+    const table = {
+      stopped: [after('stopped'), '{true,false,warning}'],
+      silent: [after('unknown'), '{false,false,warning}'],
+      'stopped, then silent': [after('unknown', after('stopped')), '{false,false,warning}'],
+      'silent and delisted': [delisted(after('unknown')), '{true,false,info}'],
+      'silent, with an empty list': [delisted(after('unknown'), ''), '{false,false,info}'],
+      'running, then silent and delisted': [delisted(after('unknown', after('running'))), '{false,false,info}'],
+      'shut down with its host, and delisted': [delisted(after('unknown', shutDown)), '{true,true,info}'],
+    }
+    for (const [title, [known, expected]] of Object.entries(table)) {
+      const verdicts = await evaluate(`Known = ${known},
+        {Level, _} = ${dial('unknown', 'Known', 30_000)},
+        {rollcall_absence:is_gone(<<"b@h">>, Known), rollcall_absence:is_retired(<<"b@h">>, Known), Level}`)
+      assert.equal(verdicts, expected, title)
+    }
+  })
+
+  it('do not take forgotten peers for an empty cluster while the source fails', async (t) => {
+    const { start, source } = await openCluster(t, ['a', 'b'], { stale: '1s' })
+    const first = await start('a')
+    source.status = 500
+    await untilStatus(first, 'troubles', '#{}')
+    assert.equal(await statusOf(first, 'formed'), 'false')
+  })
+})
