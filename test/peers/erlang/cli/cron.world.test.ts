@@ -17,6 +17,8 @@ import { missingPrograms } from '../../../support/programs.ts'
 
 const COOKIE = 'cron'
 const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
+// A node that a source stops listing is removed at the next run.
+const FAST_REMOVAL = { misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
 // What the `rpc` of a release does.
 const RELEASE = `#!/bin/sh
 [ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`
@@ -25,9 +27,7 @@ describe('infra/cron/cron.sh', {
   skip: missingPrograms('erl', 'elixir', 'curl'),
   timeout: 300_000,
 }, () => {
-  async function serveSource(port: number, source: object) {
-    // A node that a source stops listing is removed at the next run.
-    const policy = { misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
+  async function serveSource(port: number, source: object, policy: object = FAST_REMOVAL) {
     const topologies = { web: { interval: '100ms', sources: [source], policy } }
     return await serve({ config: parseConfig({ topologies }, { file: 'test', env: {} }), log: createMemoryLog(), port })
   }
@@ -53,6 +53,7 @@ describe('infra/cron/cron.sh', {
         return {
           path,
           kill: () => peer.kill(),
+          evaluate: (expression: string) => peer.evaluate(expression),
           async restart() {
             await peer.kill()
             peer = await start()
@@ -91,6 +92,22 @@ describe('infra/cron/cron.sh', {
       ['b@127.0.0.1'],
     )
     await assert.rejects(a.run(), { stdout: /a@127\.0\.0\.1 is connected to no other node/ })
+  })
+
+  test('fails while most peers run out of its reach, and is quiet once they have stopped and are delisted', async (t) => {
+    const port = await freePort()
+    const before = await serveSource(port, { static: { nodes: NODES } }, { minPeers: 0 })
+    t.after(before.close)
+    const [first, ...others] = await startNodes(t, before.url, { REGISTER: 'no' })
+    await first.run()
+    await first.evaluate(':global.sync(); Enum.each(Node.list(), &Node.set_cookie(&1, :wrong)); :global.disconnect()')
+    await assert.rejects(first.run(), { stdout: /lost most of its cluster: b@127\.0\.0\.1 c@/ })
+    await before.close()
+    const after = await serveSource(port, { static: { nodes: NODES.slice(0, 1) } }, {})
+    t.after(after.close)
+    await assert.rejects(first.run(), { stdout: /connected to no other node/ })
+    await Promise.all(others.map(({ kill }) => kill()))
+    assert.deepEqual({ ...(await first.run()) }, { stdout: '', stderr: '' })
   })
 
   test('registers a deregistered node again only after its restart', async (t) => {
