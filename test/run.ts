@@ -23,7 +23,7 @@ const STEPS: Readonly<Record<string, () => readonly Command[]>> = {
     ['Checking the format', 'biome', 'format', '.'],
   ],
   format: () => [['Formatting', 'biome', 'format', '--write', '.']],
-  units: () => [quickTests(['test/units.test.ts'])],
+  units: () => [quickTests(testFiles('test/units/*.test.ts', []))],
   quick: () => [quickTests(testFiles('test/**/*.test.ts', [WORLD_TESTS, UNIT_TESTS]))],
   world: () => [worldTests(testFiles(WORLD_TESTS, isFull ? [] : FULL_ONLY))],
 }
@@ -35,7 +35,7 @@ function testFiles(pattern: string, except: readonly string[]): string[] {
 function quickTests(files: readonly string[]): Command {
   return nodeTest('Running the tests', [
     '--import=./test/support/dead-end.ts',
-    '--test-concurrency=2',
+    '--test-concurrency=3',
     '--test-timeout=600000',
     ...files,
   ])

@@ -1,7 +1,7 @@
 // Which tests run when. Patterns are relative to the root of the repository.
 import { describe, it, type SuiteFn, type TestFn, type TestOptions } from 'node:test'
 
-/** These files share one process, test/units.test.ts: most need less time than the start of one. */
+/** These files share the processes of test/units/. */
 export const UNIT_TESTS = 'test/{core,runtime,sources,clients,functions,agent,cli}/**/!(*.slow|*.world).test.ts'
 
 /** Whether this is the full run: `.ci/run --full`, `npm run test:world -- --full`, or `FULL=1` for a single file. */

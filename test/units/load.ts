@@ -1,0 +1,23 @@
+// Most unit test files take less time than starting a process, so they share the processes of this directory.
+// Three groups of similar duration keep two cores busy while a test waits.
+import { globSync } from 'node:fs'
+import { join, sep } from 'node:path'
+import { describe } from 'node:test'
+import { UNIT_TESTS } from '../support/suites.ts'
+
+type Group = 'agent' | 'core-cli' | 'others'
+
+const GROUP_OF_DIRECTORY: Readonly<Record<string, Group>> = { agent: 'agent', core: 'core-cli', cli: 'core-cli' }
+
+/** Registers each unit test file of a group as a suite of this process. */
+export function loadUnitTests(group: Group): void {
+  const files = globSync(UNIT_TESTS, { cwd: join(import.meta.dirname, '../..') })
+  for (const file of files.toSorted()) {
+    if (groupOf(file) === group) describe(file, async () => void (await import(`../../${file}`)))
+  }
+}
+
+function groupOf(file: string): Group {
+  const [, directory = ''] = file.split(sep)
+  return GROUP_OF_DIRECTORY[directory] ?? 'others'
+}
