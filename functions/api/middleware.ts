@@ -2,7 +2,7 @@
 // wrapper, not Hono middleware, so that a synchronous handler can respond without a promise.
 import { routePath } from 'hono/route'
 import type { RollcallError } from '../../core/common/error.ts'
-import type { Log } from '../../runtime/log.ts'
+import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
@@ -45,10 +45,9 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     }
 
     function respond({ status, headers, body }: Reply): Response {
-      const level = status >= 500 ? 'error' : status >= 400 ? 'warn' : 'info'
       const { token } = c
       const path = c.req.path.slice(0, 256)
-      log[level]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
+      log[levelOf(status)]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
       const route = routePath(c)
       onResponse(route ? `${method} ${route}` : 'other', status)
       const notice = status === 401 && missingTokenHeader(c.req)
@@ -74,6 +73,12 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
       return fail(error)
     }
   }
+}
+
+/** A conflict is normal in a deploy: a renewal crosses the node's leave, or a successor already holds the lease. */
+function levelOf(status: number): LogLevel {
+  if (status >= 500) return 'error'
+  return status >= 400 && status !== 409 ? 'warn' : 'info'
 }
 
 /** Whether the caller prefers text to JSON. */

@@ -323,6 +323,13 @@ describe('the rate limit', () => {
 })
 
 describe('deregistration', () => {
+  it('of a node whose successor has registered is not a warning', async () => {
+    const { app, put, log } = setUp()
+    await put('a@h', { id: 'new' })
+    await app.request(`${MEMBERS}/a@h?id=old`, { method: 'DELETE' })
+    assert.equal(log.lines.find(({ fields }) => fields.status === 409).level, 'info')
+  })
+
   it('requires the id of the registration, and returns the revision that shows it', async () => {
     const { app, put, members } = setUp()
     await put('a@h', { id: '1' })
