@@ -3,6 +3,7 @@
 import { isPersistent } from '../../core/model/dial-errors.ts'
 import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { upstreamErrorOf } from '../../core/model/notice.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { deliver, untilNodeRuns } from './watch.ts'
@@ -56,7 +57,8 @@ export async function discover(
     const observation = await source.look(childSignal)
     if (childSignal.aborted) return
     pending.delete(source)
-    if (observation.outcome === 'failed') errors.push({ topology, source: id, ...observation.error })
+    const error = observation.outcome === 'failed' ? observation.error : upstreamErrorOf(observation)
+    if (error !== undefined) errors.push({ topology, source: id, ...error })
     await deliver(runner, source, observation)
   }
 

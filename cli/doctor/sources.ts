@@ -4,7 +4,7 @@ import type { Plan, PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { noticesOf } from '../../core/model/notice.ts'
+import { noticesOf, upstreamErrorOf } from '../../core/model/notice.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
@@ -51,6 +51,8 @@ export function describeSources(topologies: Record<string, PlanTopology>, decide
 function describeObservation(topology: string, observation: Observation): CheckResult[] {
   const about = `${topology}/${observation.source}`
   if (observation.outcome === 'failed') return [failedWith(observation.error, about)]
+  const upstream = upstreamErrorOf(observation)
+  if (upstream !== undefined) return [failedWith(upstream, about)]
   const { length } = observation.members
   const notices = noticesOf(observation, length)
   const warnings = notices.flatMap(({ kind, code = 'source_partial', message }) =>

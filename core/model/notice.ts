@@ -1,3 +1,4 @@
+import type { ErrorInfo } from '../common/error.ts'
 import { joinMessages } from '../common/excerpt.ts'
 
 /** The kinds of a {@link Notice}. */
@@ -39,6 +40,17 @@ export function noticesOf(
   if (outcome === 'partial') return notice('partial')
   if (members === 0) return notice('empty')
   return notice(code ? 'warning' : 'info')
+}
+
+/** The notice of a discovery function's response that lacks the members of a failing source. */
+export function upstreamNotice(message: string): Notice {
+  return { kind: 'partial', code: 'stale', message }
+}
+
+/** The error in an {@link upstreamNotice}. It is reported like a failed lookup, but the response's members count. */
+export function upstreamErrorOf({ notices }: Remarks): ErrorInfo | undefined {
+  const notice = notices?.find(({ kind, code }) => kind === 'partial' && code === 'stale')
+  return notice && { code: 'stale', message: notice.message }
 }
 
 /** The fields of a response with these notices. */

@@ -3,6 +3,7 @@
 // response that is complete, newer than the last one (response-age.ts) and not suspect (suspect.ts).
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
+import { upstreamErrorOf } from '../model/notice.ts'
 import { addUnknownMembers, replaceMembers } from './member-list.ts'
 import { dateResponse, reportSlowSource, type ResponseAge } from './response-age.ts'
 import { NO_MISSES, periodOf, type SourceState, type TopologyState, update } from './state.ts'
@@ -53,7 +54,10 @@ function applySuccess(source: SourceState, observation: SuccessfulObservation, c
   }
   const periodMs = periodOf([source], context.intervalMs)
   reportSlowSource(source, periodMs, context)
-  if (hasRecovered) context.emit('source_recovered', 'source recovered')
+  const error = upstreamErrorOf(observation)
+  if (error === undefined && (hasRecovered || source.error)) context.emit('source_recovered', 'source recovered')
+  if (error !== undefined && error.code !== source.error?.code)
+    context.emit('source_failed', `source failed (${error.code}): ${error.message}`)
 
   const { members, isComplete } = limitMembers(source, observation, context)
   replaceMembers(source, members, { ...context, isComplete, isCopy: age.kind === 'copy' })
@@ -66,7 +70,7 @@ function applySuccess(source: SourceState, observation: SuccessfulObservation, c
   source.outcome = isComplete ? 'complete' : 'partial'
   if (age.kind === 'new') source.statedAt = age.statedAt
   const listens = observation.outcome === 'partial' && observation.listens ? true : undefined
-  update(source, { listens, error: undefined, answeredAt: source.at, answeredClock: context.clock })
+  update(source, { listens, error, answeredAt: source.at, answeredClock: context.clock })
 }
 
 /** Truncates a response at `maxMembers`. A truncated response is not complete. */

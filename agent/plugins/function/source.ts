@@ -6,6 +6,7 @@ import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
 import { type Asked, type Client, createClient, type Listing } from '../../../clients/typescript/client.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -279,7 +280,15 @@ function outcomeOf(listing: Listing) {
   if (outcome === 'complete' && warning === undefined)
     return { outcome, members, ...limitsOf(listing), ...emptyReasonOf(listing) }
   const reason = warning ?? (failuresOf(listing) || 'the discovery function returned a partial list')
-  return { outcome: 'partial' as const, members, reason, ...limitsOf(listing) }
+  return { outcome: 'partial' as const, members, reason, ...limitsOf(listing), ...upstreamRemarksOf(listing) }
+}
+
+/** A list that is not stale has a failed source if that has never responded, or not within the function's `stale`. */
+function upstreamRemarksOf(listing: Listing) {
+  const { sources, warning } = listing
+  if (!sources.some(({ outcome, error }) => outcome === 'failed' && error?.code !== 'no_answer_yet')) return {}
+  const failure = upstreamNotice(`A source of the discovery function is down: ${failuresOf(listing)}.`)
+  return remarksOf(warning === undefined ? [failure] : [failure, { kind: 'partial', message: warning }])
 }
 
 /** Returns the longest cache time of the function's sources and, if it has only one source, that source's maximum number of members. */

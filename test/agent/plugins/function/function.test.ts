@@ -5,8 +5,10 @@ import type { IncomingMessage, RequestListener } from 'node:http'
 import { type TestContext, test } from 'node:test'
 import { createFunctionSource } from '../../../../agent/plugins/function/source.ts'
 import { openSource } from '../../../../agent/plugins/open.ts'
+import { describeSources } from '../../../../cli/doctor/sources.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { defaultPolicy } from '../../../../core/model/policy.ts'
+import { plan } from '../../../../core/plan/plan.ts'
 import type { MembersDocument } from '../../../../core/api/documents.ts'
 import { serve } from '../../../../functions/node.ts'
 import { observe } from '../../../../sources/source.ts'
@@ -160,6 +162,30 @@ test('a partial response stays partial, and says which source is the cause', asy
   const { look } = await setUp(t, responding({ outcome: 'partial', sources }))
   const observation = await look()
   assert.equal(observation.outcome === 'partial' && observation.reason, 'dns is partial')
+})
+
+test('a source that is down behind the function is reported as failing, and the other members count', async (t) => {
+  const { look, reply, clock } = await setUp(t, responding())
+  let state
+
+  async function planWith(code?: string) {
+    const http = { source: 'http', outcome: 'failed', ageMs: 0, error: { code, message: '' } }
+    reply(responding(code && { outcome: 'partial', revision: code, sources: [...documentOf().sources, http] }))
+    clock.now += 5_000
+    const web = { sources: ['function'], intervalMs: 5_000, policy: defaultPolicy, observations: [await look()] }
+    const made = plan(state, { self: 'a@10.0.0.1', now: clock.now, links: [], topologies: { web } })
+    state = made.state
+    const events = made.events.map(({ type }) => type).filter((type) => type.startsWith('source_'))
+    return { events, report: made.topologies.web.sources.function, checks: describeSources({ web }, made) }
+  }
+
+  assert.deepEqual((await planWith('no_answer_yet')).events, [])
+  const { events, report, checks } = await planWith('http_401')
+  assert.deepEqual([events, report.listed, checks[0].code], [['source_failed'], 1, 'stale'])
+  assert.match(report.error.message, /http failed \(http_401\)/)
+  assert.deepEqual((await planWith('http_401')).events, [])
+  const recovered = await planWith()
+  assert.deepEqual([recovered.events, recovered.report.error], [['source_recovered'], undefined])
 })
 
 test('the reason for an empty list there is the reason here', async (t) => {
