@@ -85,8 +85,9 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
 }
 
 /** A host that is off must not fail each round. But a firewall looks the same, so the round must not pass over it in silence. */
-function reportSilentNodes({ outsiders }: Snapshot, log: Log): void {
-  const silent = outsiders.filter(({ reach }) => reach === 'silent')
+function reportSilentNodes({ outsiders, members }: Snapshot, log: Log): void {
+  // After a scale-down, the hosts of delisted nodes may be gone.
+  const silent = outsiders.filter(({ name, reach }) => reach === 'silent' && (members.get(name)?.isListed ?? true))
   if (silent.length === 0) return
   log.warn(
     { code: 'not_connected' },
@@ -121,7 +122,12 @@ interface FinishedRound {
 function reportDownSources({ errors }: Discovery, { config, log, now, plan, skipsUnknown }: FinishedRound): void {
   for (const { topology, source, code, message } of errors) {
     if (topology === undefined || source === undefined) continue
-    const { answeredAt } = plan?.state.topologies[topology]?.sources[source] ?? {}
+    const { answeredAt, outcome, error } = plan?.state.topologies[topology]?.sources[source] ?? {}
+    // A discovery function has responded without one of its sources. It has already waited for its own `stale`.
+    if (outcome === 'partial' && error !== undefined) {
+      log.error({ topology, source, code }, `The ${source} source may not find all nodes. ${message}`)
+      continue
+    }
     const downMs = now - (answeredAt ?? -Infinity)
     if (downMs <= (config.topologies[topology]?.policy.stale ?? 0) || (answeredAt === undefined && skipsUnknown))
       continue

@@ -72,8 +72,8 @@ export function describeSilentSources({ sources }: PlanTopologyReport): string[]
 }
 
 function describeStaleSources({ sources }: PlanTopologyReport): string[] {
-  return Object.entries(sources).flatMap(([id, { staleSince, error }]) =>
-    staleSince === undefined ? [] : `The ${id} source is failing. ${error?.message}`,
+  return Object.entries(sources).flatMap(([id, { listed, error }]) =>
+    listed === undefined || error === undefined ? [] : `The ${id} source is failing. ${error.message}`,
   )
 }
 
