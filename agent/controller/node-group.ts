@@ -6,7 +6,7 @@
 import { isDown, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { createClusterView } from './cluster-view.ts'
-import type { NodeRecord } from './node-record.ts'
+import { hasEnded, type NodeRecord } from './node-record.ts'
 import type { NodeHandle } from './node-handle.ts'
 
 /** The nodes of one group, and the connections that they report. */
@@ -37,11 +37,16 @@ export function createNodeGroup(cookie: string, isAnyResponding: () => boolean) 
     )
   }
 
+  /** A container's address vanishes with its node, so no dial will confirm a shutdown. */
+  function mayRun(node: NodeName): boolean {
+    const record = records.get(node)
+    return record !== undefined && !record.failure?.isKnownStopped && !hasEnded(record)
+  }
+
   /** The nodes that are all connected to each other. */
   function mesh(): ReadonlySet<NodeName> {
     if (current !== undefined) return current
     // If no node responds, this machine has probably lost its network, and the cluster is fine. Keep the last mesh.
-    const mayRun = (node: NodeName) => records.has(node) && !records.get(node)?.failure?.isKnownStopped
     last = isAnyResponding()
       ? cluster.mesh([...records.keys()].filter(canBeVouchedFor))
       : new Set([...last].filter(mayRun))
