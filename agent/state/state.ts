@@ -193,8 +193,6 @@ export interface BootState {
 /** warnings.ts */
 export interface WarningState {
   readonly deferred: Map<string, DeferredWarning>
-  /** At a controller: the nodes that dropped out of the mesh while they were listed, and did not shut down in order. */
-  readonly lost: Set<NodeName>
 }
 
 /** What a step reads besides the state. Only `now` changes from one step to the next. */
@@ -265,7 +263,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       admitted: new Set(),
       lastStrangerEventAt: -Infinity,
     },
-    warnings: { deferred: new Map(), lost: new Set() },
+    warnings: { deferred: new Map() },
   }
 }
 

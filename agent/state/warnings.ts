@@ -1,7 +1,8 @@
 // Which events are logged as warnings. In a deploy, a source lists a node a little before it runs, and drops it a
 // little before or after it stops. For some seconds that looks like a fault: dials fail, and connected nodes are
 // missing. Only time tells the two apart. So an event that a deploy can explain is logged at `info`, and its warning is
-// *deferred*: the first round after a minute logs it, if its cause is still there.
+// *deferred*: the first round after a minute logs it, if its cause is still there. A crash is a warning at once,
+// from the agent's own connection to the node (distributions/erlang/shutdown.ts).
 //
 // Invariants:
 // - Only the log is affected. Listeners and metrics get each event once, when it happens.
@@ -10,8 +11,7 @@
 import { factOf } from '../../core/common/excerpt.ts'
 import { isDown, isPersistent, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { ownEntry, type SourceState } from '../../core/plan/state.ts'
-import type { AgentEvent } from './event-types.ts'
+import { ownEntry, periodOf, type SourceState } from '../../core/plan/state.ts'
 import { unnamedIn } from './facts.ts'
 import type { DeferredWarning, Effect, Warning } from './inputs.ts'
 import { isMember } from './members.ts'
@@ -23,6 +23,10 @@ type Cause = 'present' | 'harmless' | 'unknown' | 'gone'
 
 // Longer than a stopped node stays listed by a default registry lease (30 s) or a Kubernetes termination (30 s).
 const DEFER_MS = 60_000
+// A slow source lists a stopped node for longer: a cron job's lease lasts three runs, and DNS caches add their TTLs.
+const LAG_PERIODS = 3
+// Even with hourly lookups, a node that stays away should be known within minutes.
+const MAX_DEFER_MS = 300_000
 
 /** Defers the warning of each event of this step that a deploy can explain. */
 export function deferWarnings(state: AgentState, turn: Turn): void {
@@ -34,7 +38,6 @@ export function deferWarnings(state: AgentState, turn: Turn): void {
 function deferWarning(state: AgentState, effect: Extract<Effect, { type: 'emit' }>, turn: Turn): Effect {
   const { event } = effect
   const { deferred } = state.warnings
-  trackLoss(state, event, turn)
   const key = keyOf(event)
   if (!fitsDeploy(state, event)) {
     deferred.delete(key)
@@ -47,10 +50,7 @@ function deferWarning(state: AgentState, effect: Extract<Effect, { type: 'emit' 
 
 /** Logs the deferred warnings that are due, and forgets those whose cause is gone. `isFinal`: none can wait longer. */
 export function reviewWarnings(state: AgentState, turn: Turn, { isFinal = false } = {}): void {
-  const { deferred, lost } = state.warnings
-  for (const node of lost) {
-    if (state.connections.report?.ended.has(node) || !isMember(state.planState, node)) lost.delete(node)
-  }
+  const { deferred } = state.warnings
   const addresses = new Map(silentAddresses(state).map((warning) => [keyOf(warning), warning]))
   for (const [key, warning] of addresses) deferred.set(key, { ...deferred.get(key), warning })
   for (const [key, { warning, since = turn.now, isLogged = false }] of deferred) {
@@ -58,7 +58,7 @@ export function reviewWarnings(state: AgentState, turn: Turn, { isFinal = false 
     if (cause === 'gone') deferred.delete(key)
     if (cause === 'harmless') deferred.set(key, { warning })
     if (cause !== 'present' || isLogged) continue
-    const isDue = isFinal || turn.now - since >= deferMsOf(warning, turn)
+    const isDue = isFinal || turn.now - since >= deferMsOf(state, warning, turn)
     // The clock may have been set back.
     deferred.set(key, { warning, since: Math.min(since, turn.now), isLogged: isDue })
     const { message, ...fields } = warning
@@ -75,18 +75,11 @@ function keyOf({ type, topology, source, node }: Warning): string {
   return JSON.stringify([type, topology, source, node])
 }
 
-/** Only a controller sees how each node ends. A sidecar reports the crash of its own node, in sidecar/connection.ts. */
-function trackLoss(state: AgentState, { type, node }: AgentEvent, { role }: Turn): void {
-  if (node === undefined || role.kind !== 'cluster') return
-  if (type === 'nodeup') state.warnings.lost.delete(node)
-  if (type === 'nodedown' && isMeantToRun(state, node)) state.warnings.lost.add(node)
-}
-
 function fitsDeploy(state: AgentState, event: Warning): boolean {
   const { type, node = '', code } = event
   switch (type) {
     case 'dial_failed':
-      if (state.warnings.lost.has(node) || code === 'pair_apart') return false
+      if (code === 'pair_apart') return false
       // A new node can get the address of one that has stopped.
       return !isPersistent(code) || (code === 'wrong_node' && !isMeantToRun(state, node))
     case 'distribution_unreachable':
@@ -172,10 +165,15 @@ function silentAddresses({ observations }: AgentState): Warning[] {
   }))
 }
 
-/** An operator must hear of a mass removal while there is still time to prevent it. */
-function deferMsOf({ type, topology = '' }: Warning, { config }: Turn): number {
+function deferMsOf({ planState }: AgentState, { type, topology = '' }: Warning, { config }: Turn): number {
+  // An operator must hear of a mass removal while there is still time to prevent it.
   const confirmMs = ownEntry(config.topologies, topology)?.policy.confirm ?? Infinity
-  return type === 'guard_raised' ? Math.min(DEFER_MS, confirmMs / 2) : DEFER_MS
+  if (type === 'guard_raised') return Math.min(DEFER_MS, confirmMs / 2)
+  if (type !== 'dial_failed') return DEFER_MS
+  const periods = Object.entries(planState?.topologies ?? {}).map(([name, { sources }]) =>
+    periodOf(Object.values(sources), ownEntry(config.topologies, name)?.intervalMs ?? 0),
+  )
+  return Math.min(MAX_DEFER_MS, Math.max(DEFER_MS, LAG_PERIODS * Math.max(...periods)))
 }
 
 /** A container's address vanishes with it, which looks like a firewall. */

@@ -20,6 +20,7 @@ import { reachOf } from '../../state/reach.ts'
 import { isCausedByBalancer } from '../../distributions/erlang/balancer.ts'
 import { epmdOf } from '../../distributions/erlang/diagnosis.ts'
 import type { Identity } from '../../distributions/erlang/identity.ts'
+import { warnOfCrash } from '../../distributions/erlang/shutdown.ts'
 import { retryAfterCollision } from './collisions.ts'
 import { type Cookies, withEachCookie } from '../cookies.ts'
 import type { NodeRecord, ProvenHandshake } from '../node-record.ts'
@@ -130,6 +131,7 @@ export function createConnector(
     options.onHandshake({ creation: connection.creation, cookie, self: connection.self })
     connection.onEnd(({ code }) => void (code !== 'connection_lost' && options.onGivenUp()))
     const handle = await watchNode(connection, { ...options, clock, isRegistered })
+    warnOfCrash(connection, () => handle.isStopping === true, log)
     if (handle.isHidden) log.warn({ node }, `${node} runs with -hidden, so no other node has it in nodes()`)
     return handle
   }

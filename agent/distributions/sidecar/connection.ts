@@ -15,7 +15,7 @@ import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { LinkChange } from '../distribution.ts'
 import type { Identity, IdentityDialOptions } from '../erlang/identity.ts'
 import type { Intent } from '../erlang/leave-notices.ts'
-import { onShutdown } from '../erlang/shutdown.ts'
+import { onShutdown, warnOfCrash } from '../erlang/shutdown.ts'
 import { type NodeWatcher, startWatcher, type WatcherOptions } from './watcher.ts'
 
 /** The connection of a sidecar to its node. */
@@ -86,11 +86,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
         'replaced the connection of another agent with the same name: check that this node has only one sidecar',
       )
     }
-    opened.onEnd(({ code }) => {
-      // The node may be back before the agent has missed it, and its peers cannot tell a crash from a deploy.
-      if (code === 'connection_lost' && !isShuttingDown)
-        log.warn({ node: self, code }, `lost the connection to ${self}, which did not shut down: it may have crashed`)
-    })
+    warnOfCrash(opened, () => isShuttingDown, log)
     return (current = opened)
   }
 

@@ -15,7 +15,7 @@ const [A, B, C, D] = ['a@10.0.0.1', 'a@10.0.0.2', 'a@10.0.0.3', 'a@10.0.0.4']
 function setUp(t: TestContext, { isController = false, ...options } = {}) {
   const clock = createManualClock()
   const log = createFakeLog()
-  const world = { listed: [A, B, C, D], unnamed: [], errors: new Map(), ended: new Set() }
+  const world = { listed: [A, B, C, D], unnamed: [], errors: new Map() }
   const mesh = createFakeMesh(A, { connect: async (node) => reach(node) })
   const base = driverOf(mesh, roleOf(isController))
   const source = looking(async () => ({ ...complete('s', clock.now(), world.listed), unnamed: world.unnamed }))
@@ -27,7 +27,7 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
 
   async function report() {
     if (!isController) reach(A)
-    return { ...(await base.report()), ended: world.ended }
+    return await base.report()
   }
 
   function create() {
@@ -37,7 +37,7 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
     return assembled
   }
 
-  function kill(node): void {
+  function stop(node): void {
     world.errors.set(node, 'epmd_unreachable')
     mesh.links.delete(node)
   }
@@ -53,12 +53,8 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
     world,
     clock,
     log,
-    kill,
+    stop,
     warningsAfter,
-    stop(node) {
-      kill(node)
-      world.ended.add(node)
-    },
     async start() {
       const { agent, view } = create()
       await agent.start()
@@ -137,17 +133,18 @@ for (const [who, isController] of [
   })
 }
 
+test('a slow source has three intervals to drop a stopped node', async (t) => {
+  const { start, stop, warningsAfter } = setUp(t, { intervalMs: 60_000 })
+  stop(D)
+  await start()
+  assert.deepEqual(await warningsAfter(175_000), [])
+  assert.deepEqual(await warningsAfter(20_000), ['dial_failed'])
+})
+
 test('a single run without a state file cannot wait, and warns when it ends', async (t) => {
   const { stop, runOnce } = setUp(t)
   stop(D)
   assert.deepEqual(await runOnce(), ['dial_failed'])
-})
-
-test('a controller warns at once about a listed node that did not shut down in order', async (t) => {
-  const { start, kill, warningsAfter } = setUp(t, { isController: true })
-  await start()
-  kill(D)
-  assert.deepEqual(await warningsAfter(10_000), ['dial_failed'])
 })
 
 test('an empty list is a warning after a minute, unless minPeers is 0', async (t) => {
