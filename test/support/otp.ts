@@ -8,6 +8,10 @@ import { isFull } from './suites.ts'
 // Where .ci/otp installs the releases, each in a directory with its number.
 const FOLDER = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'rollcall-otp')
 
+// An idle BEAM scheduler spins before it sleeps. On a busy machine, that wastes CPU time and slows every boot.
+// Every node that inherits this process's environment gets the flags, including `mix` and releases.
+process.env.ERL_ZFLAGS ??= '+sbwt none +sbwtdcpu none +sbwtdio none'
+
 /** The release of the `erl` that is first in PATH. */
 function ownRelease(): string {
   if (missingPrograms('erl') !== false) return 'unknown'
