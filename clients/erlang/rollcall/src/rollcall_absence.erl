@@ -13,8 +13,8 @@
 -export([retired/1, is_retired/2, is_gone/2, is_refusing/2]).
 -export_type([absences/0]).
 
-%% How long a listed node may be away without a warning. It covers a boot, and the usual TTL of a cluster's DNS.
--define(GRACE, 30000).
+%% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
+-define(GRACE, 60000).
 
 -record(absence, {
     reach = unknown :: rollcall_handshake:reach(),

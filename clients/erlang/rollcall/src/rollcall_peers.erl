@@ -2,7 +2,7 @@
 -module(rollcall_peers).
 
 -export([new/0, update/3, add/2, is_known/2, listed/1, to_redial/2, missing/3]).
--export([was_formed/1, is_formed/2, is_last/3, check_join/3]).
+-export([is_formed/2, is_last/3, check_join/3]).
 -export_type([peers/0]).
 
 -record(peers, {
@@ -24,12 +24,10 @@ new() ->
 
 %% `Connected' has the connections in the plan's request.
 -spec update(map(), [binary()], peers()) -> peers().
-update(#{formed := Formed, sources := Sources} = Plan, Connected, #peers{was_formed = WasFormed} = Before) ->
-    #peers{listed = Listed, min_peers = MinPeers} = Peers = read(Plan, Before),
+update(#{formed := Formed, sources := Sources} = Plan, Connected, Before) ->
+    Peers = read(Plan, Before),
     HasFailed = lists:member(<<"failed">>, maps:values(Sources)),
-    %% A plan forgets the peers of a source that fails for long. That does not show that this node is the only one.
-    IsBlind = HasFailed andalso Listed =:= [] andalso MinPeers =/= 0 andalso not WasFormed,
-    Peers#peers{was_formed = Formed andalso not IsBlind, has_failed_source = HasFailed, judged = Connected}.
+    Peers#peers{was_formed = Formed, has_failed_source = HasFailed, judged = Connected}.
 
 read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _) ->
     #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect};
@@ -74,10 +72,6 @@ existing_node(Name) ->
     catch
         error:badarg -> []
     end.
-
--spec was_formed(peers()) -> boolean().
-was_formed(#peers{was_formed = WasFormed}) ->
-    WasFormed.
 
 %% Judges the connections without a new plan. A node with a client or an agent counts as a member too, because it may
 %% have joined since the last plan. Only a new connection can improve on that plan's verdict.

@@ -110,7 +110,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     const delisted = (before: string, members = 'atom_to_binary(node())') =>
       `rollcall_absence:checked([<<"b@h">>], "1", {complete, [${members}]}, ${before})`
     const shutDown = `rollcall_absence:announced(b@h, node_stopping, ${none})`
-    // Whether it is gone, whether it is retired, and the log level of a silent dial 30 s later.
+    // Whether it is gone, whether it is retired, and the log level of a silent dial a minute later.
     const table = {
       stopped: [after('stopped'), '{true,false,warning}'],
       silent: [after('unknown'), '{false,false,warning}'],
@@ -122,17 +122,9 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     }
     for (const [title, [known, expected]] of Object.entries(table)) {
       const verdicts = await evaluate(`Known = ${known},
-        {Level, _} = ${dial('unknown', 'Known', 30_000)},
+        {Level, _} = ${dial('unknown', 'Known', 60_000)},
         {rollcall_absence:is_gone(<<"b@h">>, Known), rollcall_absence:is_retired(<<"b@h">>, Known), Level}`)
       assert.equal(verdicts, expected, title)
     }
-  })
-
-  it('do not take forgotten peers for an empty cluster while the source fails', async (t) => {
-    const { start, source } = await openCluster(t, ['a', 'b'], { stale: '1s' })
-    const first = await start('a')
-    source.status = 500
-    await untilStatus(first, 'troubles', '#{}')
-    assert.equal(await statusOf(first, 'formed'), 'false')
   })
 })
