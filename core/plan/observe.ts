@@ -21,7 +21,9 @@ export function applyObservation(source: SourceState, observation: Observation, 
   const { now } = context.input
   const { at } = observation
   if (wasApplied(source, at, now)) return
-  update(source, { at: Math.min(at, now), reason: undefined, code: undefined, notices: undefined })
+  // A listed address without a node is part of the member list, which a failure keeps.
+  const vacancy = source.notices?.find(({ code }) => code === 'address_without_node')
+  update(source, { at: Math.min(at, now), reason: undefined, code: undefined, notices: vacancy && [vacancy] })
   if (at > now) source.ahead = at
   if (observation.outcome === 'failed') applyFailure(source, observation, context)
   else applySuccess(source, observation, context)

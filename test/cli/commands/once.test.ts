@@ -5,6 +5,7 @@ import { describe, test, type TestContext } from 'node:test'
 import { runRound } from '../../../agent/once.ts'
 import { once } from '../../../cli/commands/once.ts'
 import { parseConfig } from '../../../core/config/config.ts'
+import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
@@ -46,6 +47,22 @@ test("a node's job dials the peers of its state file while its source hangs", as
   await clock.advance(2_000)
   assert.deepEqual(await distribution.list(), ['b@h'])
   await Promise.all([round, clock.advance(30_000)])
+})
+
+test('a node is not alone while a source of its discovery function is down', async () => {
+  const raw = { node: 'a@h', topologies: { web: { sources: [{ static: { nodes: [] } }] } } }
+  const log = createMemoryLog()
+  const { source } = createScripted(async (context) => ({
+    ...(await complete('a@h')(context)),
+    outcome: 'partial',
+    ...remarksOf([upstreamNotice('The inventory is down.')]),
+  }))
+  const seams = { log, distribution: createFakeMesh('a@h'), loadSource: async () => source }
+  await assert.rejects(runRound(parseConfig(raw, { file: 'test', env: {} }), seams), {
+    code: 'not_formed',
+    message: /inventory is down/,
+  })
+  assert.ok(log.lines.some(({ level, message }) => level === 'error' && message.includes('inventory is down')))
 })
 
 describe('a round logs an error, which cron mails', () => {
