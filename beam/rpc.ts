@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { RollcallError } from '../core/common/error.ts'
 import { shorten } from '../core/common/excerpt.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 import { sendRequest, type CallOptions } from './request.ts'
 import { atom, charlist, isAtom, isKind, isTuple, type Pid, type Term, textOf, tuple } from './etf/term.ts'
 import type { Channel, Signal } from './channel.ts'
@@ -73,22 +74,18 @@ export function call(
 
 /**
  * Evaluates Erlang expressions on the peer, with these variables bound, and resolves with the last value. The source has no final period. Loads no
- * module there. Rejects as {@link call} does.
+ * module there. With `on`, the peer has that node evaluate them. Rejects as {@link call} does.
  */
 export async function evaluate(
   channel: Channel,
   source: string,
   variables: Readonly<Record<string, Term>>,
-  options: CallOptions = {},
+  { on, ...options }: CallOptions & { readonly on?: NodeName } = {},
 ): Promise<Term> {
   const code = await codeOf(channel, `${source}.`, options)
-  return await call(
-    channel,
-    'erl_eval',
-    'expr',
-    argumentsOf(RUN, { Code: code, Bindings: bindingsOf(variables) }),
-    options,
-  )
+  const args = argumentsOf(RUN, { Code: code, Bindings: bindingsOf(variables) })
+  if (on === undefined) return await call(channel, 'erl_eval', 'expr', args, options)
+  return await call(channel, 'erpc', 'call', [atom(on), atom('erl_eval'), atom('expr'), args], options)
 }
 
 /**

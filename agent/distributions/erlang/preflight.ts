@@ -45,9 +45,12 @@ const RULES = `{
   net_kernel:allowed() =/= {ok, []}
 }`
 
-// `Probe` runs in its own process, so that its sockets close when it ends. It reports each step, and each has the timeout of a real dial. It raises
-// an exception where it cannot imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`.
-const PREFLIGHT = `
+/**
+ * An Erlang fun that probes a peer, and returns `ok` or the step that fails. It returns `unsupported` where it cannot
+ * imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`. `StepMs` limits each
+ * step after name resolution. `Probe` runs in its own process, so that its sockets close when it ends.
+ */
+export const PROBE_FUN = `fun(Peer, StepMs) ->
   Supervisor = self(),
   Begin = fun(Step) -> Supervisor ! {step, Step} end,
   Require = fun({ok, Value}) -> Value; (_) -> throw(failed) end,
@@ -115,27 +118,33 @@ const PREFLIGHT = `
       _ -> Handshake(ssl, Secure(Socket, Tls))
     end
   end,
+  Limit = fun(resolution) -> net_kernel:connecttime(); (_) -> StepMs end,
+  Await = fun Await(Pid, Step) ->
+    receive
+      {step, Next} -> Await(Pid, Next);
+      {'DOWN', _, process, Pid, ok} -> ok;
+      {'DOWN', _, process, Pid, failed} -> Step;
+      {'DOWN', _, process, Pid, _} -> unsupported
+    after Limit(Step) -> exit(Pid, kill), Step
+    end
+  end,
+  {Prober, _} = spawn_monitor(fun() -> exit(try Probe() catch throw:failed -> failed; _:_ -> unsupported end) end),
+  Await(Prober, resolution)
+end`
+
+const PREFLIGHT = `
+  ProbePeer = ${PROBE_FUN},
   ConnectHidden = fun() ->
     case net_kernel:hidden_connect_node(Peer) of
       true -> lists:member(Peer, nodes(hidden)) andalso erlang:disconnect_node(Peer), ok;
       _ -> dial
     end
   end,
-  Await = fun Await(Pid, Step) ->
-    receive
-      {step, Next} -> Await(Pid, Next);
-      {'DOWN', _, process, Pid, ok} -> ok;
-      {'DOWN', _, process, Pid, failed} -> Step;
-      {'DOWN', _, process, Pid, _} -> ConnectHidden()
-    after net_kernel:connecttime() -> exit(Pid, kill), Step
-    end
-  end,
   case {lists:member(Peer, nodes(connected)), ${RULES}, PeerRules} of
     {true, _, _} -> ok;
     {_, {Hash, _}, {PeerHash, _}} when is_integer(PeerHash), Hash =/= PeerHash -> cookie;
     {_, {_, false}, {_, false}} ->
-      {Prober, _} = spawn_monitor(fun() -> exit(try Probe() catch throw:failed -> failed; _:_ -> unsupported end) end),
-      Await(Prober, resolution);
+      case ProbePeer(Peer, net_kernel:connecttime()) of unsupported -> ConnectHidden(); Result -> Result end;
     _ -> ConnectHidden()
   end`
 

@@ -1,6 +1,9 @@
-// Closes stale connections before a dial. A machine that was suspended still has the connections that its peers have
-// given up. If it notices that only after one peer has reconnected, its `global` reports the others as lost, and that
-// peer passes the report on: healthy nodes then disconnect each other.
+// What a sidecar checks before a dial, over a short hidden connection to the peer. If one of the two nodes has no
+// connections, it probes the other's peers (join-probe.ts). Otherwise both close their stale connections.
+//
+// A machine that was suspended still has the connections that its peers have given up. If it notices that only after
+// one peer has reconnected, its `global` reports the others as lost, and that peer passes the report on: healthy nodes
+// then disconnect each other.
 //
 // In a full mesh, two nodes that are not connected have no peer in common. So if their peers overlap, both ping those
 // first. A host resets a connection that it has closed, and the reports then reach nobody. Peers also overlap while
@@ -17,10 +20,11 @@ import { call } from '../../../beam/rpc.ts'
 import { withRingPrefix } from '../erlang/identity.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 import { pingPeers } from '../erlang/ping-peers.ts'
+import { requireReachableMembers } from './join-probe.ts'
 
 /** The check before each dial of one node. */
 export interface DialCheck {
-  /** Rejects only with the signal's reason, or with `handshake_timeout`. A check that cannot be made passes. */
+  /** Rejects only with the signal's reason, `handshake_timeout` or `pair_apart`. A check that cannot be made passes. */
   run(own: Connection, target: Target): Promise<void>
   /** Call it when a peer is connected. */
   forget(peer: NodeName): void
@@ -30,6 +34,8 @@ interface Target {
   readonly peer: NodeName
   /** The peer's distribution port, which this agent has just found open. */
   readonly port: number
+  /** The nodes in the plan. Any other, such as a remote shell, keeps no node out. */
+  readonly members: ReadonlySet<NodeName>
   readonly signal: AbortSignal
 }
 
@@ -45,16 +51,21 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
   /** The peers that have refused this check. They log each refusal, so they are not asked again. */
   const refusing = new Set<NodeName>()
 
-  async function pingSharedPeers(own: Connection, { peer, port, signal }: Target): Promise<void> {
+  async function check(own: Connection, { peer, port, members, signal }: Target): Promise<void> {
     const limits = { timeoutMs: CALL_MS, signal }
     const ours = namesOf(await call(own, 'erlang', 'nodes', [], limits))
-    if (ours.length === 0 || ours.includes(peer) || (await hasAllowList(own, signal))) return
+    if (ours.includes(peer) || (await hasAllowList(own, signal))) return
     const other = await dial(peer, { self: local, cookie, tls, port, signal })
     try {
       const theirs = namesOf(await call(other, 'erlang', 'nodes', [], limits))
       const shared = theirs.filter((node) => node === self || ours.includes(node))
-      if (shared.length === 0) return
-      await Promise.all([own, other].map((each) => pingPeers(each, shared, { timeoutMs: PING_MS, signal })))
+      if (shared.length > 0) {
+        await Promise.all([own, other].map((each) => pingPeers(each, shared, { timeoutMs: PING_MS, signal })))
+      } else if (ours.length === 0 || theirs.length === 0) {
+        const [newcomer, contact] = ours.length === 0 ? [own, other] : [other, own]
+        const others = [...ours, ...theirs].filter((node) => members.has(node))
+        await requireReachableMembers({ newcomer, contact, members: others }, signal)
+      }
     } finally {
       other.close()
     }
@@ -66,10 +77,11 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
     async run(own, target) {
       if (refusing.has(target.peer)) return
       try {
-        await pingSharedPeers(own, target)
+        await check(own, target)
       } catch (error) {
         target.signal.throwIfAborted()
         const { code } = describeError(error)
+        if (code === 'pair_apart') throw error
         // The node's own dial would hang too, and connect unchecked if the peer resumed meanwhile.
         if (code === 'handshake_timeout') throw error
         if (refusing.size >= MAX_REMEMBERED) refusing.clear()

@@ -66,6 +66,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   )
   /** The last connection on which `refuseFullMesh` passed. A restarted node has a new connection, and is checked again. */
   let checked: Connection | undefined
+  let known: ReadonlySet<NodeName> = new Set()
   const sidecar = createSidecarConnection({
     self,
     log,
@@ -141,7 +142,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   async function prepareDial(peer: NodeName, signal: AbortSignal): Promise<void> {
     const openPort = await requireOpen(peer, signal)
     if (openPort === undefined || isPartial) return
-    await dialCheck.run(await sidecar.connection(), { peer, port: openPort, signal })
+    await dialCheck.run(await sidecar.connection(), { peer, port: openPort, members: known, signal })
   }
 
   async function list(): Promise<NodeName[]> {
@@ -213,7 +214,10 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
 
     changes: sidecar.changes,
     farewells: leaveNotices.ages,
-    notePlan: leaveNotices.check,
+    notePlan(members) {
+      known = members.known
+      leaveNotices.check(members)
+    },
     // In a partial mesh or with a custom `connect`, `global` does not disconnect nodes because of an unreachable pair.
     ...(!isPartial &&
       config.connect === undefined && {
