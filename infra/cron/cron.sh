@@ -101,6 +101,5 @@ if [ "$(echo "$lost" | wc -w)" -gt "$reached" ]; then
   running=$(count_running "$(still_listed "$lost")")
   if [ "$running" -gt "$reached" ]; then
     echo "$SELF has lost most of its cluster:$lost. Check that it can reach these nodes."
-    exit 1
   fi
 fi

@@ -94,14 +94,14 @@ describe('infra/cron/cron.sh', {
     await assert.rejects(a.run(), { stdout: /a@127\.0\.0\.1 is connected to no other node/ })
   })
 
-  test('fails while most peers run out of its reach, and is quiet once they have stopped and are delisted', async (t) => {
+  test('says so while most peers run out of its reach, and is quiet once they have stopped and are delisted', async (t) => {
     const port = await freePort()
     const before = await serveSource(port, { static: { nodes: NODES } }, { minPeers: 0 })
     t.after(before.close)
     const [first, ...others] = await startNodes(t, before.url, { REGISTER: 'no' })
     await first.run()
     await first.evaluate(':global.sync(); Enum.each(Node.list(), &Node.set_cookie(&1, :wrong)); :global.disconnect()')
-    await assert.rejects(first.run(), { stdout: /lost most of its cluster: b@127\.0\.0\.1 c@/ })
+    assert.match((await first.run()).stdout, /lost most of its cluster: b@127\.0\.0\.1 c@/)
     await before.close()
     const after = await serveSource(port, { static: { nodes: NODES.slice(0, 1) } }, {})
     t.after(after.close)
