@@ -77,22 +77,25 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
       skipsUnknown: failure !== undefined,
     })
     if (failure !== undefined) throw new RollcallError('not_formed', failure)
-    reportSilentNodes(snapshot, log)
+    reportSilentMajority(snapshot, log)
     return discovery
   } finally {
     await stop()
   }
 }
 
-/** A host that is off must not fail each round. But a firewall looks the same, so the round must not pass over it in silence. */
-function reportSilentNodes({ outsiders, members }: Snapshot, log: Log): void {
+/**
+ * Hosts that are off must not fail each round, and state/warnings.ts warns about each of them. But the other side of a
+ * partition looks the same, so a round that reaches only a minority logs an error.
+ */
+function reportSilentMajority({ outsiders, members, role }: Snapshot, log: Log): void {
   // After a scale-down, the hosts of delisted nodes may be gone.
   const silent = outsiders.filter(({ name, reach }) => reach === 'silent' && (members.get(name)?.isListed ?? true))
-  if (silent.length === 0) return
-  log.warn(
-    { code: 'not_connected' },
-    `No reply from ${listWithCodes(silent)}. Unless the host is off, a firewall keeps its node out of the cluster.`,
-  )
+  const present = [...members.values()].filter(({ state }) => state === 'connected' || state === 'not_chosen')
+  const own = role.kind === 'node' ? 1 : 0
+  if (silent.length <= present.length + own) return
+  const fact = `The cluster may be split. No reply from most listed nodes: ${listWithCodes(silent)}.`
+  log.error({ code: 'not_connected' }, `${fact} Check the network and the firewall, and delist any node that is gone.`)
 }
 
 /** Cron jobs log only errors, so that a mail means that someone has to act. */
