@@ -1,67 +1,78 @@
 // The runner behind `npm test` and its siblings: node test/run.ts STEP... [--full]
 // It runs the steps in order, and stops at the first that fails.
 import { spawnSync } from 'node:child_process'
-import { globSync } from 'node:fs'
+import { globSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { FULL_ONLY, UNIT_TESTS } from './support/suites.ts'
-
-type Command = readonly [title: string, program: string, ...args: string[]]
+import { pack } from './package/installed.ts'
+import { runQueues } from './support/queues.ts'
+import { BACKGROUND, CPU_BOUND, FULL_ONLY, GUARANTEES, START_FIRST, UNIT_TESTS } from './support/suites.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const WORLD_TESTS = 'test/**/*.world.test.ts'
+const QUICK_TIMEOUT_MS = 600_000
+const WORLD_TIMEOUT_MS = 3_600_000
 
 const { values, positionals } = parseArgs({ options: { full: { type: 'boolean' } }, allowPositionals: true })
 const isFull = values.full ?? process.env.FULL === '1'
 
-const STEPS: Readonly<Record<string, () => readonly Command[]>> = {
-  check: () => [
-    ['Checking types', 'tsc', '--singleThreaded'],
-    ['Checking that the core needs no runtime', 'tsc', '--singleThreaded', '-p', 'core'],
-    ['Linting', 'oxlint', '--type-aware', '--ignore-pattern', '/infra'],
-    ['Linting infra', 'oxlint', '--type-aware', 'infra'],
-    ['Checking the format', 'biome', 'format', '.'],
-  ],
-  format: () => [['Formatting', 'biome', 'format', '--write', '.']],
-  units: () => [quickTests(testFiles('test/units/*.test.ts', []))],
-  quick: () => [quickTests(testFiles('test/**/*.test.ts', [WORLD_TESTS, UNIT_TESTS]))],
-  world: () => [worldTests(testFiles(WORLD_TESTS, isFull ? [] : FULL_ONLY))],
+/** Each step returns whether it has passed. */
+const STEPS: Readonly<Record<string, () => boolean | Promise<boolean>>> = {
+  check: () =>
+    runTool('Checking types', 'tsc', '--singleThreaded') &&
+    runTool('Checking that the core needs no runtime', 'tsc', '--singleThreaded', '-p', 'core') &&
+    runTool('Linting', 'oxlint', '--type-aware', '--ignore-pattern', '/infra') &&
+    runTool('Linting infra', 'oxlint', '--type-aware', 'infra') &&
+    runTool('Checking the format', 'biome', 'format', '.'),
+  format: () => runTool('Formatting', 'biome', 'format', '--write', '.'),
+  units: () => runQuickTests(testFiles(['test/units/*.test.ts'])),
+  quick: () => runQuickTests(testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS])),
+  world: runWorldTests,
 }
 
-function testFiles(pattern: string, except: readonly string[]): string[] {
-  return globSync(pattern, { cwd: ROOT, exclude: ['**/node_modules', ...except] })
+function runTool(title: string, program: string, ...args: string[]): boolean {
+  console.log(`${title}...`)
+  const { status, error } = spawnSync(program, args, { stdio: 'inherit' })
+  if (error !== undefined) throw error
+  return status === 0
 }
 
-function quickTests(files: readonly string[]): Command {
-  return nodeTest('Running the tests', [
-    '--import=./test/support/dead-end.ts',
-    '--test-concurrency=3',
-    '--test-timeout=600000',
-    ...files,
-  ])
+/** The matching files that this run has, in the order in which they start. */
+function testFiles(patterns: readonly string[], except: readonly string[] = []): string[] {
+  const files = globSync(patterns, { exclude: ['**/node_modules'] }).toSorted()
+  const excluded = new Set(globSync([...except, ...(isFull ? [] : FULL_ONLY)], { exclude: ['**/node_modules'] }))
+  const first = START_FIRST.flatMap((pattern) => globSync(pattern).toSorted()).filter((file) => files.includes(file))
+  return [...new Set([...first, ...files])].filter((file) => !excluded.has(file))
 }
 
-function worldTests(files: readonly string[]): Command {
-  // Many of these files wait for real programs most of the time, so two cores can run four.
-  return nodeTest('Running the tests with real programs', ['--test-concurrency=4', '--test-timeout=3600000', ...files])
+function runQuickTests(files: readonly string[]): Promise<boolean> {
+  console.log('Running the tests...')
+  return runQueues([{ files, concurrency: 3, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
 }
 
-function nodeTest(title: string, args: readonly string[]): Command {
-  const imports = ['compile-cache.js', 'whole-output.ts'].map((file) => `--import=./test/support/${file}`)
-  return [
-    title,
-    process.execPath,
-    '--test',
-    ...imports,
-    '--test-reporter=./test/support/reporter.ts',
-    '--test-force-exit',
-    ...args,
+async function runWorldTests(): Promise<boolean> {
+  console.log('Packing the package...')
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-packed-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  process.env.PACKED_TARBALL = await pack(directory)
+
+  console.log('Running the tests with real programs...')
+  const queues = [
+    // These wait for real programs most of the time, so two cores can run five.
+    { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND]), concurrency: 5 },
+    { files: testFiles(GUARANTEES), concurrency: 1 },
+    { files: testFiles(CPU_BOUND), concurrency: 1 },
+    { files: testFiles(BACKGROUND), concurrency: 2, imports: ['low-priority.ts'] },
   ]
+  return await runQueues(queues, WORLD_TIMEOUT_MS)
 }
 
 // The root's node_modules/.bin may have a `node` too, but the tests must start the one that runs them.
 const tools = [dirname(process.execPath), join(ROOT, 'test/node_modules/.bin'), join(ROOT, 'node_modules/.bin')]
-const env = { ...process.env, PATH: [...tools, process.env.PATH].join(delimiter), FULL: isFull ? '1' : '' }
+process.env.PATH = [...tools, process.env.PATH].join(delimiter)
+process.env.FULL = isFull ? '1' : ''
+process.chdir(ROOT)
 
 for (const name of positionals) {
   const step = STEPS[name]
@@ -69,10 +80,9 @@ for (const name of positionals) {
     console.error(`Unknown step "${name}". To run one test file, use: node --test ${name}`)
     process.exit(2)
   }
-  for (const [title, program, ...args] of step()) {
-    console.log(`${title}...`)
-    const { status, error } = spawnSync(program, args, { cwd: ROOT, env, stdio: 'inherit' })
-    if (error !== undefined) throw error
-    if (status !== 0) process.exit(status ?? 1)
+  if (!(await step())) {
+    // process.exit() could truncate the report in a pipe.
+    process.exitCode = 1
+    break
   }
 }

@@ -83,14 +83,15 @@ export async function run(command: readonly [string, ...string[]], { cwd, bin }:
 }
 
 /**
- * Packs a copy of the sources, so that the checkout does not change, and installs the tarball and the types of Node. `bin` has the oldest
- * supported `node`, which every dependency must accept.
+ * Installs the packed package and the types of Node.
+ * `bin` has the oldest supported `node`, which every dependency must accept.
  */
 export async function installPackage(bin: string): Promise<Installed> {
   const top = await mkdtemp(join(tmpdir(), 'rollcall-package-'))
   const remove = () => rm(top, { recursive: true, force: true })
   try {
-    const tarball = await pack(top)
+    // test/run.ts packs once for all test files.
+    const tarball = process.env.PACKED_TARBALL ?? (await pack(top))
     const directory = join(top, 'consumer')
     await mkdir(directory)
     await writeFile(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
@@ -116,7 +117,8 @@ export function commandOf({ directory }: Installed, { bin }: PromisedNode): Comm
   return { program: () => [join(bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] }
 }
 
-async function pack(top: string): Promise<string> {
+/** Packs a copy of the sources in the directory `top`, so that the checkout does not change. Returns the tarball. */
+export async function pack(top: string): Promise<string> {
   const checkout = join(top, 'checkout')
   const filter = (path: string) => !/infra.aws.(node_modules|dist)$/.test(path)
   for (const name of [...SOURCES, ...PUBLISHED])

@@ -31,3 +31,30 @@ export const FULL_ONLY: readonly string[] = [
   'test/peers/containers/image.world.test.ts',
   'test/peers/containers/compose.world.test.ts',
 ]
+
+/** These run several clusters at once, so they have their own queue. */
+export const GUARANTEES: readonly string[] = ['test/guarantees/*.world.test.ts']
+
+/** World tests that keep a core busy. They run one at a time, so that they do not starve the tests with real nodes. */
+export const CPU_BOUND: readonly string[] = [
+  'test/package/{clone,deployed,entries,everywhere,git,package}.world.test.ts',
+  'test/infra/aws.world.test.ts',
+  'test/lab/fuzz/fuzz.world.test.ts',
+]
+
+/** World tests that only compute. They run at the lowest priority, so they must not depend on a real timeout. */
+export const BACKGROUND: readonly string[] = [
+  'test/lab/sim/*.world.test.ts',
+  'test/lab/exhaustive.world.test.ts',
+  'test/core/**/*.world.test.ts',
+  'test/agent/config/size.world.test.ts',
+]
+
+/** Long files start first in their queue, so that a run does not end with one of them alone. */
+export const START_FIRST: readonly string[] = [
+  'test/released/released.test.ts',
+  'test/units/*.test.ts',
+  'test/lab/sim/{failures,many}.world.test.ts',
+  'test/peers/erlang/{sidecar,mesh,controller}/*.world.test.ts',
+  'test/peers/kubernetes/*.world.test.ts',
+]
