@@ -10,11 +10,12 @@ import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { missingReleases } from '../support/otp.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull } from '../support/suites.ts'
 import { soon, until } from '../support/until.ts'
 import { type Deployed, deployLambda, deployServe, deployWorker } from './function-hosts.ts'
 import { installPackage } from './installed.ts'
 
-const SIZE = 5
+const SIZE = isFull ? 5 : 3
 const HOSTS = [
   { name: 'rollcall serve', deploy: deployServe, skip: false },
   { name: 'workerd', deploy: deployWorker, skip: false },

@@ -98,14 +98,17 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       await checkProject(directory)
     })
 
-    it('but not with npm install --global, which says what to do instead and leaves no files behind', async () => {
-      const prefix = await project()
-      const command = ['npm', 'install', '--global', `--prefix=${prefix}`, address] as const
-      await assert.rejects(run(command, { cwd: prefix, bin }), /npm pack <URL>/)
-      for (const link of ['bin/rollcall', 'lib/node_modules/rollcall']) {
-        await assert.rejects(lstat(join(prefix, link)), { code: 'ENOENT' })
-      }
-    })
+    itInFullRun(
+      'but not with npm install --global, which says what to do instead and leaves no files behind',
+      async () => {
+        const prefix = await project()
+        const command = ['npm', 'install', '--global', `--prefix=${prefix}`, address] as const
+        await assert.rejects(run(command, { cwd: prefix, bin }), /npm pack <URL>/)
+        for (const link of ['bin/rollcall', 'lib/node_modules/rollcall']) {
+          await assert.rejects(lstat(join(prefix, link)), { code: 'ENOENT' })
+        }
+      },
+    )
   })
 
   describeInFullRun('takes the built package from the branch', () => {

@@ -14,7 +14,7 @@ describe('fuzzing', { concurrency: 2 }, () => {
     test(`${name} keeps its rules with mutations of valid inputs`, async (t) => {
       const { inputs, close } = await load()
       await close?.()
-      const report = await runTarget(name, { seed: SEED, inputs: isFull ? inputs : Math.ceil(inputs / 10) })
+      const report = await runTarget(name, { seed: SEED, inputs: isFull ? inputs : Math.ceil(inputs / 30) })
       if ('error' in report) {
         const input = Buffer.from(report.input).toString('base64')
         assert.fail(`${report.error}\nnode test/lab/fuzz/fuzz.ts ${name} --seed ${SEED} finds it again: ${input}`)

@@ -3,14 +3,14 @@ import { execFile } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { isFull } from '../../support/suites.ts'
+import { isFull, itInFullRun } from '../../support/suites.ts'
 import { seedOf } from './flags.ts'
 import { runSeed } from './seed-run.ts'
 import { replayOf, sizeOf } from './size.ts'
 
 // A part of `npm run sim:many`, on one core. The seeds are fixed, so that a new finding does not fail the tests of an unrelated change.
 // `.ci/run --full` sets new seeds.
-const SEEDS = isFull ? 40 : 8
+const SEEDS = isFull ? 40 : 4
 const FIRST_SEED = 20_261_217
 
 describe('many seeds', () => {
@@ -36,19 +36,22 @@ describe('many seeds', () => {
     })
   }
 
-  test('give the same hash on any number of cores, and each seed gives the same hash when it runs alone', async () => {
-    const many = (cores: string) => output('many.ts', '--seeds', '4', '--from', '14', '--cores', cores)
-    const [one, two] = await Promise.all([many('1'), many('2')])
-    const hashes = [one, two].map(({ stdout }) => /^hash ([0-9a-f]{16}) /m.exec(stdout)?.[1])
-    assert.ok(hashes[0] !== undefined)
-    assert.equal(hashes[1], hashes[0])
-    assert.match(one.stdout, /^all of the 4 seeds 14 to 17$/m)
-    assert.match(one.stdout, /^violations: 0$/m)
-    const { hash } = await runSeed(14, { explains: false })
-    const [, flags = ''] = replayOf(14, sizeOf(14)).split(' -- ')
-    const alone = await output('sim.ts', ...flags.split(' '))
-    assert.match(alone.stdout, new RegExp(`hash ${hash} `))
-  })
+  itInFullRun(
+    'give the same hash on any number of cores, and each seed gives the same hash when it runs alone',
+    async () => {
+      const many = (cores: string) => output('many.ts', '--seeds', '4', '--from', '14', '--cores', cores)
+      const [one, two] = await Promise.all([many('1'), many('2')])
+      const hashes = [one, two].map(({ stdout }) => /^hash ([0-9a-f]{16}) /m.exec(stdout)?.[1])
+      assert.ok(hashes[0] !== undefined)
+      assert.equal(hashes[1], hashes[0])
+      assert.match(one.stdout, /^all of the 4 seeds 14 to 17$/m)
+      assert.match(one.stdout, /^violations: 0$/m)
+      const { hash } = await runSeed(14, { explains: false })
+      const [, flags = ''] = replayOf(14, sizeOf(14)).split(' -- ')
+      const alone = await output('sim.ts', ...flags.split(' '))
+      assert.match(alone.stdout, new RegExp(`hash ${hash} `))
+    },
+  )
 
   for (const [program, flag, value, expected] of [
     ['sim.ts', 'interval', '30x', 'a duration above 0, like 5s or 30000 (ms)'],

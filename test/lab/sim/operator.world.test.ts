@@ -1,6 +1,7 @@
 // What an operator does and reads, in the situations in which the loop once ran 50 rounds a second.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { isFull } from '../../support/suites.ts'
 import { invariants } from './invariants/all.ts'
 import { readersAgree } from './invariants/readers-agree.ts'
 import { run } from './run.ts'
@@ -11,6 +12,7 @@ const SIX = nodes(6)
 const [N1, N2] = SIX
 const CONTROLLER = 'rollcall@10.1.0.1'
 const AT = 2 * MINUTE
+const SEEDS = isFull ? [1, 2, 3] : [1]
 
 const fail = (at: number, node: string, call: string, hangs = false): Step => {
   return { at, do: 'failCall', node, fault: { call, hangs }, forMs: 4 * MINUTE }
@@ -64,7 +66,7 @@ test('the readers agree while a running node cannot join a controller', async ()
 
 for (const isControlled of [false, true]) {
   test(`reading ${isControlled ? 'a controller' : 'the sidecars'} changes nothing: a seed has the same hash without it`, async () => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of SEEDS) {
       const scenario = scenarioOf(seed, { nodes: 5, hours: 1, intervalMs: 30 * SECOND, isControlled })
       const [read, unread] = [await run(scenario, { seed, invariants: [readersAgree] }), await run(scenario, { seed })]
       assert.equal(read.hash, unread.hash)

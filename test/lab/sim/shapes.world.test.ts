@@ -48,7 +48,8 @@ describe('mesh: { degree }, when three of ten nodes are lost at once', () => {
 })
 
 test('agents form a mesh with degree 8, keep it whole without three of ten nodes, and repair it within ten rounds', async (t) => {
-  const [count, degree] = [Number(process.env.NODES ?? 200), 8]
+  const count = Number(process.env.NODES ?? (isFull ? 200 : 60))
+  const degree = 8
   const all = nodes(count)
   const lost = all.filter((_, index) => index % 10 < 3)
   const running = new Set(all.filter((node) => !lost.includes(node)))

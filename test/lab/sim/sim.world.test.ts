@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
+import { isFull } from '../../support/suites.ts'
 import { randomScenario } from './random-scenario.ts'
 import { invariants } from './invariants/all.ts'
 import { believedCuts } from './invariants/believed-cuts.ts'
@@ -12,6 +13,7 @@ import { scenarioOf } from './size.ts'
 import { HOUR, MINUTE, nodes, SECOND, type Step } from './step.ts'
 
 const SMALL = { nodes: 5, hours: 1 }
+const SEEDS = isFull ? 2 : 1
 
 describe('the simulator', () => {
   test('gives the same hash for a seed each time, also in another process', async () => {
@@ -26,8 +28,8 @@ describe('the simulator', () => {
   })
 
   for (const driver of ['agent', 'plan'] as const) {
-    test(`finds no violation in a few seeds with ${driver === 'agent' ? 'the whole agent' : 'its state machine alone'}`, async () => {
-      for (let seed = 1; seed <= 2; seed++) {
+    test(`finds no violation in a random scenario with ${driver === 'agent' ? 'the whole agent' : 'its state machine alone'}`, async () => {
+      for (let seed = 1; seed <= SEEDS; seed++) {
         const { violations } = await run(randomScenario(seed, SMALL), { seed, driver, invariants })
         assert.deepEqual(violations, [], `seed ${seed}`)
       }
