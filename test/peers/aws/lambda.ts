@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { existsSync, rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -45,21 +45,23 @@ interface Invocation {
 /** A running handler and its output so far. `invoke` calls it with any event. */
 export type LambdaHost = Host & { logs: () => string; invoke: (event: object) => Promise<unknown> }
 
+// Bundling takes seconds, so all handlers of a process share one directory.
+let bundled: Promise<string> | undefined
+
 /** The function's handler, bundled as for a deployment. */
 export async function startLambda(
   environment: Record<string, string>,
   front: Front = 'function-url',
 ): Promise<LambdaHost> {
+  bundled ??= bundleFunction()
+  return await startHandler(await bundled, environment, front)
+}
+
+async function bundleFunction(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-lambda-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   await bundle(directory, fileURLToPath(new URL('../../../functions/lambda.ts', import.meta.url)))
-  const host = await startHandler(directory, environment, front)
-  return {
-    ...host,
-    async close() {
-      await host.close()
-      await rm(directory, { recursive: true })
-    },
-  }
+  return directory
 }
 
 /**
