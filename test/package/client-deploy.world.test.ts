@@ -39,6 +39,8 @@ describe('a rolling deploy with the Erlang client keeps one singleton, all conne
   after(() => release?.remove())
 
   for (const { name, deploy, skip } of HOSTS) {
+    // The usual run tests the client behind Lambda in test/peers/erlang/client/function-hosts.world.test.ts.
+    if (deploy === deployLambda && !isFull) continue
     it(`against ${name}`, { skip }, async (t) => {
       const cluster = await openCluster(t, release, await deploy(t, installed))
       await coldStart(t, cluster)

@@ -13,7 +13,7 @@ import { blocks, documents } from '../support/documents.ts'
 import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { missingLambda, startHandler } from '../peers/aws/lambda.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { isFull } from '../support/suites.ts'
+import { isFull, itInFullRun } from '../support/suites.ts'
 import { serveAws } from '../support/aws-server.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { installPackage, run } from './installed.ts'
@@ -125,7 +125,7 @@ for (const node of users)
       await writeFile(join(cwd, 'rollcall.yaml'), config)
       await run([join(directory, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
       const made = join(cwd, `rollcall-${host}`)
-      await run(['npm', 'install', '--prefer-offline'], { cwd: made, bin })
+      await run(['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: made, bin })
       return made
     }
 
@@ -240,7 +240,7 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
     await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
   })
 
-  it('from the guides', async () => {
+  itInFullRun('from the guides', async () => {
     const dockerfiles = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
     assert.ok(dockerfiles.length > 0)
     const context = await mkdtemp(join(directory, 'context-'))

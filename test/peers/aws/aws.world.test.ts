@@ -21,6 +21,7 @@ import { withCredentials } from '../../support/aws-credentials.ts'
 import { serveMetadata } from '../../support/aws-server.ts'
 import { type Moto, startMoto } from './moto.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { itInFullRun } from '../../support/suites.ts'
 
 const REGION = 'eu-west-1'
 const env = { AWS_EC2_METADATA_DISABLED: 'true' }
@@ -98,7 +99,7 @@ suite('The sources of AWS beside moto, over the wire', {
     assert.deepEqual([seen.outcome, seen.members], ['complete', membersOf(all)], JSON.stringify(seen))
   })
 
-  test('EC2 lists hundreds of instances', async () => {
+  itInFullRun('EC2 lists hundreds of instances', async () => {
     const all = await run(300, { cluster: 'web' })
     const seen = await askEc2({ tags: { cluster: 'web' } })
     assert.deepEqual([seen.outcome, seen.members], ['complete', membersOf(all)])
@@ -226,7 +227,7 @@ suite('The sources of AWS beside moto, over the wire', {
     }
   })
 
-  test('Cloud Map lists hundreds of instances, and is partial at its maximum', async () => {
+  itInFullRun('Cloud Map lists hundreds of instances, and is partial at its maximum', async () => {
     const service = await createService()
     const add = async (from: number, to: number) => {
       for (let n = from; n < to; n++)
