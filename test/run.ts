@@ -26,8 +26,8 @@ const STEPS: Readonly<Record<string, () => boolean | Promise<boolean>>> = {
     runTool('Linting infra', 'oxlint', '--type-aware', 'infra') &&
     runTool('Checking the format', 'biome', 'format', '.'),
   format: () => runTool('Formatting', 'biome', 'format', '--write', '.'),
-  units: () => runQuickTests(testFiles(['test/units/*.test.ts'])),
-  quick: () => runQuickTests(testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS])),
+  units: () => runQuickTests(testFiles(['test/units/*.test.ts']), { concurrency: 4 }),
+  quick: () => runQuickTests(testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS]), { concurrency: 3 }),
   world: runWorldTests,
 }
 
@@ -46,9 +46,9 @@ function testFiles(patterns: readonly string[], except: readonly string[] = []):
   return [...new Set([...first, ...files])].filter((file) => !excluded.has(file))
 }
 
-function runQuickTests(files: readonly string[]): Promise<boolean> {
+function runQuickTests(files: readonly string[], { concurrency }: { concurrency: number }): Promise<boolean> {
   console.log('Running the tests...')
-  return runQueues([{ files, concurrency: 3, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
+  return runQueues([{ files, concurrency, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
 }
 
 async function runWorldTests(): Promise<boolean> {

@@ -1,13 +1,11 @@
 // Most unit test files take less time than starting a process, so they share the processes of this directory.
-// Three groups of similar duration keep two cores busy while a test waits.
+// Four groups of similar duration keep two cores busy while a test waits.
 import { globSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { describe } from 'node:test'
 import { UNIT_TESTS } from '../support/suites.ts'
 
-type Group = 'agent' | 'core-cli' | 'others'
-
-const GROUP_OF_DIRECTORY: Readonly<Record<string, Group>> = { agent: 'agent', core: 'core-cli', cli: 'core-cli' }
+type Group = 'agent' | 'plugins' | 'core-cli' | 'others'
 
 /** Registers each unit test file of a group as a suite of this process. */
 export function loadUnitTests(group: Group): void {
@@ -18,6 +16,7 @@ export function loadUnitTests(group: Group): void {
 }
 
 function groupOf(file: string): Group {
-  const [, directory = ''] = file.split(sep)
-  return GROUP_OF_DIRECTORY[directory] ?? 'others'
+  const [, directory, subdirectory] = file.split(sep)
+  if (directory === 'agent') return subdirectory === 'plugins' ? 'plugins' : 'agent'
+  return directory === 'core' || directory === 'cli' ? 'core-cli' : 'others'
 }

@@ -1,0 +1,3 @@
+import { loadUnitTests } from './load.ts'
+
+loadUnitTests('plugins')
