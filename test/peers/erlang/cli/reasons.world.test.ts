@@ -85,7 +85,8 @@ describe('why a node is not connected', { skip: missingPrograms('erl', 'epmd'), 
     const refusals = (name: string) => stranger.output().slice(before).split(`from node '${name}`).length - 1
     await agent.start()
     await until('ten dials', () => refusals(own.node) >= 10)
-    assert.equal(refusals('remsh-'), 1, 'the diagnosis is made once')
+    assert.equal(refusals('remsh-rollcall-dial-'), 1, 'the check before a dial is made once')
+    assert.equal(refusals('remsh-'), 2, 'so is the diagnosis')
     await stranger.evaluate(`erlang:set_cookie(${COOKIE})`)
     assert.equal((await connected).node, stranger.node)
   })
