@@ -1,0 +1,161 @@
+// The guarantees, as checks that a scenario calls. Connections are judged by the nodes' own records.
+//
+// No check asserts a time, because test machines are shared. Cron gets two runs, and a service as long as any test may
+// wait. The simulator holds the agent to 15 s on its own clock, and `npm run bench -- recovery` measures real nodes.
+import assert from 'node:assert/strict'
+import { until } from '../support/until.ts'
+import type { Cluster } from './lab/cluster.ts'
+import { connectionsOf, peersOf } from './lab/record.ts'
+import { addressOf, hostOf, ROLLCALL_HOST } from './lab/site.ts'
+import { MEMBERS_URL, type Report } from './setups.ts'
+
+export type Checks = ReturnType<typeof createChecks>
+
+const CRON_RUNS = 2
+// The first lookup shows a change, and the third comes after any dial that followed it has timed out.
+const LOOKUPS = 3
+// Some reports start a process.
+const REPORT_INTERVAL_MS = 1_000
+const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
+  [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
+
+export function createChecks(cluster: Cluster) {
+  const { site, deployment, node } = cluster
+  const verdictAt = (host?: number) => deployment.verdict(host && node(host))
+
+  /** Waits until these nodes form a mesh. Returns the number of cron runs that it took. */
+  async function mesh(hosts = cluster.nodes()): Promise<number> {
+    let runs = 0
+    for (; runs < CRON_RUNS && !cluster.isMesh(hosts); runs++) await cluster.runJobs()
+    const hint = () => hosts.map((host) => `${host} has [${peersOf(node(host)).join()}]`).join(', ')
+    await until(`a mesh of ${hosts.join()}`, () => cluster.isMesh(hosts), { hint })
+    return runs
+  }
+
+  /** Lets the present state last until rollcall has acted on it: for some lookups, or up to two cron runs. */
+  async function rounds(lookups = LOOKUPS): Promise<void> {
+    if (deployment.runJobs) {
+      for (let run = 0; run < Math.min(lookups, CRON_RUNS); run++) await cluster.runJobs()
+      return
+    }
+    const before = countLookups()
+    await until(`${lookups} lookups`, () => countLookups().every((count, index) => count >= before[index] + lookups))
+  }
+
+  function countRenewals(host: number): number {
+    return site.log.filter((line) => line.includes('"PUT"') && line.includes(addressOf(host))).length
+  }
+
+  /** One count for each process that queries DNS. With a registry, the first node's renewals stand in for them. */
+  function countLookups(): number[] {
+    if (cluster.options.registry) return [countRenewals(cluster.nodes()[0])]
+    const clients = site.dns.queries().map(hostOf)
+    const hosts = deployment.startOnHost ? cluster.nodes() : [ROLLCALL_HOST]
+    return hosts.map((host) => clients.filter((client) => client === host).length)
+  }
+
+  async function untilReport(what: string, read: () => Promise<Report>, isGood: boolean): Promise<void> {
+    let last: Report | undefined
+    async function isExpected(): Promise<boolean> {
+      await cluster.runJobs()
+      last = await read()
+      return last.isGood === isGood
+    }
+    if (deployment.runJobs) assert.ok((await isExpected()) || (await isExpected()), `expected ${what}: ${last?.text}`)
+    else await until(what, isExpected, { hint: () => last?.text, intervalMs: REPORT_INTERVAL_MS })
+  }
+
+  return {
+    mesh,
+    rounds,
+
+    /**
+     * Waits until the dials that the nodes began at a partition have timed out. OTP queues `global`'s reports behind
+     * such a dial, and if it succeeds, they disconnect healthy nodes, with or without rollcall.
+     */
+    async noPendingDials(): Promise<void> {
+      for (const { evaluate } of cluster.nodes().map(node)) {
+        await until('the pending dials to end', async () => (await evaluate(PENDING_DIALS)) === '[]')
+      }
+    },
+
+    /** Guarantees 1 and 3: after `repair`, all running nodes are connected. */
+    async recovery(repair: () => unknown): Promise<void> {
+      await repair()
+      await mesh()
+    },
+
+    /** Guarantee 2: no healthy connection has ended, or none among these nodes. */
+    async noHarm(among?: readonly number[]): Promise<void> {
+      // A node's reply follows all that it has recorded.
+      await Promise.all(cluster.nodes().map((host) => node(host).evaluate('ok')))
+      const pairs = cluster.healthyLosses().map(({ host, peer }) => [host, peer])
+      const lost = pairs.filter((pair) => pair.every((host) => among?.includes(host) ?? true))
+      assert.deepEqual(lost, [], `healthy connections were lost: ${lost.join(' ')}`)
+    },
+
+    /** Guarantee 2: one node of a broken pair stays out, so that all other nodes can form a mesh. */
+    async oneStaysOut(pair: readonly number[]): Promise<void> {
+      const without = (outsider: number) => cluster.nodes().filter((host) => host !== outsider)
+      const isSettled = () => pair.some((outsider) => cluster.isMesh(without(outsider)))
+      await until(`one of ${pair.join()} to stay out`, async () => {
+        const before = cluster.healthyLosses().length
+        await rounds()
+        return isSettled() && cluster.healthyLosses().length === before
+      })
+    },
+
+    /** Guarantee 4: this node had all the others when its application started. */
+    async peersAtStart(host: number): Promise<void> {
+      const atStart = connectionsOf(node(host)).filter(({ wasAtStart }) => wasAtStart)
+      assert.deepEqual(new Set([host, ...atStart.map(({ peer }) => peer)]), new Set(cluster.nodes()))
+    },
+
+    /** Guarantee 5: the cluster is reported as fine, at this node if each has its own report. */
+    fine: (host?: number) => untilReport('a good verdict', () => verdictAt(host), true),
+
+    /** Guarantee 5: without any contact to the cluster or its source, rollcall does not report it as fine. */
+    unknown: (host: number) => untilReport('a bad verdict', () => verdictAt(host), false),
+
+    /** Guarantee 5: the cluster is not reported as fine, and that lasts. */
+    async notFine(host: number): Promise<void> {
+      await untilReport('a bad verdict', () => verdictAt(host), false)
+      await rounds()
+      const { isGood, text } = await verdictAt(host)
+      assert.ok(!isGood, `the verdict has improved without a repair: ${text}`)
+    },
+
+    /** Guarantee 5: rollcall has logged no other warnings than these, also after some more rounds. */
+    async quietSince(earlier: readonly string[]): Promise<void> {
+      await rounds()
+      assert.deepEqual([...new Set(cluster.warnings()).difference(new Set(earlier))], [])
+    },
+
+    /** Guarantee 5: whatever connects the nodes logs this failure. The discovery function's log does not count. */
+    async warning(pattern: RegExp): Promise<void> {
+      const isWanted = (line: string) => pattern.test(line) && !line.includes('"severity"')
+      const read = async () => ({ isGood: !cluster.warnings().some(isWanted), text: '' })
+      await untilReport(`a warning with ${pattern}`, read, false)
+    },
+
+    /** Guarantee 5: the registry drops a node that has died, and gets no registration for one that has never run. */
+    async notRegistered({ dead, neverRan }: { dead: number; neverRan: number }): Promise<void> {
+      async function isDropped(): Promise<boolean> {
+        const { members } = JSON.parse((await site.get(ROLLCALL_HOST, MEMBERS_URL)).body)
+        return !members.some((member) => hostOf(member.node) === dead && member.status === 'up')
+      }
+      await cluster.runJobs()
+      await until(`the lease of node ${dead} to end`, isDropped, { intervalMs: REPORT_INTERVAL_MS })
+      assert.equal(countRenewals(neverRan), 0)
+    },
+
+    /** Guarantee 6. */
+    ready: (host: number) => untilReport(`node ${host} to be ready`, () => deployment.readiness(node(host)), true),
+
+    /** Guarantee 6. */
+    async notReady(host: number): Promise<void> {
+      const { isGood, text } = await deployment.readiness(node(host))
+      assert.ok(!isGood, `node ${host} is ready: ${text}`)
+    },
+  }
+}

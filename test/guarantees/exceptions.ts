@@ -1,0 +1,67 @@
+// Where a setup cannot keep a guarantee. docs/which-setup.md shows this table, and a test compares the two.
+import type { Checks } from './checks.ts'
+
+export interface Exception {
+  readonly guarantee: string
+  readonly setups: readonly string[]
+  readonly reason: string
+  /** The checks that the suite omits for these setups. */
+  readonly checks: readonly (keyof Checks)[]
+  /** The scenarios in which it omits them. By default, all. */
+  readonly scenarios?: readonly string[]
+}
+
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    guarantee: 'No harm',
+    setups: ['sidecars', 'cron per node'],
+    reason:
+      'They do not coordinate their dials. If several nodes join together and one cannot reach a member, `global` can disconnect that member',
+    checks: ['noHarm'],
+    scenarios: ['three new nodes, one cannot reach a member'],
+  },
+  {
+    guarantee: 'No harm',
+    setups: ['cron per node'],
+    reason:
+      'Jobs cannot agree on which node of a broken pair stays out. In each run that dials both at once, `global` disconnects both again',
+    checks: ['oneStaysOut'],
+  },
+  {
+    guarantee: 'Peers at the start',
+    setups: ['sidecars', 'cron', 'cron per node'],
+    reason: 'Nothing in the node waits for rollcall, so the application starts first',
+    checks: ['peersAtStart'],
+  },
+  {
+    guarantee: 'True reports',
+    setups: ['function', 'sidecars', 'cron per node'],
+    reason:
+      'With a registry, nodes that are cut off from the function lose their leases, which looks like a scale-down. Only their own side then reports the partition',
+    checks: ['notFine'],
+    scenarios: ['partition, with a registry'],
+  },
+  {
+    guarantee: 'True reports',
+    setups: ['cron per node'],
+    reason:
+      'A job sees no node stop. If all its peers are delisted and their hosts vanish without `rollcall leave`, it may be cut off, so it fails until `confirm` has passed',
+    checks: ['quietSince', 'fine'],
+    scenarios: ['scale to one and back'],
+  },
+  {
+    guarantee: 'Readiness causes no outage',
+    setups: ['cron', 'cron per node'],
+    reason: 'Nothing runs between jobs to answer a readiness probe, so no node is held back',
+    checks: ['ready', 'notReady'],
+  },
+]
+
+/** Returns the checks without those that do not apply to a setup in a scenario. */
+export function withExceptions(checks: Checks, cell: { setup: string; scenario: string }): Checks {
+  const applying = EXCEPTIONS.filter(
+    ({ setups, scenarios = [cell.scenario] }) => setups.includes(cell.setup) && scenarios.includes(cell.scenario),
+  )
+  const omitted = applying.flatMap((exception) => exception.checks)
+  return { ...checks, ...Object.fromEntries(omitted.map((name) => [name, async () => {}])) }
+}

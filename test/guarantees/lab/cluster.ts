@@ -1,0 +1,207 @@
+// What a scenario can do to a cluster, in any setup. A node is named by the number of its host.
+import assert from 'node:assert/strict'
+import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
+import { soon, until } from '../../support/until.ts'
+import type { Settings, Setup } from '../setups.ts'
+import type { Programs } from './programs.ts'
+import { type Fault, healthyLosses, peersOf } from './record.ts'
+import { addressOf, COOKIE, DNS_NAME, NODE_HOSTS, nodeOf, openSite, ROLLCALL_HOST, ZONE } from './site.ts'
+
+export interface ClusterOptions extends Settings {
+  /** Whether the nodes give up a silent peer after about 12 s instead of a minute. */
+  readonly hasShortTicks?: boolean
+}
+
+export type Cluster = Awaited<ReturnType<typeof openCluster>>
+
+const EPMD_PORT = 4369
+// A controller polls when the TTL expires, so this gives all setups the same polling interval.
+const TTL_S = 5
+const SMALL_VM = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
+const ONE_LINE_LOG = ['-kernel', 'logger', '[{handler,default,logger_std_h,#{formatter=>{logger_formatter,#{}}}}]']
+// A log line of a command, the message of a failed command, or a log line of the Erlang client.
+const WARNING = /"level":[45]0,|^\d [^{]|^\S+ \S+ (warning|error): rollcall/
+
+/** Creates the hosts. Neither rollcall nor a node runs yet. */
+export async function openCluster(setup: Setup, programs: Programs, options: ClusterOptions) {
+  const site = await openSite(programs)
+  const deployment = setup.deploy(site, options)
+  const ticks = options.hasShortTicks ? ['-kernel', 'net_ticktime', '12'] : []
+  const flags = [...SMALL_VM, ...ONE_LINE_LOG, ...ticks, ...programs.flags, ...(deployment.flags ?? [])]
+  /** The hosts that are on. */
+  const epmds = new Map<number, Epmd>()
+  const running = new Map<number, Peer>()
+  const suspended = new Set<number>()
+  const everStarted: Peer[] = []
+  const faults: Fault[] = []
+  let isRollcallUp = false
+
+  const node = (host: number) => running.get(host) ?? assert.fail(`no node runs on host ${host}`)
+  const awake = (hosts: Iterable<number>) => [...hosts].filter((host) => !suspended.has(host)).toSorted((a, b) => a - b)
+
+  /** Records that the connections between two groups may end from now on. Returns a function that ends this. */
+  function beginFault(some: readonly number[], others: readonly number[] = NODE_HOSTS): () => void {
+    const fault: Fault = { sides: [some, others], since: Date.now(), until: Infinity }
+    faults.push(fault)
+    return () => void (fault.until = Date.now())
+  }
+
+  async function updateDns(action: 'add' | 'delete', hosts: readonly number[]): Promise<void> {
+    await site.dns.update(...hosts.map((host) => `update ${action} ${DNS_NAME} ${TTL_S} A ${addressOf(host)}`))
+  }
+
+  async function powerOn(host: number, cookie = COOKIE): Promise<void> {
+    if (epmds.has(host)) return
+    site.machine(host).plug(true)
+    epmds.set(host, await startEpmd({ port: EPMD_PORT, enter: site.machine(host).enter }))
+    deployment.configureHost?.(host, cookie)
+    if (isRollcallUp) await deployment.startOnHost?.(host)
+  }
+
+  async function boot(host: number, cookie = COOKIE): Promise<void> {
+    await powerOn(host, cookie)
+    const { enter } = site.machine(host)
+    const withApp = [...flags, '-s', 'witness']
+    const starting = startErl({ name: nodeOf(host), cookie, epmdPort: EPMD_PORT, enter, flags: withApp })
+    const peer = await soon(`the application on host ${host} to start`, starting)
+    running.set(host, peer)
+    everStarted.push(peer)
+  }
+
+  async function kill(host: number): Promise<void> {
+    const endFault = beginFault([host])
+    await running.get(host)?.kill()
+    running.delete(host)
+    endFault()
+  }
+
+  async function powerOff(host: number): Promise<void> {
+    site.machine(host).plug(false)
+    await site.end([host], 'SIGKILL')
+    await kill(host)
+    await epmds.get(host)?.stop()
+    epmds.delete(host)
+    // Otherwise the kernel would close the old connections when the cable is back.
+    site.machine(host).reboot()
+    site.machine(host).plug(false)
+  }
+
+  function signalHost(host: number, signal: NodeJS.Signals): void {
+    node(host).signal(signal)
+    for (const { child } of site.commandsOn([host])) process.kill(child.pid, signal)
+  }
+
+  function logLines(): string[] {
+    const ofNodes = everStarted.flatMap((peer) =>
+      peer
+        .output()
+        .replaceAll(/^(?=.)/gm, `${peer.node} `)
+        .split('\n'),
+    )
+    return [...site.log, ...ofNodes].filter((line) => line !== '')
+  }
+
+  return {
+    options,
+    site,
+    deployment,
+    node,
+    beginFault,
+    /** Starts a host without its node. */
+    powerOn,
+    /** Starts a node without listing it, and resolves when its application runs. */
+    boot,
+    /** Kills a node. Its host stays on, and it stays listed. */
+    kill,
+    powerOff,
+    logLines,
+
+    list: (...hosts: number[]) => updateDns('add', hosts),
+    delist: (...hosts: number[]) => updateDns('delete', hosts),
+    breakDns: () => site.dns.breakZone(ZONE),
+    repairDns: () => site.dns.mendZone(ZONE),
+
+    /** Lists these nodes, and starts them together. */
+    async start(...hosts: number[]): Promise<void> {
+      await updateDns('add', hosts)
+      await Promise.all(hosts.map((host) => boot(host)))
+    },
+
+    /** Stops a node in order, and removes its host, as with a container. It stays listed. */
+    async stop(host: number): Promise<void> {
+      const endFault = beginFault([host])
+      const peer = node(host)
+      await deployment.beforeStop?.(host)
+      peer.signal('SIGTERM')
+      await assert.rejects(soon(`node ${host} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
+      await site.end([host], 'SIGTERM')
+      await powerOff(host)
+      endFault()
+    },
+
+    /** Suspends a host, and returns a function that resumes it. */
+    suspend(host: number): () => void {
+      const endFault = beginFault([host])
+      site.machine(host).plug(false)
+      signalHost(host, 'SIGSTOP')
+      suspended.add(host)
+      return () => {
+        endFault()
+        suspended.delete(host)
+        site.machine(host).plug(true)
+        signalHost(host, 'SIGCONT')
+      }
+    },
+
+    /** Drops all packets between two groups of hosts, and returns the repair. */
+    split(some: readonly number[], others: readonly number[]): () => void {
+      const endFault = beginFault(some, others)
+      const heal = site.split(some, others)
+      return () => {
+        heal()
+        endFault()
+      }
+    },
+
+    async startRollcall(): Promise<void> {
+      isRollcallUp = true
+      await deployment.start?.()
+      await Promise.all(awake(epmds.keys()).map(async (host) => await deployment.startOnHost?.(host)))
+    },
+
+    /** Kills every `rollcall` process, and runs no more cron jobs. */
+    async killRollcall(): Promise<void> {
+      isRollcallUp = false
+      await site.end([...NODE_HOSTS, ROLLCALL_HOST], 'SIGKILL')
+    },
+
+    /** Runs each cron job once, if the setup has any. */
+    async runJobs(): Promise<void> {
+      if (isRollcallUp) await deployment.runJobs?.(awake(epmds.keys()))
+    },
+
+    /** The hosts with a running node. */
+    nodes: () => awake(running.keys()),
+
+    /** Whether these nodes are connected to each other, and to no other. */
+    isMesh(hosts: readonly number[]): boolean {
+      return hosts.every((host) => peersOf(node(host)).join() === hosts.filter((other) => other !== host).join())
+    },
+
+    /** Waits until these nodes have given up all others. */
+    async untilCutOff(hosts: readonly number[]): Promise<void> {
+      const peers = () => hosts.flatMap((host) => peersOf(node(host)))
+      await until(`${hosts.join()} to lose all other nodes`, () => peers().every((peer) => hosts.includes(peer)))
+    },
+
+    healthyLosses: () => healthyLosses(everStarted, faults),
+    /** The warnings and errors of rollcall, including the Erlang client. */
+    warnings: () => logLines().filter((line) => WARNING.test(line)),
+
+    async close(): Promise<void> {
+      await Promise.all(everStarted.map((peer) => peer.kill()))
+      await Promise.all(Array.from(epmds.values(), (epmd) => epmd.stop()))
+      await site.close()
+    },
+  }
+}

@@ -1,0 +1,85 @@
+// What a setup is deployed on: numbered hosts with a network namespace each, a DNS server, and the `rollcall` command.
+import { execFile } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
+import { startNamed } from '../../peers/dns/named.ts'
+import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { createNetwork } from '../../support/namespaces.ts'
+import type { Programs } from './programs.ts'
+
+export const NODE_HOSTS = [1, 2, 3, 4, 5, 6]
+/** The host of the discovery function, the controller or the cluster's cron job. */
+export const ROLLCALL_HOST = 7
+export const DNS_HOST = 8
+export const ZONE = 'example.test'
+export const DNS_NAME = `app.${ZONE}`
+export const COOKIE = 'the-cookie-of-the-cluster'
+
+export const addressOf = (host: number) => `10.77.0.${host}`
+export const nodeOf = (host: number) => `app@${addressOf(host)}`
+/** The host of an address or a node name. */
+export const hostOf = (name: string) => Number(name.split('.').at(-1))
+
+export type Site = Awaited<ReturnType<typeof openSite>>
+
+export async function openSite({ cli }: Programs) {
+  const directory = await temporaryDirectory()
+  const network = createNetwork(DNS_HOST)
+  const machine = (host: number) => network.hosts[host - 1]
+  const dns = await startNamed({ zones: { [ZONE]: [] }, host: machine(DNS_HOST), port: 53, logsQueries: true })
+  const hostsByCommand = new Map<Running, number>()
+  const log: string[] = []
+
+  function commandsOn(hosts: readonly number[]): Running[] {
+    return [...hostsByCommand].flatMap(([command, host]) => (hosts.includes(host) ? command : []))
+  }
+
+  return {
+    dns,
+    machine,
+    commandsOn,
+    /** The lines that all commands have logged, each after the number of its host. */
+    log,
+
+    /** Drops all packets between two groups of hosts, and returns the repair. */
+    split: (some: readonly number[], others: readonly number[]) =>
+      network.split(some.map(machine), others.map(machine)),
+
+    configure(host: number, config: object): void {
+      writeFileSync(join(directory.path, `${host}.json`), JSON.stringify(config))
+    },
+
+    /** Starts `rollcall` on a host, with that host's config. */
+    rollcall(host: number, ...args: string[]): Running {
+      const [program, ...first] = [...machine(host).enter, process.execPath, cli, '--config', `${host}.json`]
+      const command = startCli(args, { cwd: directory.path, program: [program, ...first] })
+      hostsByCommand.set(command, host)
+      command.child.on('close', () => hostsByCommand.delete(command))
+      createInterface(command.child.stderr).on('line', (line) => log.push(`${host} ${line}`))
+      return command
+    },
+
+    /** Ends all commands on these hosts. */
+    async end(hosts: readonly number[], signal: NodeJS.Signals): Promise<void> {
+      const commands = commandsOn(hosts)
+      for (const { child } of commands) child.kill(signal)
+      await Promise.all(commands.map(({ ended }) => ended))
+    },
+
+    /** Sends a request from a host. */
+    async get(host: number, url: string): Promise<{ status: number; body: string }> {
+      const [program, ...args] = [...machine(host).enter, 'curl', '-sS', '--noproxy', '*', '-w', '%{http_code}', url]
+      const { stdout } = await promisify(execFile)(program, args)
+      return { status: Number(stdout.slice(-3)), body: stdout.slice(0, -3) }
+    },
+
+    async close(): Promise<void> {
+      await this.end([...NODE_HOSTS, ROLLCALL_HOST], 'SIGKILL')
+      await dns.stop()
+      await directory.remove()
+      network.remove()
+    },
+  }
+}

@@ -1,0 +1,134 @@
+// Nodes start and stop because an operator wants them to.
+import type { Scenario } from '../scenario.ts'
+
+export const DEPLOYS: readonly Scenario[] = [
+  {
+    name: 'cold start',
+    nodes: [],
+    async run(cluster, expect) {
+      await cluster.startRollcall()
+      await expect.recovery(() => cluster.start(1, 2, 3, 4, 5))
+      await expect.fine(1)
+      for (const host of cluster.nodes()) await expect.ready(host)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'rolling deploy',
+    slowIn: ['cron', 'cron per node'],
+    alsoWithRegistry: true,
+    nodes: [1, 2, 3],
+    startLimitS: 30,
+    async run(cluster, expect) {
+      await expect.fine(1)
+      const earlier = cluster.warnings()
+      for (const old of [1, 2, 3]) {
+        const next = old + 3
+        await expect.recovery(() => cluster.start(next))
+        await expect.peersAtStart(next)
+        await expect.ready(next)
+        // Kubernetes delists a node before it stops, and Docker Compose afterwards.
+        if (old === 2) await cluster.delist(old)
+        await cluster.stop(old)
+        await cluster.delist(old)
+        await expect.rounds(1)
+      }
+      await expect.quietSince(earlier)
+      await expect.fine(4)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'scale to one and back',
+    slowIn: ['cron', 'cron per node'],
+    alsoWithRegistry: true,
+    nodes: [1, 2, 3],
+    async run(cluster, expect) {
+      await expect.fine(1)
+      const earlier = cluster.warnings()
+      await Promise.all([cluster.stop(2), cluster.stop(3)])
+      await cluster.delist(2, 3)
+      await expect.quietSince(earlier)
+      await expect.ready(1)
+      await expect.fine(1)
+      await expect.recovery(() => cluster.start(2, 4))
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'scale to zero and back',
+    slowIn: ['function', 'sidecars', 'cron per node'],
+    nodes: [1, 2],
+    policy: { minPeers: 0 },
+    async run(cluster, expect, { isCentral }) {
+      await expect.fine(1)
+      const earlier = cluster.warnings()
+      await Promise.all([cluster.stop(1), cluster.stop(2)])
+      await cluster.delist(1, 2)
+      // In the other setups, whatever reports on the cluster ends with its node.
+      if (isCentral) {
+        await expect.quietSince(earlier)
+        await expect.fine()
+      }
+      await expect.recovery(() => cluster.start(1, 3))
+      await expect.fine(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'wrong cookie, corrected',
+    slowIn: ['cron per node'],
+    nodes: [1, 2],
+    async run(cluster, expect) {
+      await cluster.list(3)
+      await cluster.boot(3, 'the-cookie-of-another-cluster')
+      await expect.notFine(3)
+      await expect.warning(/cookie/)
+      await expect.notReady(3)
+      await expect.ready(1)
+      await cluster.stop(3)
+      await expect.recovery(() => cluster.boot(3))
+      await expect.ready(3)
+      await expect.fine(3)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'repair while all old nodes crash',
+    slowIn: ['cron', 'cron per node'],
+    isTestOnly: true,
+    nodes: [],
+    async run(cluster, expect) {
+      await cluster.list(1, 2)
+      await cluster.startRollcall()
+      await Promise.all([cluster.powerOn(1), cluster.powerOn(2)])
+      await cluster.start(3)
+      await expect.rounds(2)
+      await expect.ready(3)
+      await expect.recovery(() => cluster.start(4))
+      await expect.ready(4)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'too few nodes for minPeers',
+    slowIn: true,
+    isTestOnly: true,
+    nodes: [1, 2, 3],
+    policy: { minPeers: 2 },
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await cluster.powerOff(3)
+      await cluster.untilCutOff([1, 2])
+      // A node that was ready stays so in some setups.
+      await cluster.stop(2)
+      await expect.recovery(() => cluster.boot(2))
+      await expect.notFine(2)
+      await expect.notReady(2)
+      await expect.recovery(() => cluster.boot(3))
+      await expect.ready(2)
+      await expect.fine(2)
+    },
+  },
+]

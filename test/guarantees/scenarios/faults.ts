@@ -1,0 +1,131 @@
+// A node, a host or the network between the nodes fails.
+import { ROLLCALL_HOST } from '../lab/site.ts'
+import type { Scenario } from '../scenario.ts'
+
+// With this, a closed socket is gone at once, as it is after some minutes. A resumed host then learns nothing from it.
+const NO_LINGER = '[inet:setopts(Socket, [{linger, {true, 0}}]) || {_, Socket} <- erlang:system_info(dist_ctrl)]'
+
+export const FAULTS: readonly Scenario[] = [
+  {
+    name: 'killed node',
+    slowIn: ['cron per node'],
+    nodes: [1, 2, 3],
+    startLimitS: 30,
+    async run(cluster, expect) {
+      await cluster.kill(3)
+      await expect.rounds()
+      await expect.ready(1)
+      await expect.recovery(() => cluster.boot(3))
+      await expect.peersAtStart(3)
+      await expect.fine(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'killed node in a registry',
+    isTestOnly: true,
+    nodes: [1, 2],
+    registry: { ttl: '15s' },
+    async run(cluster, expect) {
+      await expect.rounds(1)
+      await cluster.powerOn(3)
+      await cluster.kill(2)
+      await expect.notRegistered({ dead: 2, neverRan: 3 })
+      await expect.recovery(() => cluster.start(2, 3))
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'host without power',
+    slowIn: ['cron', 'cron per node'],
+    nodes: [1, 2],
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      await expect.ready(1)
+      await cluster.powerOff(2)
+      await cluster.untilCutOff([1])
+      await expect.rounds()
+      await expect.ready(1)
+      await expect.recovery(() => cluster.boot(2))
+      await expect.fine(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'suspend and resume',
+    slowIn: true,
+    alsoWithRegistry: true,
+    nodes: [1, 2, 3, 4],
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      for (const host of [1, 2, 3]) await cluster.node(host).evaluate(NO_LINGER)
+      const resume = cluster.suspend(4)
+      await cluster.untilCutOff([1, 2, 3])
+      await expect.rounds()
+      await expect.recovery(resume)
+      await expect.fine(4)
+      await expect.noHarm([1, 2, 3])
+    },
+  },
+  {
+    name: 'partition',
+    slowIn: ['cron per node'],
+    alsoWithRegistry: true,
+    nodes: [1, 2, 3, 4, 5],
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      await expect.fine(1)
+      const heal = cluster.split([1, 2, ROLLCALL_HOST], [3, 4, 5])
+      await cluster.untilCutOff([1, 2])
+      await cluster.untilCutOff([3, 4, 5])
+      await expect.rounds()
+      await expect.notFine(1)
+      await expect.noPendingDials()
+      await expect.recovery(heal)
+      await expect.fine(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'broken pair',
+    slowIn: true,
+    nodes: [1, 2, 3, 4],
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      const heal = cluster.split([3], [4])
+      await expect.oneStaysOut([3, 4])
+      await expect.recovery(heal)
+      await expect.fine(4)
+      // `global` disconnects both ends of a pair that breaks from all nodes.
+      await expect.noHarm([1, 2])
+    },
+  },
+  {
+    name: 'new node that cannot reach a member',
+    slowIn: ['cron', 'cron per node'],
+    nodes: [2, 3, 4],
+    async run(cluster, expect) {
+      const heal = cluster.split([1], [4])
+      await cluster.start(1)
+      await expect.notFine(1)
+      await expect.warning(/app@10\.77\.0\.[14] and app@10\.77\.0\.[14]/)
+      await expect.notReady(1)
+      await expect.ready(4)
+      await expect.recovery(heal)
+      await expect.ready(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'three new nodes, one cannot reach a member',
+    slowIn: ['function', 'sidecars', 'cron', 'cron per node'],
+    nodes: [4, 5, 6],
+    async run(cluster, expect) {
+      const heal = cluster.split([1], [6])
+      await cluster.start(1, 2, 3)
+      await expect.oneStaysOut([1, 6])
+      await expect.recovery(heal)
+      await expect.noHarm([4, 5, 6])
+    },
+  },
+]

@@ -1,0 +1,114 @@
+// Discovery fails: a source, or rollcall itself.
+import type { Cluster } from '../lab/cluster.ts'
+import { addressOf, DNS_HOST, NODE_HOSTS, ROLLCALL_HOST } from '../lab/site.ts'
+import type { Scenario } from '../scenario.ts'
+
+export const OUTAGES: readonly Scenario[] = [
+  {
+    name: 'failed lookups',
+    nodes: [1, 2, 3],
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await cluster.breakDns()
+      await cluster.boot(4)
+      await expect.warning(/servfail/i)
+      await expect.rounds()
+      await expect.recovery(async () => {
+        await cluster.repairDns()
+        await cluster.list(4)
+      })
+      await expect.fine(4)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'restart during failed lookups',
+    isTestOnly: true,
+    nodes: [1, 2, 3],
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await cluster.breakDns()
+      await expect.rounds(2)
+      await cluster.kill(3)
+      await expect.recovery(() => cluster.boot(3))
+      await expect.noHarm()
+    },
+  },
+  wrongLookups('empty lookups', [1, 2, 3, 4]),
+  wrongLookups('partial lookups', [4]),
+  {
+    name: 'one of two sources fails',
+    isTestOnly: true,
+    nodes: [1, 2],
+    sources: [{ http: { url: `http://${addressOf(DNS_HOST)}:8000/hosts`, basename: 'app', host: '{ip}' } }],
+    async run(cluster, expect) {
+      // Cron mails only errors.
+      await expect.warning(cluster.deployment.runJobs ? /"level":50.*http/ : /http.*unreachable/)
+      await expect.recovery(() => cluster.start(3))
+      await expect.ready(3)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'rollcall down and restarted',
+    alsoWithRegistry: true,
+    nodes: [1, 2, 3],
+    async run(cluster, expect) {
+      await cluster.killRollcall()
+      await cluster.start(4)
+      await expect.recovery(() => cluster.startRollcall())
+      await expect.rounds(2)
+      await expect.fine(4)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'rollcall cut off',
+    nodes: [1, 2, 3],
+    async run(cluster, expect) {
+      const heal = cutOffDiscovery(cluster)
+      await cluster.start(4)
+      await expect.unknown(4)
+      await expect.notReady(4)
+      await expect.recovery(heal)
+      await expect.fine(4)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'restart while the function is cut off',
+    isTestOnly: true,
+    nodes: [1, 2, 3],
+    registry: {},
+    async run(cluster, expect) {
+      await expect.rounds(1)
+      await expect.fine(1)
+      cutOffDiscovery(cluster)
+      await cluster.kill(3)
+      await expect.recovery(() => cluster.boot(3))
+      await expect.noHarm()
+    },
+  },
+]
+
+/** DNS lacks running nodes for a while. One of them is new, and can join only when it is listed. */
+function wrongLookups(name: string, missing: readonly number[]): Scenario {
+  return {
+    name,
+    nodes: [1, 2, 3, 4],
+    async run(cluster, expect) {
+      await cluster.delist(...missing)
+      await cluster.boot(5)
+      await expect.rounds()
+      await expect.ready(4)
+      await expect.recovery(() => cluster.list(...missing, 5))
+      await expect.fine(4)
+      await expect.noHarm()
+    },
+  }
+}
+
+/** Sidecars run on the nodes' hosts, so they lose DNS instead of their nodes. */
+function cutOffDiscovery(cluster: Cluster): () => void {
+  return cluster.split(NODE_HOSTS, [ROLLCALL_HOST, DNS_HOST])
+}
