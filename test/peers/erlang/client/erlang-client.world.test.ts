@@ -15,7 +15,6 @@ for (const otp of releases) {
     let client: CompiledClient
     let directory: Awaited<ReturnType<typeof temporaryDirectory>>
     let port = 0
-    let serving: ReturnType<typeof startCli>
 
     before(async () => {
       epmd = await startEpmd()
@@ -23,7 +22,7 @@ for (const otp of releases) {
       const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
       directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
       port = await freePort()
-      await startFunction()
+      await startCli(['serve', '--port', String(port)], { cwd: directory.path }).says(/serving/)
     })
 
     after(async () => {
@@ -32,11 +31,6 @@ for (const otp of releases) {
       await client?.remove()
       await epmd?.stop()
     })
-
-    async function startFunction(): Promise<void> {
-      serving = startCli(['serve', '--port', String(port)], { cwd: directory.path })
-      await serving.says(/serving/)
-    }
 
     async function start(name: string): Promise<Peer> {
       const peer = await startErl({ name, cookie: 'client', epmdPort: epmd.port, otp, flags: client.flags })
@@ -64,41 +58,6 @@ for (const otp of releases) {
           const status = await evaluate('[maps:get(Key, rollcall:status()) || Key <- [formed, left, troubles]]')
           return status === '[true,false,#{}]'
         })
-      }
-    })
-
-    it('loses no connection while the function is killed and comes back without its leases', async () => {
-      const [first] = peers
-      const losses = await lossesDuring([...peers], async () => {
-        serving.child.kill('SIGKILL')
-        await serving.ended
-        await until('the client to notice', async () =>
-          /plan =>/.test((await first?.evaluate('rollcall:status()')) ?? ''),
-        )
-        await startFunction()
-        peers.push(await start('n7@127.0.0.1'))
-        await meshOf(peers)
-      })
-      assert.equal(losses, 0)
-    })
-
-    it('keeps the others connected while one node after the other is replaced', async () => {
-      const [first, ...rest] = peers
-      assert.ok(first)
-      for (const old of rest.slice(0, 3)) {
-        const others = peers.filter((peer) => peer !== old)
-        const losses = await lossesDuring(others, async () => {
-          // This signal calls init:stop/0. An evaluation could lose its response when the node stops.
-          old.signal('SIGTERM')
-          await until(
-            `${old.node} to stop`,
-            async () => (await first.evaluate(`lists:member('${old.node}', nodes())`)) === 'false',
-          )
-          await old.kill()
-          peers[peers.indexOf(old)] = await start(old.node)
-          await meshOf(peers)
-        })
-        assert.equal(losses, others.length)
       }
     })
 

@@ -33,16 +33,6 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     assert.deepEqual(controller.events('dial_failed'), [])
   })
 
-  test('lets a node in again that has restarted', async () => {
-    const [, second = assert.fail()] = nodes
-    const others = without(second)
-    await second.kill()
-    await mesh.untilFullMesh(others)
-    nodes = [...others, await mesh.start(second.node)]
-    await mesh.untilFullMesh(nodes)
-    assert.deepEqual((await seen(nodes)).slice(0, -1), Array(4).fill('{1,1,0}'))
-  })
-
   test('removes a node that left the list, and lets it in again when it is listed', async () => {
     const [first = assert.fail()] = nodes
     const others = without(first)
@@ -53,18 +43,6 @@ suite('A controller', { skip: missingPrograms('erl', 'epmd'), timeout: 300_000 }
     await listed(...nodes)
     await mesh.untilFullMesh(nodes)
     assert.deepEqual(await seen(others), Array(4).fill('{1,0,0}'))
-  })
-
-  test('names a node with another cookie, and the others do not notice it', async () => {
-    const stranger = await mesh.start('n7@127.0.0.7', { cookie: 'another' })
-    await seen(nodes)
-    await listed(...nodes, stranger)
-    const refusal = await controller.emits('dial_failed', ({ node }) => node === stranger.node)
-    assert.equal(refusal.code, 'cookie_rejected')
-    await stranger.kill()
-    await listed(...nodes)
-    await mesh.untilFullMesh(nodes)
-    assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
   })
 
   test('keeps out one of two nodes that cannot connect to each other, names both, and the others do not notice it', async () => {

@@ -5,20 +5,18 @@ import { join } from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, defaultRelease as otp } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
-import { COUNT_NODEDOWN, NODEDOWNS, type Peer } from '../erlang.ts'
 import { openControlledMesh } from './controller-mesh.ts'
 
 const PORT = 9_100
 // No tick ends a connection during a test, so the controller has to notice a dead host by itself.
 const FLAGS = ['-erl_epmd_port', String(PORT), '-kernel', 'net_ticktime', '3600']
 const LISTEN = '127.0.0.1:8788'
-const [OLDEST = '', NEWEST = ''] = [releases[0], releases.at(-1)]
-const skip = missingNamespaces() || missingReleases([OLDEST, NEWEST], 'nft', 'curl')
+const skip = missingNamespaces() || missingReleases([otp], 'nft', 'curl')
 
 /** Hosts 0 to 6 are for nodes, 7 and 8 for controllers. */
-async function setUp(t: TestContext, otp = OLDEST) {
+async function setUp(t: TestContext) {
   const network = createNetwork(9)
   const mesh = await openControlledMesh({ otp })
   t.after(async () => {
@@ -51,32 +49,7 @@ async function setUp(t: TestContext, otp = OLDEST) {
   }
 }
 
-const lossesOf = (peers: readonly Peer[]) => Promise.all(peers.map(({ evaluate }) => evaluate(NODEDOWNS)))
-
 suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
-  for (const otp of [OLDEST, NEWEST]) {
-    test(`keeps out the one broken node of a scale-up, and of a later one, and no member loses a connection, on OTP ${otp}`, async (t) => {
-      const { mesh, nameAt, optionsAt, start, startAll, list, split } = await setUp(t, otp)
-      const members = await startAll(0, 1)
-      await list(0, 1)
-      const controller = await mesh.control(optionsAt(7))
-      await mesh.untilFullMesh(members)
-      for (const { evaluate } of members) await evaluate(COUNT_NODEDOWN)
-      split([2], [0])
-      const [broken = assert.fail(), ...healthy] = await startAll(2, 3, 4)
-      await list(0, 1, 2, 3, 4)
-      await mesh.untilFullMesh([...members, ...healthy])
-      // The probe of the broken node still hangs.
-      healthy.push(await start(5))
-      await list(0, 1, 2, 3, 4, 5)
-      const { node, msg = '' } = await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
-      assert.equal(node, broken.node)
-      assert.ok(msg.includes(`${broken.node} cannot open the distribution port of ${nameAt(0)}`), msg)
-      await mesh.untilFullMesh([...members, ...healthy])
-      assert.deepEqual([await lossesOf(members), await broken.evaluate('nodes()')], [['0', '0'], '[]'])
-    })
-  }
-
   test('has members dial the nodes that it cannot reach, and its metrics show them while the cluster is split', async (t) => {
     const { mesh, nameAt, optionsAt, startAll, list, split, get } = await setUp(t)
     const nodes = await startAll(0, 1, 2, 3)

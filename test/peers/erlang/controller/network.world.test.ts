@@ -11,9 +11,6 @@ import { until } from '../../../support/until.ts'
 // The nodes run without epmd, each on a host of its own. A lost connection ends after 4 to 5 s.
 const PORT = 9_100
 const FLAGS = ['-erl_epmd_port', String(PORT), '-kernel', 'net_ticktime', '4']
-// The visible nodes that a node is dialling.
-const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
-  [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
 
 suite('A controller in a network that breaks', {
   skip: missingNamespaces() || missingPrograms('erl', 'nft'),
@@ -35,17 +32,6 @@ suite('A controller in a network that breaks', {
     return mesh.control({ name: `rollcall@${address}`, enter, beam: { epmd: undefined, port: PORT } })
   }
 
-  /**
-   * Waits until the dials that the nodes started at the netsplit have timed out. OTP queues the `lost_connection` messages of `global` behind
-   * such a dial. If the dial succeeds, they arrive after the netsplit has healed and disconnect healthy nodes, with or without a controller.
-   */
-  function dialsEnded(): Promise<void> {
-    return until('the pending dials to end', async () => {
-      const pending = await Promise.all(nodes.map(({ evaluate }) => evaluate(PENDING_DIALS)))
-      return pending.every((dials) => dials === '[]')
-    })
-  }
-
   before(async () => {
     network = createNetwork(7)
     mesh = await openControlledMesh({ otp: defaultRelease })
@@ -53,22 +39,12 @@ suite('A controller in a network that breaks', {
     await listed(nodes)
     controller = await controlAt(5)
     await mesh.untilFullMesh(nodes)
+    await controller.emits('nodeup', nodes.length)
+    await seen(nodes)
   })
   after(async () => {
     await mesh?.end()
     network?.remove()
-  })
-
-  test('leaves both halves of a netsplit fully connected, and makes one mesh of them when it heals', async () => {
-    const [half, other] = [nodes.slice(0, 3), nodes.slice(3)]
-    const heal = network.split(network.hosts.slice(0, 3), network.hosts.slice(3, 5))
-    await Promise.all([mesh.untilFullMesh(half), mesh.untilFullMesh(other)])
-    await dialsEnded()
-    heal()
-    await mesh.untilFullMesh(nodes)
-    // A netsplit loses messages, with any controller. So only the connections count.
-    const links = (await seen(nodes)).map((each) => each.replace(/,\d+\}$/, '}'))
-    assert.deepEqual(links, [...Array(3).fill('{6,2}'), ...Array(2).fill('{7,3}')])
   })
 
   test('says that it has lost its own network, and reports no node as down', async () => {

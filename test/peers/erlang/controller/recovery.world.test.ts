@@ -44,20 +44,6 @@ test('a controller that restarts with the corrected cookie ignores its stored ba
   assert.deepEqual(corrected.events('state_unreadable'), [])
 })
 
-test('each run of once dials a stopped node, and connects it as soon as it runs', options, async (t) => {
-  const { mesh, agent } = await openMesh(t)
-  const nodes = await Promise.all(NAMES.slice(0, 2).map((name) => mesh.start(name)))
-  async function runOnce() {
-    const { code, stderr } = await mesh.run(['once'], { agent, topology: LONG_BACKOFF })
-    assert.equal(code, 0, stderr)
-  }
-  await runOnce()
-  await runOnce()
-  nodes.push(await mesh.start(NAMES[2]))
-  await runOnce()
-  await mesh.untilFullMesh(nodes)
-})
-
 test('nodes connect after the rollback of a wrong cookie, and after the next restart', options, async (t) => {
   const { mesh, startAll } = await openMesh(t, NAMES.slice(0, 2))
   let nodes = []

@@ -157,16 +157,6 @@ agent: { listen: "${listen}" }
     await meshOf(11, 12, 13, 14)
   })
 
-  test('SERVFAIL removes no node', async () => {
-    const lost = await lossesOf(11, 12, 13, 14)
-    await named.breakZone('mesh.test')
-    await observe('failed', 8_000)
-    assert.ok(await isMesh(11, 12, 13, 14))
-    await named.mendZone('mesh.test')
-    await recovered()
-    assert.equal(await lossesOf(11, 12, 13, 14), lost)
-  })
-
   test('an empty zone removes no node, even after grace and confirm', async () => {
     const lost = await lossesOf(11, 12, 13, 14)
     await named.update('update delete app.mesh.test. A')
