@@ -13,6 +13,7 @@ import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
 import { meshFigures } from './mesh.ts'
 import { planFigures } from './plan.ts'
+import { recoveryFigures } from './recovery.ts'
 import { registryFigures, writeFigures } from './registry.ts'
 import { restFigures } from './rest.ts'
 import { startFigures } from './start.ts'
@@ -32,6 +33,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   'client-rest': clientRestFigures,
   'client-mesh': clientMeshFigures,
   start: startFigures,
+  recovery: recoveryFigures,
 }
 
 const CLIENT_PARTS = ['client-joins', 'client-rest', 'client-mesh']
@@ -45,7 +47,8 @@ const USAGE = `usage: npm run bench -- [--json] [PART ...]
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
 client runs the three client-* parts, and joins adds controller-joins to them.
-The variable ROUNDS sets the number of rounds in client-joins and client-mesh.
+The variable ROUNDS sets the number of rounds in client-joins, client-mesh and recovery.
+SCENARIO limits recovery to the scenarios whose name contains it.
 Ends with 1 when a part failed; an aim that was not met is no failure.
 `
 
@@ -137,7 +140,7 @@ function rowOf(figure: Figure): string[] {
 
 function inUnit({ unit, value }: Figure, amount = value): string {
   if (unit === 'x') return `${amount.toFixed(2)}x`
-  if (unit === 'requests') return String(amount)
+  if (unit === 'count') return String(amount)
   const sign = amount < 0 ? '' : '+'
   if (unit === 'ms') return `${sign}${amount.toFixed(0)} ms`
   return unit === 'MB' ? `${sign}${amount.toFixed(1)} MB` : `${amount.toFixed(0)} bytes`

@@ -144,7 +144,7 @@ function figuresOf({ baselines, clients, requests }: Measured, { size, source }:
       subject: String(requests),
       floor: '',
       value: requests,
-      unit: 'requests',
+      unit: 'count',
       aim: { atMost: 2 },
     },
   ]

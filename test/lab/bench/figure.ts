@@ -6,7 +6,7 @@ export interface Figure {
   readonly floor: string
   /** The ratio of the two values, or their difference if the unit says so. */
   readonly value: number
-  readonly unit: 'x' | 'bytes' | 'MB' | 'ms' | 'requests'
+  readonly unit: 'x' | 'bytes' | 'MB' | 'ms' | 'count'
   /** Undefined for a figure without an aim. */
   readonly aim?: { readonly atMost: number } | { readonly atLeast: number }
 }

@@ -1,0 +1,120 @@
+// Runs the scenarios of test/guarantees/ in every setup, beside nodes that poll DNS every 5 s. In place of the suite's
+// checks, it measures the time from each repair to a full mesh, and counts the healthy connections that were lost.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Checks, createChecks } from '../../guarantees/checks.ts'
+import type { Cluster } from '../../guarantees/lab/cluster.ts'
+import { buildPrograms, missingForClusters, type Programs } from '../../guarantees/lab/programs.ts'
+import { addressOf, DNS_HOST, DNS_NAME } from '../../guarantees/lab/site.ts'
+import { type Cell, type Scenario, withCluster } from '../../guarantees/scenario.ts'
+import { SCENARIOS } from '../../guarantees/scenarios/all.ts'
+import { SETUPS, type Setup } from '../../guarantees/setups.ts'
+import { type Figure, median, type Skipped } from './figure.ts'
+
+/** If a scenario has several repairs, the slowest counts. */
+interface Sample {
+  ms: number
+  /** Only for cron, whose time depends on its schedule. */
+  runs?: number
+  lost: number
+}
+
+const ROUNDS = Number(process.env.ROUNDS ?? 3)
+// Long enough for every backoff to reach its maximum. The jitter puts the repair anywhere in a polling interval.
+const FAULT = { minMs: 25_000, jitterMs: 10_000 }
+// `global` can still disconnect nodes after the mesh was first complete.
+const SETTLE_MS = 3_000
+// Clusters that start together would compete for the CPU.
+const STAGGER_MS = 3_000
+const CLUSTERS = 16
+const MAX_LAG_MS = 10_000
+
+const POLLING: Setup = {
+  name: 'DNS polling',
+  isCentral: false,
+  deploy: () => ({ flags: ['-eval', `spawn(witness, poll, ["${DNS_NAME}", "${addressOf(DNS_HOST)}"])`] }),
+}
+
+export async function recoveryFigures(): Promise<(Figure | Skipped)[]> {
+  const missing = missingForClusters()
+  if (missing !== false) return [{ name: 'recovery', skipped: missing }]
+  const scenarios = SCENARIOS.filter(({ name, isTestOnly }) => !isTestOnly && name.includes(process.env.SCENARIO ?? ''))
+  const cells = scenarios.flatMap((scenario) => [POLLING, ...SETUPS].map((setup) => ({ scenario, setup })))
+  const programs = await buildPrograms()
+  const samples = await measureAll(cells, programs).finally(() => programs.remove())
+  const samplesOf = (scenario: Scenario, setup: Setup) =>
+    samples.filter((sample) => sample.scenario === scenario && sample.setup === setup)
+  return scenarios.flatMap((scenario) =>
+    SETUPS.flatMap((setup) => figuresOf({ scenario, setup }, samplesOf(scenario, setup), samplesOf(scenario, POLLING))),
+  )
+}
+
+async function measureAll(cells: readonly Cell[], programs: Programs): Promise<(Cell & Sample)[]> {
+  const queue = Array.from({ length: ROUNDS }, () => cells).flat()
+  const samples: (Cell & Sample)[] = []
+  const failures: unknown[] = []
+
+  async function work(worker: number): Promise<void> {
+    await sleep(worker * STAGGER_MS)
+    for (let cell = queue.shift(); cell !== undefined; cell = queue.shift()) {
+      const name = `${cell.scenario.name}: ${cell.setup.name}`
+      try {
+        const sample = await withCluster(cell, programs, (cluster) => measure(cell, cluster))
+        samples.push({ ...cell, ...sample })
+        process.stderr.write(`${name} ${JSON.stringify(sample)}, ${queue.length} to go\n`)
+      } catch (cause) {
+        failures.push(new Error(name, { cause }))
+        process.stderr.write(`${name} failed\n`)
+      }
+    }
+  }
+
+  await Promise.all(Array.from({ length: Math.min(CLUSTERS, queue.length) }, (_, worker) => work(worker)))
+  if (failures.length > 0) throw new AggregateError(failures, `${failures.length} clusters did not recover.`)
+  return samples
+}
+
+async function measure({ scenario, setup }: Cell, cluster: Cluster): Promise<Sample> {
+  const checks = createChecks(cluster)
+  const sample: Sample = { ms: 0, lost: 0 }
+
+  async function recovery(repair: () => unknown): Promise<void> {
+    await sleep(FAULT.minMs + Math.random() * FAULT.jitterMs)
+    await cluster.runJobs()
+    const repairedAt = Date.now()
+    await repair()
+    let runs = 0
+    do {
+      runs += await checks.mesh()
+      sample.ms = Math.max(sample.ms, Date.now() - repairedAt)
+      await sleep(SETTLE_MS)
+    } while (!cluster.isMesh(cluster.nodes()))
+    if (cluster.deployment.runJobs) sample.runs = Math.max(sample.runs ?? 0, runs)
+  }
+
+  const unchecked = Object.fromEntries(Object.keys(checks).map((name) => [name, async () => {}])) as unknown as Checks
+  await scenario.run(cluster, { ...unchecked, recovery }, setup)
+  return { ...sample, lost: cluster.healthyLosses().length }
+}
+
+function figuresOf({ scenario, setup }: Cell, ours: readonly Sample[], floor: readonly Sample[]): Figure[] {
+  const medians = (key: keyof Sample) => [ours, floor].map((samples) => median(samples.map((sample) => sample[key])))
+  const [ms, floorMs] = medians('ms')
+  const [lost, floorLost] = medians('lost')
+  const [runs] = medians('runs')
+  const seconds = (value: number) => `${(value / 1_000).toFixed(1)} s`
+  const name = `${scenario.name}, ${setup.name}`
+  const time: Omit<Figure, 'name' | 'floor'> = Number.isNaN(runs)
+    ? { subject: seconds(ms), value: ms - floorMs, unit: 'ms', aim: { atMost: MAX_LAG_MS } }
+    : { subject: `run ${runs}`, value: runs, unit: 'count', aim: { atMost: 2 } }
+  return [
+    { name: `${name}: full mesh`, floor: seconds(floorMs), ...time },
+    {
+      name: `${name}: healthy connections lost`,
+      subject: String(lost),
+      floor: String(floorLost),
+      value: lost - floorLost,
+      unit: 'count',
+      aim: { atMost: 0 },
+    },
+  ]
+}
