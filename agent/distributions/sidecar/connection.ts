@@ -146,7 +146,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
 
   /**
    * The connected nodes, then each change, until `signal` aborts. It reconnects when the node restarts. After each connect it yields the
-   * node itself and all its connections again.
+   * node itself and all its connections again. When it can no longer reach the node, it yields the node as down.
    */
   async function* changes(signal: AbortSignal): AsyncIterable<LinkChange> {
     const present = current?.closed.aborted === false ? [self, ...links] : links

@@ -55,13 +55,13 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
     log,
     stop,
     warningsAfter,
-    async start() {
+    start: async () => {
       const { agent, view } = create()
       await agent.start()
       await clock.advance(1_000)
       return view
     },
-    async runOnce() {
+    runOnce: async () => {
       const { agent } = create()
       let isDone = false
       const round = agent.discover({ timeoutMs: Infinity }).finally(() => (isDone = true))

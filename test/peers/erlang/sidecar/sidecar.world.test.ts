@@ -383,6 +383,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await assert.rejects(distribution.list(), { code: /not_registered|connection_lost|port_unreachable/ })
     await assert.rejects(distribution.list(), { code: /not_registered|port_unreachable/ })
     await assert.rejects(distribution.connect(b.node, { signal }), { code: /not_registered|port_unreachable/ })
+    assert.deepEqual((await changes?.next())?.value, { node: a.node, up: false })
     const again = await startErl({ name: a.node, cookie, epmdPort: epmd.port })
     t.after(() => again.kill())
     assert.deepEqual((await changes?.next())?.value, { node: a.node, up: true })
@@ -398,18 +399,21 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await mesh([a, b])
     const warnings: string[] = []
     const log = { ...quiet, warn: (_: object, message: string) => void warnings.push(message) }
+    const firstCodes: string[] = []
+    const firstLog = { ...quiet, warn: ({ code }) => void firstCodes.push(code) }
     const config: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
-    const [first, second] = [0, 1].map(() => createSidecar(config, { self: a.node, log })) as [
+    const [first, second] = [firstLog, log].map((own) => createSidecar(config, { self: a.node, log: own })) as [
       Distribution,
       Distribution,
     ]
     t.after(() => Promise.all([first.close(), second.close()]))
     await first.list()
-    assert.deepEqual(warnings, [])
+    assert.deepEqual(firstCodes, [])
     assert.deepEqual(await second.list(), [b.node])
     assert.match(warnings.join(), /^replaced the connection of another agent/)
     await second.close()
     assert.deepEqual(await first.list(), [b.node])
+    assert.equal(firstCodes[0], 'connection_lost')
     await untilFullMesh([a, b])
   })
 
