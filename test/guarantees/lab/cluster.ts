@@ -47,7 +47,9 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
   }
 
   async function updateDns(action: 'add' | 'delete', hosts: readonly number[]): Promise<void> {
-    await site.dns.update(...hosts.map((host) => `update ${action} ${DNS_NAME} ${TTL_S} A ${addressOf(host)}`))
+    // Cron jobs run without a minute's pause, in which the TTL would expire.
+    const ttl = deployment.runJobs ? 0 : TTL_S
+    await site.dns.update(...hosts.map((host) => `update ${action} ${DNS_NAME} ${ttl} A ${addressOf(host)}`))
   }
 
   async function powerOn(host: number, cookie = COOKIE): Promise<void> {
