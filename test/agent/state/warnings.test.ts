@@ -63,10 +63,10 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
     },
     runOnce: async () => {
       const { agent } = create()
-      let isDone = false
-      const round = agent.discover({ timeoutMs: Infinity }).finally(() => (isDone = true))
+      const run = { isDone: false }
+      const round = agent.discover({ timeoutMs: Infinity }).finally(() => (run.isDone = true))
       // The clock must stand still while the state file is read.
-      while (!isDone) await clock.advance(agent.plan() === undefined ? 0 : 20)
+      while (!run.isDone) await clock.advance(agent.plan() === undefined ? 0 : 20)
       await round
       await agent.stop()
       return await warningsAfter(0)
