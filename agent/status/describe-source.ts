@@ -10,8 +10,8 @@ export function sourceIdsOf(topologies: Facts['topologies']): Record<string, str
 }
 
 /** Whether the last lookup of this run succeeded. A report from the state of an earlier run has an outcome, but no time. */
-export function isResponding({ outcome, at }: SourceReport): boolean {
-  return at !== undefined && outcome !== undefined && outcome !== 'failed'
+export function isResponding({ outcome, at, error }: SourceReport): boolean {
+  return at !== undefined && outcome !== undefined && outcome !== 'failed' && error === undefined
 }
 
 /** Describes the last lookup of a source and, separately, what rollcall remembers from earlier ones. */

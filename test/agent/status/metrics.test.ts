@@ -147,6 +147,12 @@ test('while the node does not respond, no metric claims that it is connected', (
   assert.deepEqual([valuesWith(undefined), valuesWith(failed.error)], ['1,1,1,1', '0,0,0,1'])
 })
 
+test('source_up is 0 while a source is down behind a discovery function', () => {
+  const notices = [{ kind: 'partial', code: 'stale', message: 'http failed' }]
+  const partial = plan(undefined, inputOf([{ ...complete('dns', 1_000, [SELF]), outcome: 'partial', notices }]))
+  assert.equal(valuesOf(metricsFor(partial), 'source_up')[0], '{topology="web",source="dns"} 0')
+})
+
 test('source_doubted is 1 for a suspect response', () => {
   const alone = plan(undefined, inputOf([complete('dns', 1_000, [SELF])]))
   const text = metricsFor(alone)
